@@ -6,7 +6,23 @@ dictionaries and are never changed in place: what comes out shares what did not 
 """
 
 from kube_actors.api import discovery, errors, names
+from kube_actors.api.amounts import (
+    Amounts,
+    in_units,
+    pod_amounts,
+    pod_requests,
+    quality_of_service,
+    read_amounts,
+)
 from kube_actors.api.causes import Cause, aggregate, quote
+from kube_actors.api.containers import (
+    HostPort,
+    container_statuses,
+    containers_of,
+    host_ports_of,
+    is_sidecar,
+    ports_collide,
+)
 from kube_actors.api.discovery import paths
 from kube_actors.api.errors import (
     StatusError,
@@ -41,11 +57,13 @@ from kube_actors.api.taints import (
 )
 
 __all__ = [
+    "Amounts",
     "BUILTIN",
     "Cause",
     "Custom",
     "Definition",
     "Group",
+    "HostPort",
     "Kind",
     "Kinds",
     "MalformedQuantity",
@@ -59,15 +77,25 @@ __all__ = [
     "UNSCHEDULABLE",
     "UnknownKind",
     "aggregate",
+    "container_statuses",
+    "containers_of",
     "discovery",
     "errors",
     "forbidden",
     "from_status",
-    "names",
+    "host_ports_of",
+    "in_units",
     "is_quantity",
+    "is_sidecar",
+    "names",
     "parse_quantity",
     "paths",
+    "pod_amounts",
+    "pod_requests",
+    "ports_collide",
+    "quality_of_service",
     "quote",
+    "read_amounts",
     "repelled",
     "restricted_labels",
     "service_unavailable",

@@ -113,14 +113,14 @@ class Cause:
         return cls._made("FieldValueRequired", path, "Required value", detail)
 
     @classmethod
-    def duplicate(cls, path: str, value: Any) -> "Cause":
+    def duplicate(cls, path: str, value: Any, detail: str = "") -> "Cause":
         """The value occurs twice where it must be unique."""
-        return cls._made("FieldValueDuplicate", path, f"Duplicate value: {show(value)}", "")
+        return cls._made("FieldValueDuplicate", path, f"Duplicate value: {show(value)}", detail)
 
     @classmethod
-    def not_found(cls, path: str, value: Any) -> "Cause":
+    def not_found(cls, path: str, value: Any, detail: str = "") -> "Cause":
         """The value refers to something that is not there, such as a volume."""
-        return cls._made("FieldValueNotFound", path, f"Not found: {show(value)}", "")
+        return cls._made("FieldValueNotFound", path, f"Not found: {show(value)}", detail)
 
     @classmethod
     def not_supported(cls, path: str, value: Any, supported: Sequence[str]) -> "Cause":

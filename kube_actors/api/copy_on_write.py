@@ -12,12 +12,14 @@ Edit = Callable[[Tree], Tree]
 
 
 def filled(tree: Tree, defaults: Mapping[str, Any]) -> Tree:
-    """Add the fields that are unset; an empty string counts as unset, as in Go."""
-    missing = {
-        key: value
-        for key, value in defaults.items()
-        if tree.get(key) is None or tree.get(key) == ""
-    }
+    """Add the fields that are unset."""
+    missing = {key: value for key, value in defaults.items() if tree.get(key) is None}
+    return {**tree, **missing} if missing else tree
+
+
+def nonzero(tree: Tree, defaults: Mapping[str, Any]) -> Tree:
+    """Set the fields that are unset or zero: where Go has no pointer, these are the same."""
+    missing = {key: value for key, value in defaults.items() if not tree.get(key)}
     return {**tree, **missing} if missing else tree
 
 
@@ -30,7 +32,7 @@ def replaced(tree: Tree, key: str, value: Any) -> Tree:
 
 def dropped(tree: Tree, *keys: str) -> Tree:
     """Leave out some fields."""
-    if not any(key in tree for key in keys):
+    if tree.keys().isdisjoint(keys):
         return tree
     return {key: value for key, value in tree.items() if key not in keys}
 
@@ -58,3 +60,8 @@ def edited_at(tree: Tree, path: Iterable[str], edit: Edit) -> Tree:
     if not rest:
         return edited(tree, first, edit)
     return edited(tree, first, lambda child: edited_at(child, rest, edit))
+
+
+def only(tree: Tree, *keys: str) -> Tree:
+    """Leave out all but some fields."""
+    return {key: tree[key] for key in keys if key in tree}

@@ -83,18 +83,35 @@ def _rule(pattern: str, fault: str, most: int, *examples: str) -> NameRule:
     return check
 
 
-dns1123_label = _rule(_LABEL, _LABEL_FAULT, LABEL_MAX, "my-name", "123-abc")
+_label = _rule(_LABEL, _LABEL_FAULT, LABEL_MAX, "my-name", "123-abc")
 dns1123_subdomain = _rule(_SUBDOMAIN, _SUBDOMAIN_FAULT, SUBDOMAIN_MAX, "example.com")
 dns1035_label = _rule(_DNS1035, _DNS1035_FAULT, LABEL_MAX, "my-name", "abc-123")
 wildcard_subdomain = _rule(_WILDCARD, _WILDCARD_FAULT, SUBDOMAIN_MAX, "*.example.com")
 label_value = _rule(_LABEL_VALUE, _LABEL_VALUE_FAULT, LABEL_MAX, "MyValue", "my_value", "12345")
 percent = _rule(_PERCENT, _PERCENT_FAULT, 1 << 30, "1%", "93%")
 http_header = _rule(_HTTP_HEADER, _HTTP_HEADER_FAULT, 1 << 30, "X-Header-Name")
+c_identifier = _rule(
+    "[A-Za-z_][A-Za-z0-9_]*",
+    "a valid C identifier must start with alphabetic character or '_', followed by a string of "
+    "alphanumeric characters or '_'",
+    1 << 30,
+    "my_name",
+    "MY_NAME",
+    "MyName",
+)
 _config_key = _rule(
     _CONFIG_KEY, _CONFIG_KEY_FAULT, SUBDOMAIN_MAX, "key.name", "KEY_NAME", "key-name"
 )
 _qualified_part = re.compile(_QUALIFIED, re.ASCII).fullmatch
 _QUALIFIED_SAID = _pattern_fault(_QUALIFIED_FAULT, _QUALIFIED, "MyName", "my.name", "123-abc")
+
+
+def dns1123_label(text: str) -> list[str]:
+    """Check a name that is one part of a domain's."""
+    faults = _label(text)
+    if faults and "." in text and not dns1123_subdomain(text):
+        return [*faults[:-1], "must not contain dots"]
+    return faults
 
 
 def qualified_name(text: str) -> list[str]:
@@ -149,6 +166,19 @@ def path_segment(text: str) -> list[str]:
 def path_segment_prefix(text: str) -> list[str]:
     """Check the beginning of a name that only has to survive in a URL."""
     return [f"may not contain '{char}'" for char in ("/", "%") if char in text]
+
+
+_IMAGE_PART = r"[a-z0-9]++(?:(?:__|[._]|-++)[a-z0-9]++)*+"
+_IMAGE = re.compile(
+    r"(?:(?:[a-zA-Z0-9][a-zA-Z0-9.-]*+|\[[a-fA-F0-9:]++\])(?::[0-9]++)?/)?"
+    rf"{_IMAGE_PART}(?:/{_IMAGE_PART})*+(?::\w[\w.-]{{0,127}})?(?:@[\w+.-]++:[0-9a-fA-F]{{32,}})?",
+    re.ASCII,
+)
+
+
+def is_image(text: str) -> bool:
+    """Say whether a text can name an image: registry, path, tag and digest, as OCI has them."""
+    return _IMAGE.fullmatch(text) is not None
 
 
 def port_number(number: int) -> list[str]:

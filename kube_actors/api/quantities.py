@@ -7,6 +7,7 @@ notations it was written in and keeps it through arithmetic, as apimachinery's `
 
 import re
 from enum import StrEnum
+from functools import lru_cache
 from typing import Any
 
 from attrs import field, frozen
@@ -179,3 +180,13 @@ def is_quantity(value: Any) -> bool:
     except MalformedQuantity:
         return False
     return True
+
+
+# The same few amounts are written in every pod, and parsing is what costs.
+@lru_cache(maxsize=8192)
+def amount_of(value: str | int | float) -> Quantity | MalformedQuantity:
+    """Return the amount, or why it is none."""
+    try:
+        return parse_quantity(value)
+    except MalformedQuantity as error:
+        return error

@@ -8,6 +8,7 @@ Everything here is pure and raises ``CelError`` alone, whatever the expression.
 
 from kube_actors.api.cel.checking import Variable
 from kube_actors.api.cel.declarations import Declaration, declared
+from kube_actors.api.cel.devices import device_selector, device_value
 from kube_actors.api.cel.errors import CelError, CostExceeded, EvaluationError, Issue, Refused
 from kube_actors.api.cel.functions import (
     AUTHORIZER,
@@ -18,6 +19,7 @@ from kube_actors.api.cel.functions import (
     PathCheck,
     ResourceCheck,
     joined,
+    parse_version,
 )
 from kube_actors.api.cel.program import Environment, Lengthy, Outcome, Program, in_one_piece
 from kube_actors.api.cel.types import BOOL, DYN, NULL, STRING, Struct, Type, list_of
@@ -53,7 +55,10 @@ __all__ = [
     "Validations",
     "Variable",
     "declared",
+    "device_selector",
+    "device_value",
     "in_one_piece",
     "joined",
     "list_of",
+    "parse_version",
 ]

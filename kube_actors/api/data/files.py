@@ -13,11 +13,12 @@ Schema = dict[str, Any]
 class Zeros(NamedTuple):
     """Of one Go struct: fields that are ``omitted`` when they are zero, structs ``always`` there.
 
-    Any other field is a pointer, which keeps a zero that was set, or is written as zero.
+    ``written`` are there as zeros. Any other field is a pointer, which keeps a zero that was set.
     """
 
     omitted: frozenset[str] = frozenset()
     always: frozenset[str] = frozenset()
+    written: frozenset[str] = frozenset()
 
 
 @cache

@@ -33,15 +33,17 @@ class GoTypes:
     def written(self, definition: str) -> dict[str, list[str]]:
         """Return a definition's fields: ``omitted`` when they are zero, ``always`` there.
 
-        The second are structs. What is in neither is a pointer, or is written when it is zero.
+        The second are structs. Other values are ``written`` as zero; the rest are pointers.
         """
         path, name = self._place(definition)
-        found: dict[str, list[str]] = {"omitted": [], "always": []}
+        found: dict[str, list[str]] = {"omitted": [], "always": [], "written": []}
         for field, options, sort in self._fields(path, name):
             if sort == "struct" and "omitzero" not in options:
                 found["always"].append(field)
             elif sort == "value" and ("omitempty" in options or "omitzero" in options):
                 found["omitted"].append(field)
+            elif sort == "value":
+                found["written"].append(field)
         return {kind: sorted(fields) for kind, fields in found.items() if fields}
 
     @staticmethod

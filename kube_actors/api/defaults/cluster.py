@@ -15,6 +15,7 @@ from kube_actors.api.copy_on_write import (
     edited_at,
     edited_each,
     filled,
+    nonzero,
     replaced,
 )
 from kube_actors.api.defaults.pods import claim_spec, volume_source
@@ -48,10 +49,7 @@ def namespace(tree: Tree) -> Tree:
     if name and labels.get("kubernetes.io/metadata.name") != name:
         labels = {**labels, "kubernetes.io/metadata.name": name}
         tree = {**tree, "metadata": {**metadata, "labels": labels}}
-    return _with_phase(replaced(tree, "spec", tree.get("spec", _EMPTY)), "Active")
-
-
-_EMPTY: Tree = {}
+    return _with_phase(tree, "Active")
 
 
 def node(tree: Tree) -> Tree:
@@ -61,7 +59,15 @@ def node(tree: Tree) -> Tree:
         capacity = each.get("capacity")
         return filled(each, {"allocatable": capacity}) if capacity else each
 
-    return edited(tree, "status", status)
+    return edited(edited(tree, "status", status), "spec", _pod_blocks)
+
+
+def _pod_blocks(spec: Tree) -> Tree:
+    """Keep both spellings alike; the older one wins, for old clients change no other."""
+    first, blocks = spec.get("podCIDR"), spec.get("podCIDRs") or []
+    if first and blocks[:1] != [first]:
+        return {**spec, "podCIDRs": [first]}
+    return filled(spec, {"podCIDR": blocks[0]}) if blocks else spec
 
 
 def _volume_spec(spec: Tree) -> Tree:
@@ -126,7 +132,7 @@ def _subject(tree: Tree) -> Tree:
 
 def role_binding(tree: Tree) -> Tree:
     """Fill the RBAC group into the role and into users and groups."""
-    tree = edited(tree, "roleRef", lambda ref: filled(ref, {"apiGroup": RBAC_GROUP}))
+    tree = edited(tree, "roleRef", lambda ref: nonzero(ref, {"apiGroup": RBAC_GROUP}))
     return edited_each(tree, "subjects", _subject)
 
 
@@ -202,7 +208,7 @@ def api_service(tree: Tree) -> Tree:
 
 def flow_schema(tree: Tree) -> Tree:
     """Fill a FlowSchema's precedence, in the middle of what is allowed."""
-    return edited(tree, "spec", _filling(matchingPrecedence=1000))
+    return edited(tree, "spec", lambda spec: nonzero(spec, {"matchingPrecedence": 1000}))
 
 
 def _priority_level_spec(spec: Tree) -> Tree:
@@ -211,7 +217,7 @@ def _priority_level_spec(spec: Tree) -> Tree:
     return edited_at(
         spec,
         ("limited", "limitResponse", "queuing"),
-        _filling(queues=64, handSize=8, queueLengthLimit=50),
+        lambda each: nonzero(each, {"queues": 64, "handSize": 8, "queueLengthLimit": 50}),
     )
 
 
@@ -222,6 +228,7 @@ def priority_level(tree: Tree) -> Tree:
 
 def _device_request(tree: Tree) -> Tree:
     def exactly(each: Tree) -> Tree:
+        each = edited_each(each, "tolerations", _filling(operator="Equal"))
         each = filled(each, {"allocationMode": "ExactCount"})
         return filled(each, {"count": 1}) if each["allocationMode"] == "ExactCount" else each
 

@@ -4,10 +4,16 @@ The rules are those of ``pkg/apis/core/v1``, ``discovery/v1`` and ``networking/v
 a cluster with one address family, IPv4.
 """
 
-from kube_actors.api.copy_on_write import Tree, dropped, edited, edited_each, filled, replaced
+from kube_actors.api.copy_on_write import (
+    Tree,
+    dropped,
+    edited,
+    edited_at,
+    edited_each,
+    filled,
+)
 
 _AFFINITY_SECONDS = 10800
-_WITH_ADDRESS = {"ClusterIP", "NodePort", "LoadBalancer"}
 
 
 def _service_port(tree: Tree) -> Tree:
@@ -30,8 +36,6 @@ def _affinity(spec: Tree) -> Tree:
 def _same_cluster_ips(spec: Tree) -> Tree:
     if spec.get("clusterIP") and not spec.get("clusterIPs"):
         return {**spec, "clusterIPs": [spec["clusterIP"]]}
-    if spec.get("clusterIPs") and not spec.get("clusterIP"):
-        return {**spec, "clusterIP": spec["clusterIPs"][0]}
     return spec
 
 
@@ -55,9 +59,10 @@ def _service_spec(spec: Tree) -> Tree:
     outside = spec["type"] in {"NodePort", "LoadBalancer"}
     if outside or (spec["type"] == "ClusterIP" and spec.get("externalIPs")):
         spec = filled(spec, {"externalTrafficPolicy": "Cluster"})
-    if spec["type"] in _WITH_ADDRESS:
+    spec = _same_cluster_ips(spec)
+    if spec["type"] != "ExternalName":
         spec = filled(spec, {"internalTrafficPolicy": "Cluster"})
-        spec = _ip_families(_same_cluster_ips(spec))
+        spec = _ip_families(spec)
     if spec["type"] == "LoadBalancer":
         spec = filled(spec, {"allocateLoadBalancerNodePorts": True})
     return spec
@@ -66,7 +71,13 @@ def _service_spec(spec: Tree) -> Tree:
 def service(tree: Tree) -> Tree:
     """Fill a Service; addresses and node ports are given later, when it is stored."""
     tree = edited(tree, "spec", _service_spec)
-    return replaced(tree, "status", filled(tree.get("status") or {}, {"loadBalancer": {}}))
+    return edited_at(tree, ("status", "loadBalancer"), _balanced)
+
+
+def _balanced(status: Tree) -> Tree:
+    return edited_each(
+        status, "ingress", lambda each: filled(each, {"ipMode": "VIP"}) if "ip" in each else each
+    )
 
 
 def _endpoint_port(tree: Tree) -> Tree:

@@ -7,6 +7,8 @@ not, so that a new default never changes the templates that are already stored.
 from collections.abc import Mapping
 from typing import Any
 
+from kube_actors.api.amounts import of_pod, pod_amounts
+from kube_actors.api.containers import CONTAINER_LISTS
 from kube_actors.api.copy_on_write import (
     Tree,
     dropped,
@@ -14,8 +16,10 @@ from kube_actors.api.copy_on_write import (
     edited_at,
     edited_each,
     filled,
+    nonzero,
     replaced,
 )
+from kube_actors.api.names import is_image
 
 _POD_SPEC = {
     "dnsPolicy": "ClusterFirst",
@@ -27,7 +31,6 @@ _POD_SPEC = {
 _PROBE = {"timeoutSeconds": 1, "periodSeconds": 10, "successThreshold": 1, "failureThreshold": 3}
 _HTTP_GET = {"path": "/", "scheme": "HTTP"}
 _CONTAINER = {
-    "resources": {},
     "terminationMessagePath": "/dev/termination-log",
     "terminationMessagePolicy": "File",
 }
@@ -43,14 +46,13 @@ _VOLUME_FIELDS: dict[str, Mapping[str, Any]] = {
     "azureDisk": {"cachingMode": "ReadWrite", "fsType": "ext4", "kind": "Shared"},
     "scaleIO": {"storageMode": "ThinProvisioned", "fsType": "xfs"},
 }
-_CONTAINER_LISTS = ("initContainers", "containers", "ephemeralContainers")
 
 
 def pull_policy(image: str) -> str:
     """Return Always for ``:latest`` or no tag, IfNotPresent otherwise."""
-    if "@" in image:
+    if not is_image(image) or ("@" in image and ":latest@" not in image):
         return "IfNotPresent"
-    tag = image.rsplit("/", 1)[-1].partition(":")[2]
+    tag = image.partition("@")[0].rsplit("/", 1)[-1].partition(":")[2]
     return "Always" if tag in {"", "latest"} else "IfNotPresent"
 
 
@@ -62,21 +64,15 @@ def _handler(tree: Tree) -> Tree:
 
 
 def _probe(tree: Tree) -> Tree:
-    unset = {key: value for key, value in _PROBE.items() if not tree.get(key)}
-    return _handler({**tree, **unset} if unset else tree)
+    return _handler(nonzero(tree, _PROBE))
 
 
 def _field_ref(tree: Tree) -> Tree:
     return edited(tree, "fieldRef", lambda ref: filled(ref, {"apiVersion": "v1"}))
 
 
-def _resource_ref(tree: Tree) -> Tree:
-    # A quantity without omitempty: the real server always writes it.
-    return edited(tree, "resourceFieldRef", lambda ref: filled(ref, {"divisor": "0"}))
-
-
 def _source(tree: Tree) -> Tree:
-    return _resource_ref(_field_ref(tree))
+    return edited(_field_ref(tree), "fileKeyRef", lambda ref: filled(ref, {"optional": False}))
 
 
 def _port(tree: Tree) -> Tree:
@@ -154,7 +150,7 @@ def _same_service_account(tree: Tree) -> Tree:
 def pod_spec(tree: Tree) -> Tree:
     """Fill a pod's or a template's spec."""
     tree = _same_service_account(filled(tree, _POD_SPEC))
-    for name in _CONTAINER_LISTS:
+    for name in CONTAINER_LISTS:
         if name in tree:
             tree = edited_each(tree, name, container)
     return edited_each(tree, "volumes", volume)
@@ -187,14 +183,23 @@ def _host_ports(tree: Tree) -> Tree:
     return edited_each(tree, "ports", _host_port)
 
 
-def addresses(tree: Tree) -> Tree:
-    """Keep the two spellings of a pod's addresses alike; ``tree`` is the status."""
-    for one, many in (("podIP", "podIPs"), ("hostIP", "hostIPs")):
-        if tree.get(one) and not tree.get(many):
-            tree = {**tree, many: [{"ip": tree[one]}]}
-        elif tree.get(many) and not tree.get(one):
-            tree = {**tree, one: tree[many][0].get("ip", "")}
-    return tree
+def _addresses(status: Tree) -> Tree:
+    """Keep both spellings alike; the older one wins, for old kubelets write no other."""
+    first, every = status.get("podIP"), status.get("podIPs") or []
+    if first and every[:1] != [{"ip": first}]:
+        return {**status, "podIPs": [{"ip": first}]}
+    return filled(status, {"podIP": every[0]["ip"]}) if every else status
+
+
+def _whole_requests(spec: Tree) -> Tree:
+    """A pod that is limited as a whole requests what its containers do, else its limits."""
+    whole = spec.get("resources") or {}
+    if not whole.get("limits"):
+        return spec
+    summed = pod_amounts(dropped(spec, "resources"), "requests")
+    wanted = {**whole["limits"], **{name: str(amount) for name, amount in summed.items()}}
+    requests = filled(whole.get("requests") or {}, {n: wanted[n] for n in wanted if of_pod(n)})
+    return replaced(spec, "resources", replaced(whole, "requests", requests)) if requests else spec
 
 
 def pod(tree: Tree) -> Tree:
@@ -204,10 +209,13 @@ def pod(tree: Tree) -> Tree:
         new = pod_spec(spec)
         for name in ("containers", "initContainers"):
             new = edited_each(new, name, _requests_from_limits)
+        new = _whole_requests(new)
+        if new["terminationGracePeriodSeconds"] < 0:
+            new = {**new, "terminationGracePeriodSeconds": 1}
         if "enableServiceLinks" not in new:
             new = {**new, "enableServiceLinks": True}
         if new.get("hostNetwork"):
             for name in ("containers", "initContainers"):
                 new = edited_each(new, name, _host_ports)
         tree = replaced(tree, "spec", new)
-    return edited(tree, "status", addresses)
+    return edited(tree, "status", _addresses)

@@ -8,6 +8,7 @@ address pool or another object are not here: they belong to admission.
 from collections.abc import Callable
 
 from kube_actors.api.defaults import cluster, network, pods, workloads
+from kube_actors.api.defaults.held import held
 from kube_actors.api.kinds import Kind, Object
 
 _ADMISSION = "admissionregistration.k8s.io/v1"
@@ -60,5 +61,12 @@ def apply_defaults(kind: Kind, obj: Object) -> Object:
 
     ``obj`` must have the structure of its kind (``schema.validate_structure``).
     """
+    obj = held(kind.schema, obj)
     rule = _RULES.get((kind.api_version, kind.kind))
     return rule(obj) if rule else obj
+
+
+def default_status(kind: Kind, status: Object) -> Object:
+    """Return a built-in kind's status with its defaults, without looking at the rest."""
+    found: Object = apply_defaults(kind, {"status": status})["status"]
+    return found

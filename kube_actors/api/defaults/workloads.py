@@ -5,7 +5,15 @@ The rules are those of ``pkg/apis/apps/v1``, ``batch/v1`` and ``autoscaling`` (d
 
 from typing import Any
 
-from kube_actors.api.copy_on_write import Tree, edited, edited_at, edited_each, filled, replaced
+from kube_actors.api.copy_on_write import (
+    Tree,
+    edited,
+    edited_at,
+    edited_each,
+    filled,
+    nonzero,
+    replaced,
+)
 from kube_actors.api.defaults.pods import claim_spec, template
 
 _INT32_MAX = 2147483647
@@ -52,7 +60,8 @@ def daemon_set(tree: Tree) -> Tree:
 
 
 def _claim_template(tree: Tree) -> Tree:
-    tree = filled(tree, {"apiVersion": "v1", "kind": "PersistentVolumeClaim"})
+    if (tree.get("apiVersion"), tree.get("kind")) != ("v1", "PersistentVolumeClaim"):
+        tree = {**tree, "apiVersion": "v1", "kind": "PersistentVolumeClaim"}
     tree = edited(tree, "spec", claim_spec)
     return replaced(tree, "status", filled(tree.get("status") or {}, {"phase": "Pending"}))
 
@@ -104,7 +113,7 @@ def replication_controller(tree: Tree) -> Tree:
 
 
 def _failure_rule(rule: Tree) -> Tree:
-    return edited_each(rule, "onPodConditions", lambda each: filled(each, {"status": "True"}))
+    return edited_each(rule, "onPodConditions", lambda each: nonzero(each, {"status": "True"}))
 
 
 def _job_spec(spec: Tree) -> Tree:

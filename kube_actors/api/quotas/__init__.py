@@ -5,19 +5,8 @@ counts everything anew. Both see an object through the ``Meter`` of its resource
 are those of ``apiserver/pkg/admission/plugin/resourcequota`` and ``pkg/quota/v1``.
 """
 
-from kube_actors.api.quotas.amounts import Amounts, amounts, pod_amounts
 from kube_actors.api.quotas.charging import charged
 from kube_actors.api.quotas.counting import counted_as, recounted
 from kube_actors.api.quotas.meters import is_counted, meter, resource_limited
 
-__all__ = [
-    "Amounts",
-    "amounts",
-    "charged",
-    "counted_as",
-    "is_counted",
-    "meter",
-    "pod_amounts",
-    "recounted",
-    "resource_limited",
-]
+__all__ = ["charged", "counted_as", "is_counted", "meter", "recounted", "resource_limited"]

@@ -5,8 +5,8 @@ from collections.abc import Iterable
 from attrs import frozen
 
 from kube_actors.api import errors
+from kube_actors.api.amounts import Amounts, read_amounts, written
 from kube_actors.api.kinds import Kind, Object
-from kube_actors.api.quotas.amounts import Amounts, amounts, written
 from kube_actors.api.quotas.meters import Meter, meter
 from kube_actors.api.quotas.scopes import scopes_of
 
@@ -79,7 +79,7 @@ def _takes_in(quota: Object, measure: Meter, obj: Object) -> bool:
 
 def _account(quota: Object, names: frozenset[str]) -> _Account:
     status = quota["status"]
-    return _Account(quota, amounts(status["hard"]), amounts(status.get("used")), names)
+    return _Account(quota, read_amounts(status["hard"]), read_amounts(status.get("used")), names)
 
 
 def _check_known(account: _Account, measure: Meter, kind: Kind, new: Object) -> None:

@@ -6,10 +6,10 @@ from typing import Any
 
 from attrs import frozen
 
+from kube_actors.api.amounts import ONE, Amounts, added, greatest, read_amounts
 from kube_actors.api.kinds import Kind, Object
 from kube_actors.api.quantities import Quantity
 from kube_actors.api.quotas import pods
-from kube_actors.api.quotas.amounts import ONE, Amounts, added, amounts, greatest
 from kube_actors.api.quotas.scopes import Term, selects
 
 _EVENTS = "events"
@@ -96,9 +96,11 @@ def _covers_claims(name: str) -> bool:
 def _claim_usage(claim: Object, _now_s: float) -> Amounts:
     spec, metadata = claim.get("spec") or {}, claim["metadata"]
     found = {"persistentvolumeclaims": ONE}
-    asked = amounts((spec.get("resources") or {}).get("requests")).get("storage")
+    asked = read_amounts((spec.get("resources") or {}).get("requests")).get("storage")
     if asked is not None:
-        given = amounts((claim.get("status") or {}).get("allocatedResources")).get("storage", asked)
+        given = read_amounts((claim.get("status") or {}).get("allocatedResources")).get(
+            "storage", asked
+        )
         # Whole bytes, which is how quotas must say it.
         found["requests.storage"] = Quantity.of(max(asked, given).value(), asked.format)
     old = (metadata.get("annotations") or {}).get("volume.beta.kubernetes.io/storage-class")

@@ -4,15 +4,15 @@ from collections.abc import Iterable
 from datetime import datetime
 from typing import Any
 
-from kube_actors.api.kinds import Object
-from kube_actors.api.quotas.amounts import (
+from kube_actors.api.amounts import (
     ONE,
     Amounts,
     added,
-    amounts,
     of_pod,
     pod_amounts,
+    read_amounts,
 )
+from kube_actors.api.kinds import Object
 from kube_actors.api.quotas.scopes import Term, selects
 from kube_actors.api.validation import is_extended, is_native
 
@@ -38,7 +38,7 @@ def usage(pod: Object, now_s: float) -> Amounts:
     if _is_over(pod, now_s):
         return counted
     spec = pod.get("spec") or {}
-    overhead = amounts(spec.get("overhead"))
+    overhead = read_amounts(spec.get("overhead"))
     requests = added(pod_amounts(spec, "requests"), overhead)
     limits = pod_amounts(spec, "limits")
     limits = added(limits, {name: n for name, n in overhead.items() if name in limits})
@@ -76,7 +76,7 @@ def missing(pod: Object, names: Iterable[str]) -> str:
     wanted = _NEEDED.intersection(names)
     for container in (*(spec.get("containers") or ()), *(spec.get("initContainers") or ())):
         given = container.get("resources") or {}
-        said = _measured(amounts(given.get("requests")), amounts(given.get("limits")))
+        said = _measured(read_amounts(given.get("requests")), read_amounts(given.get("limits")))
         for name in wanted.difference(said):
             silent.setdefault(name, set()).add(container["name"])
     parts = [f"{name} for: {','.join(sorted(silent[name]))}" for name in sorted(silent)]

@@ -1,50 +1,44 @@
-"""What the server decides about pods: their quality of service, and partial updates.
+"""What the server decides about pods: how they begin, and what partial updates take."""
 
-The class follows https://kubernetes.io/docs/concepts/workloads/pods/pod-qos: Guaranteed when
-every container limits cpu and memory to what it requests, BestEffort when none asks for
-anything, Burstable otherwise.
-"""
-
-from collections.abc import Iterator
-
-from kube_actors.api.copy_on_write import Tree, replaced
+from kube_actors.api.amounts import quality_of_service
+from kube_actors.api.copy_on_write import Tree, edited, edited_at, edited_each, replaced
 from kube_actors.api.kinds import Object
-from kube_actors.api.quantities import Quantity
-from kube_actors.api.validation import amount_of
 
-_COMPUTE = ("cpu", "memory")
-
-
-def _amounts(resources: Tree, side: str) -> dict[str, int]:
-    found = resources.get(side) or {}
-    amounts = ((name, amount_of(found[name])) for name in _COMPUTE if name in found)
-    return {name: each.nano for name, each in amounts if isinstance(each, Quantity) and each.nano}
+_REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
+_PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
 
 
-def _asking(spec: Tree) -> Iterator[Tree]:
-    if spec.get("resources"):
-        yield spec["resources"]
-        return
-    for name in ("initContainers", "containers"):
-        for container in spec.get(name) or ():
-            yield container.get("resources") or {}
+def fresh(pod: Object) -> Object:
+    """Return a new pod with its first status, and its labels in selectors that ask for them."""
+    status = {"phase": "Pending", "qosClass": quality_of_service(pod)}
+    spec = _with_label_keys(pod["spec"], pod["metadata"].get("labels") or {})
+    return _with_gated_condition({**pod, "spec": spec, "status": status})
 
 
-def quality_of_service(pod: Object) -> str:
-    """Return Guaranteed, Burstable or BestEffort; the pod must be defaulted and valid."""
-    spec = pod.get("spec") or {}
-    asked, guaranteed = False, True
-    for resources in _asking(spec):
-        requests, limits = _amounts(resources, "requests"), _amounts(resources, "limits")
-        asked = asked or bool(requests or limits)
-        whole = len(limits) == len(_COMPUTE)
-        guaranteed = guaranteed and whole and (requests == limits or not requests)
-    if not asked:
-        return "BestEffort"
-    return "Guaranteed" if guaranteed else "Burstable"
+def _with_label_keys(spec: Tree, labels: dict[str, str]) -> Tree:
+    def narrowed(term: Tree) -> Tree:
+        added = [
+            {"key": key, "operator": operator, "values": [labels[key]]}
+            for operator, keys in (("In", "matchLabelKeys"), ("NotIn", "mismatchLabelKeys"))
+            for key in term.get(keys) or ()
+            if key in labels
+        ]
+        if not added or "labelSelector" not in term:
+            return term
+        selector = term["labelSelector"]
+        expressions = [*selector.get("matchExpressions", ()), *added]
+        return {**term, "labelSelector": {**selector, "matchExpressions": expressions}}
+
+    def terms(side: Tree) -> Tree:
+        side = edited_each(side, _PREFERRED, lambda each: edited(each, "podAffinityTerm", narrowed))
+        return edited_each(side, _REQUIRED, narrowed)
+
+    for side in ("podAffinity", "podAntiAffinity"):
+        spec = edited_at(spec, ("affinity", side), terms)
+    return edited_each(spec, "topologySpreadConstraints", narrowed)
 
 
-def with_gated_condition(pod: Object) -> Object:
+def _with_gated_condition(pod: Object) -> Object:
     """Say in the status that scheduling gates hold the pod back, if any do."""
     if not (pod.get("spec") or {}).get("schedulingGates"):
         return pod
@@ -74,7 +68,7 @@ def only_resources(new: Object, old: Object) -> Object:
             return new
         merged = [_resized(one, other) for one, other in zip(before, after, strict=True)]
         spec = replaced(spec, name, merged) if merged else spec
-    return {**old, "metadata": new["metadata"], "spec": spec}
+    return {**old, "metadata": new["metadata"], "spec": _resized(spec, asked)}
 
 
 def _resized(before: Tree, after: Tree) -> Tree:

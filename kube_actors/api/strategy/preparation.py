@@ -6,18 +6,19 @@ else, and ``metadata.generation`` counts the changes of what was asked for. Thes
 ``PrepareForCreate`` and ``PrepareForUpdate`` strategies of kube-apiserver's registry.
 """
 
-from functools import cache
+from collections.abc import Callable
 from typing import Any
 
-from kube_actors.api.copy_on_write import Tree, dropped, edited, filled, replaced
-from kube_actors.api.data import definitions
-from kube_actors.api.defaults import addresses
+from kube_actors.api.copy_on_write import Tree, dropped, edited, edited_each, filled, only, replaced
+from kube_actors.api.defaults import default_status
 from kube_actors.api.kinds import Kind, Object
 from kube_actors.api.strategy import pods as strategy_pods
+from kube_actors.api.strategy.services import kept_allocations
 
 # Kinds whose generation counts. A custom kind with a status subresource counts too.
 _GENERATION = {
     ("", "Pod"),
+    ("", "PodTemplate"),
     ("", "ReplicationController"),
     ("admissionregistration.k8s.io", "*"),
     ("apiextensions.k8s.io", "*"),
@@ -33,6 +34,7 @@ _GENERATION = {
     ("networking.k8s.io", "IngressClass"),
     ("networking.k8s.io", "NetworkPolicy"),
     ("policy", "PodDisruptionBudget"),
+    ("resource.k8s.io", "DeviceClass"),
     ("resource.k8s.io", "ResourceSlice"),
     ("scheduling.k8s.io", "PriorityClass"),
     ("storage.k8s.io", "CSIDriver"),
@@ -42,9 +44,13 @@ _COUNTED_FIELDS: dict[str, tuple[str, ...]] = {
     "EndpointSlice": ("addressType", "endpoints", "ports", "metadata.labels"),
     "MutatingWebhookConfiguration": ("webhooks",),
     "ValidatingWebhookConfiguration": ("webhooks",),
+    "PodTemplate": ("template",),
     "PriorityClass": (),
 }
 
+
+_TEMPLATE_GENERATION = "deprecated.daemonset.template.generation"
+_SOURCES = (("", "PersistentVolumeClaim"), ("snapshot.storage.k8s.io", "VolumeSnapshot"))
 
 # Kinds whose status endpoint leaves labels, or the whole metadata, as they are stored.
 _LABELS_KEPT = {("apps", "Deployment")}
@@ -64,36 +70,10 @@ def counts_generation(kind: Kind) -> bool:
     return (kind.group, kind.kind) in _GENERATION or (kind.group, "*") in _GENERATION
 
 
-@cache
-def _empty_status(schema: str) -> tuple[tuple[str, int | bool], ...]:
-    # Go writes the numbers and booleans of a status without omitempty even when nothing set them.
-    properties = definitions().get(schema, {}).get("properties", {})
-    name = properties.get("status", {}).get("$ref", "")
-    status = definitions().get(name, {})
-    zeros: dict[str, int | bool] = {"integer": 0, "boolean": False}
-    types = {
-        field: status["properties"][field].get("type", "") for field in status.get("required", ())
-    }
-    return tuple((field, zeros[each]) for field, each in types.items() if each in zeros)
-
-
 def _fresh_status(kind: Kind, obj: Object) -> Object:
     if kind.definition is not None:
         return dropped(obj, "status")
-    status: dict[str, Any] = dict(_empty_status(kind.schema))
-    born: dict[str, dict[str, Any]] = {
-        "Service": {"loadBalancer": {}},
-        "Namespace": {"phase": "Active"},
-        "PersistentVolumeClaim": {"phase": "Pending"},
-        "PersistentVolume": {"phase": "Pending"},
-        "Ingress": {"loadBalancer": {}},
-        "StatefulSet": {"availableReplicas": 0},
-        "PodDisruptionBudget": dict.fromkeys(
-            ("currentHealthy", "desiredHealthy", "disruptionsAllowed", "expectedPods"), 0
-        ),
-    }
-    status.update(born.get(kind.kind, {}))
-    return {**obj, "status": status}
+    return {**obj, "status": default_status(kind, {})}
 
 
 def prepare_for_create(kind: Kind, obj: Object) -> Object:
@@ -110,13 +90,21 @@ def prepare_for_create(kind: Kind, obj: Object) -> Object:
         "selfLink",
         "resourceVersion",
     )
-    if counts_generation(kind):
+    if counts_generation(kind) and kind.kind != "CSIDriver":
         metadata = {**metadata, "generation": 1}
-    obj = replaced(obj, "metadata", metadata)
+    obj = replaced(obj, "metadata", _owned_once(metadata))
     if kind.has_status and not _keeps_status(kind):
         obj = _fresh_status(kind, obj)
     prepare = _CREATE.get((kind.group, kind.kind))
     return prepare(obj) if prepare else obj
+
+
+def _owned_once(metadata: Tree) -> Tree:
+    owners = metadata.get("ownerReferences") or ()
+    if len(owners) < 2:
+        return metadata
+    distinct = {tuple(sorted(each.items())): each for each in owners}
+    return {**metadata, "ownerReferences": list(distinct.values())}
 
 
 def _keeps_status(kind: Kind) -> bool:
@@ -150,13 +138,8 @@ def _job_selector(obj: Object) -> Object:
         spec.get("selector") or {},
         {"matchLabels": {"batch.kubernetes.io/controller-uid": uid}},
     )
-    return {**obj, "spec": {**spec, "template": template, "selector": selector}}
-
-
-def _fresh_pod(obj: Object) -> Object:
-    status = {"phase": "Pending", "qosClass": strategy_pods.quality_of_service(obj)}
-    obj = {**obj, "status": status}
-    return strategy_pods.with_gated_condition(obj)
+    spec = {**spec, "template": template, "selector": selector}
+    return {**obj, "metadata": filled(metadata, {"labels": labels}), "spec": spec}
 
 
 def _stored_versions(obj: Object) -> Object:
@@ -169,10 +152,41 @@ def _stored_versions(obj: Object) -> Object:
     return {**obj, "status": {**status, "storedVersions": [*versions, storage[0]]}}
 
 
-_CREATE = {
+def _template_generation(new: Object, old: Object | None = None) -> Object:
+    """Count the changes of a DaemonSet's template, in the annotation that was a field once."""
+    count = 1
+    if old is not None:
+        said = (old["metadata"].get("annotations") or {}).get(_TEMPLATE_GENERATION, "")
+        changed = new["spec"]["template"] != old["spec"]["template"]
+        count = (int(said) if said.isdecimal() else 1) + changed
+    notes = {**(new["metadata"].get("annotations") or {}), _TEMPLATE_GENERATION: str(count)}
+    return {**new, "metadata": {**new["metadata"], "annotations": notes}}
+
+
+def _data_sources(new: Object, old: Object | None = None) -> Object:
+    """Keep both spellings of a claim's source alike; the older one has two kinds only."""
+    spec = new["spec"]
+    if (spec.get("dataSourceRef") or {}).get("namespace"):
+        spec = dropped(spec, "dataSourceRef")
+    source = spec.get("dataSourceRef", spec.get("dataSource"))
+    if source is None:
+        return replaced(new, "spec", spec)
+    if "dataSourceRef" not in spec and (source.get("apiGroup", ""), source["kind"]) not in _SOURCES:
+        return {**new, "spec": dropped(spec, "dataSource")}
+    return {**new, "spec": filled(spec, {"dataSource": source, "dataSourceRef": source})}
+
+
+def _secret_names(new: Object, old: Object | None = None) -> Object:
+    return edited_each(new, "secrets", lambda each: only(each, "name"))
+
+
+_CREATE: dict[tuple[str, str], Callable[[Object], Object]] = {
+    ("", "PersistentVolumeClaim"): _data_sources,
+    ("", "ServiceAccount"): _secret_names,
+    ("apps", "DaemonSet"): _template_generation,
     ("apiextensions.k8s.io", "CustomResourceDefinition"): _stored_versions,
     ("", "Namespace"): _namespace_finalizer,
-    ("", "Pod"): _fresh_pod,
+    ("", "Pod"): strategy_pods.fresh,
     ("batch", "Job"): _job_selector,
 }
 
@@ -194,7 +208,7 @@ def prepare_for_update(kind: Kind, new: Object, old: Object, subresource: str = 
     if subresource == "finalize":
         # None left is none said.
         kept = dropped(old.get("spec") or {}, "finalizers")
-        spec = {**kept, **_only(new.get("spec") or {}, "finalizers")}
+        spec = {**kept, **only(new.get("spec") or {}, "finalizers")}
         return {**old, "metadata": new["metadata"], "spec": spec}
     if subresource == "ephemeralcontainers":
         new = strategy_pods.only_ephemeral_containers(new, old)
@@ -208,15 +222,11 @@ def prepare_for_update(kind: Kind, new: Object, old: Object, subresource: str = 
     return _with_generation(kind, new, old)
 
 
-def _only(tree: Tree, *keys: str) -> Tree:
-    return {key: tree[key] for key in keys if key in tree}
-
-
 def _kept_metadata(new: Object, old: Object, subresource: str) -> Tree:
     metadata, before = new.get("metadata") or {}, old.get("metadata") or {}
     if subresource == "status":
         owners = "ownerReferences"
-        metadata = {**dropped(metadata, owners), **_only(before, owners)}
+        metadata = {**dropped(metadata, owners), **only(before, owners)}
     # Times are always what is stored. A uid or grace that was contradicted stays: validation
     # then says that it is immutable.
     for key in ("creationTimestamp", "deletionTimestamp"):
@@ -225,24 +235,22 @@ def _kept_metadata(new: Object, old: Object, subresource: str) -> Tree:
     for key in ("uid", "deletionGracePeriodSeconds"):
         if key in before and not metadata.get(key):
             metadata = {**metadata, key: before[key]}
-    metadata = dropped(metadata, "selfLink", "generation")
-    return {**metadata, **_only(before, "generation")}
+    metadata = dropped(_owned_once(metadata), "selfLink", "generation")
+    return {**metadata, **only(before, "generation")}
 
 
 def _status_update(kind: Kind, new: Object, old: Object) -> Object:
     status = new.get("status")
-    if kind.group == "" and kind.kind == "Pod" and isinstance(status, dict):
-        status = addresses(status)
-        qos = (old.get("status") or {}).get("qosClass")
-        if qos:
-            status = filled(status, {"qosClass": qos})
+    if kind.definition is None:
+        kept = only(old.get("status") or {}, "qosClass")
+        status = filled(default_status(kind, status or {}), kept)
     result = {**old, "apiVersion": new.get("apiVersion", old.get("apiVersion"))}
     result["metadata"] = new["metadata"]
     if kind.definition is not None or (kind.group, kind.kind) in _METADATA_KEPT:
-        result["metadata"] = {**old["metadata"], **_only(new["metadata"], "managedFields")}
+        result["metadata"] = {**old["metadata"], **only(new["metadata"], "managedFields")}
     elif (kind.group, kind.kind) in _LABELS_KEPT:
         others = dropped(new["metadata"], "labels")
-        result["metadata"] = {**others, **_only(old["metadata"], "labels")}
+        result["metadata"] = {**others, **only(old["metadata"], "labels")}
     if status is None:
         return dropped(result, "status")
     return {**result, "status": status}
@@ -254,6 +262,8 @@ def _with_generation(kind: Kind, new: Object, old: Object) -> Object:
     generation = (old.get("metadata") or {}).get("generation", 0)
     if _counted(kind, new) != _counted(kind, old):
         generation += 1
+    if not generation:
+        return new
     return edited(new, "metadata", lambda meta: {**meta, "generation": generation})
 
 
@@ -280,68 +290,17 @@ def _kept_finalizers(new: Object, old: Object) -> Object:
     return {**new, "spec": spec}
 
 
-def _kept_cluster_ip(new: Object, old: Object) -> Object:
-    spec, before = new.get("spec") or {}, old.get("spec") or {}
-    spec = _without_fields_of_old_type(spec, before)
-    new = replaced(new, "spec", spec)
-    if spec.get("type") == "ExternalName" or before.get("type") == "ExternalName":
-        return new
-    # An old client that knows nothing of addresses leaves them as they are.
-    if not spec.get("clusterIP") and before.get("clusterIP"):
-        spec = {**spec, **_only(before, "clusterIP", "clusterIPs")}
-    elif spec.get("clusterIPs") == before.get("clusterIPs") and "clusterIP" in before:
-        # A client that knows of one address only: the other field follows it.
-        spec = {**spec, "clusterIPs": [spec["clusterIP"], *(before.get("clusterIPs") or [])[1:]]}
-    elif spec.get("clusterIP") and not spec.get("clusterIPs"):
-        spec = {**spec, "clusterIPs": [spec["clusterIP"]]}
-    return replaced(new, "spec", _kept_node_ports(spec, before))
-
-
-def _without_fields_of_old_type(spec: Tree, before: Tree) -> Tree:
-    """Drop what only the old type had, unless it was changed: then validation refuses it."""
-    outside = {"NodePort", "LoadBalancer"}
-    lost: list[str] = []
-    if before.get("type") != "ExternalName" and spec.get("type") == "ExternalName":
-        lost += ["clusterIP", "clusterIPs", "internalTrafficPolicy"]
-    if before.get("type") in outside and spec.get("type") not in outside:
-        lost += ["externalTrafficPolicy", "healthCheckNodePort"]
-        spec = _without_node_ports(spec, before)
-    if before.get("type") == "LoadBalancer" and spec.get("type") != "LoadBalancer":
-        lost += ["allocateLoadBalancerNodePorts", "loadBalancerClass"]
-    unchanged = [name for name in lost if name in spec and spec[name] == before.get(name)]
-    return dropped(spec, *unchanged)
-
-
-def _without_node_ports(spec: Tree, before: Tree) -> Tree:
-    ports, old_ports = spec.get("ports") or [], before.get("ports") or []
-    if [p.get("nodePort") for p in ports] != [p.get("nodePort") for p in old_ports]:
-        return spec
-    return {**spec, "ports": [dropped(port, "nodePort") for port in ports]} if ports else spec
-
-
-def _kept_node_ports(spec: Tree, before: Tree) -> Tree:
-    outside = {"NodePort", "LoadBalancer"}
-    if spec.get("type") not in outside or before.get("type") not in outside:
-        return spec
-    known = {(p.get("protocol"), p.get("port")): p.get("nodePort") for p in before.get("ports", [])}
-    taken = {port.get("nodePort") for port in spec.get("ports", [])}
-    ports = []
-    for port in spec.get("ports", []):
-        found = known.get((port.get("protocol"), port.get("port")))
-        if not port.get("nodePort") and found and found not in taken:
-            port = {**port, "nodePort": found}
-        ports.append(port)
-    return {**spec, "ports": ports} if ports else spec
-
-
 def _kept_spec(new: Object, old: Object) -> Object:
     return {**new, "spec": old.get("spec") or {}}
 
 
-_UPDATE = {
+_UPDATE: dict[tuple[str, str], Callable[[Object, Object], Object]] = {
+    ("", "PersistentVolumeClaim"): _data_sources,
+    ("", "ServiceAccount"): _secret_names,
+    ("apps", "DaemonSet"): _template_generation,
     ("apiextensions.k8s.io", "CustomResourceDefinition"): lambda new, old: _stored_versions(new),
     ("", "Namespace"): _kept_finalizers,
-    ("", "Service"): _kept_cluster_ip,
+    ("", "Service"): kept_allocations,
     ("certificates.k8s.io", "CertificateSigningRequest"): _kept_spec,
 }
 

@@ -4,15 +4,14 @@ Validation never raises and never changes anything: it returns causes, and an em
 valid. A kind is one small function in the file of its family; ``objects`` finds it.
 """
 
-from kube_actors.api.validation.custom import at_path, warnings_on_write
+from kube_actors.api.validation.custom import at_path
 from kube_actors.api.validation.limits import is_extended, is_native
 from kube_actors.api.validation.metadata import annotations as metadata_annotations
 from kube_actors.api.validation.metadata import labels as metadata_labels
-from kube_actors.api.validation.numbers import amount_of
 from kube_actors.api.validation.objects import validate_create, validate_update
+from kube_actors.api.validation.warnings import warnings_on_write
 
 __all__ = [
-    "amount_of",
     "at_path",
     "is_extended",
     "is_native",

@@ -5,6 +5,7 @@ Namespaces, nodes, priorities, leases and events.
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause
+from kube_actors.api.validation.metadata import known_finalizer, labels
 from kube_actors.api.validation.numbers import (
     NOT_NEGATIVE,
     Causes,
@@ -12,9 +13,10 @@ from kube_actors.api.validation.numbers import (
     not_negative,
     one_of,
     quantity,
+    repeated,
     unchanged,
 )
-from kube_actors.api.validation.pods import taints
+from kube_actors.api.validation.pods import resources, taints, tolerations
 
 _USER_PRIORITY_MAX = 1000000000
 _SYSTEM_PRIORITIES = {
@@ -28,13 +30,15 @@ def namespace(obj: Tree) -> Causes:
     for finalizer in (obj.get("spec") or {}).get("finalizers") or ():
         for fault in names.qualified_name(finalizer):
             yield Cause.invalid("spec.finalizers", finalizer, fault)
+        yield from known_finalizer(finalizer, "spec.finalizers")
 
 
 def node(obj: Tree) -> Causes:
     """Apply ``ValidateNode``: taints, pod CIDRs, and amounts that are not negative."""
     spec = obj.get("spec") or {}
     if "taints" in spec:
-        yield from taints(spec["taints"], "spec.taints")
+        # They were an annotation once, and Kubernetes still names that place.
+        yield from taints(spec["taints"], "metadata.taints")
     for index, block in enumerate(spec.get("podCIDRs") or ()):
         for fault in names.cidr(block):
             yield Cause.invalid(f"spec.podCIDRs[{index}]", block, fault)
@@ -45,7 +49,7 @@ def node(obj: Tree) -> Causes:
     status = obj.get("status") or {}
     for side in ("capacity", "allocatable"):
         for name, amount in (status.get(side) or {}).items():
-            yield from quantity(amount, f"status.{side}[{name}]")
+            yield from quantity(amount, f"status.{side}.{name}")
 
 
 def node_update(new: Tree, old: Tree) -> Causes:
@@ -58,6 +62,8 @@ def node_update(new: Tree, old: Tree) -> Causes:
     if before.get("providerID") and before["providerID"] != spec.get("providerID"):
         detail = 'node updates may not change providerID except from "" to valid'
         yield Cause.forbidden("spec.providerID", detail)
+    if spec.get("externalID") != before.get("externalID"):
+        yield Cause.forbidden("spec.externalID", "may not be updated")
 
 
 def priority_class(obj: Tree) -> Causes:
@@ -77,7 +83,9 @@ def priority_class(obj: Tree) -> Causes:
     elif value > _USER_PRIORITY_MAX:
         detail = f"maximum allowed value of a user defined priority is {_USER_PRIORITY_MAX}"
         yield Cause.forbidden("value", detail)
-    if obj.get("preemptionPolicy"):
+    if not obj.get("preemptionPolicy"):
+        yield Cause.required("preemptionPolicy")
+    else:
         policies = ("PreemptLowerPriority", "Never")
         if obj["preemptionPolicy"] not in policies:
             yield Cause.not_supported("preemptionPolicy", obj["preemptionPolicy"], policies)
@@ -92,15 +100,13 @@ def priority_class_update(new: Tree, old: Tree) -> Causes:
 
 
 def lease(obj: Tree) -> Causes:
-    """Apply ``ValidateLease``: a duration above zero, and a holder that is named or absent."""
+    """Apply ``ValidateLease``: a duration above zero. Who gives one up leaves an empty holder."""
     spec = obj.get("spec") or {}
     duration, transitions = spec.get("leaseDurationSeconds"), spec.get("leaseTransitions")
     if duration is not None and duration <= 0:
         yield Cause.invalid("spec.leaseDurationSeconds", duration, "must be greater than 0")
     if transitions is not None and transitions < 0:
         yield Cause.invalid("spec.leaseTransitions", transitions, NOT_NEGATIVE)
-    if spec.get("holderIdentity") == "":
-        yield Cause.required("spec.holderIdentity", "must not be empty")
 
 
 def event(obj: Tree) -> Causes:
@@ -115,10 +121,17 @@ def event(obj: Tree) -> Causes:
 
 
 def runtime_class(obj: Tree) -> Causes:
-    """Apply ``ValidateRuntimeClass``: the handler is a DNS label."""
+    """Apply ``ValidateRuntimeClass``: a DNS label, and what pods could say themselves."""
     handler = obj.get("handler") or ""
     for fault in names.dns1123_label(handler):
         yield Cause.invalid("handler", handler, fault)
+    yield from resources({"limits": (obj.get("overhead") or {}).get("podFixed")}, "overhead")
+    scheduling = obj.get("scheduling") or {}
+    yield from labels(scheduling.get("nodeSelector") or {}, "scheduling.nodeSelector")
+    tolerated = scheduling.get("tolerations") or []
+    yield from tolerations(tolerated, "scheduling.tolerations.tolerations")
+    for index in repeated(tuple(sorted(each.items())) for each in tolerated):
+        yield Cause.duplicate(f"scheduling.tolerations[{index}]", tolerated[index])
 
 
 def runtime_class_update(new: Tree, old: Tree) -> Causes:

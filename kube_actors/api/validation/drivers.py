@@ -1,16 +1,21 @@
-"""Checks of what drivers register: storage and devices."""
+"""Checks of what drivers of storage register."""
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause
 from kube_actors.api.validation.numbers import (
     Causes,
     Tree,
+    driver_name,
+    each_at,
+    named,
     not_negative,
+    once,
     one_of,
     quantity,
-    required,
+    repeated,
     unchanged,
 )
+from kube_actors.api.validation.pods import token_lifetime
 
 _DRIVER_NAME_MAX = 63
 
@@ -18,16 +23,6 @@ _DRIVER_NAME_MAX = 63
 def _spec(obj: Tree) -> Tree:
     found: Tree = obj.get("spec") or {}
     return found
-
-
-def _driver_name(name: str, path: str) -> Causes:
-    if not name:
-        yield Cause.required(path)
-        return
-    if len(name) > _DRIVER_NAME_MAX:
-        yield Cause.too_long(path, _DRIVER_NAME_MAX)
-    for fault in names.dns1123_subdomain(name.lower()):
-        yield Cause.invalid(path, name, fault)
 
 
 def csi_driver(obj: Tree) -> Causes:
@@ -42,7 +37,14 @@ def csi_driver(obj: Tree) -> Causes:
     for mode in spec.get("volumeLifecycleModes") or ():
         if mode not in ("Ephemeral", "Persistent"):
             path = "spec.volumeLifecycleModes"
-            yield Cause.not_supported(path, mode, ("Ephemeral", "Persistent"))
+            yield Cause.not_supported(path, mode, ("Persistent", "Ephemeral"))
+    yield from once(spec.get("tokenRequests"), "spec.tokenRequests", "audience")
+    for request, here in each_at(spec, "tokenRequests", "spec"):
+        yield from token_lifetime(request, here)
+    period_s = spec.get("nodeAllocatableUpdatePeriodSeconds", 10)
+    if period_s < 10:
+        detail = "must be greater than or equal to 10 seconds"
+        yield Cause.invalid("spec.nodeAllocatableUpdatePeriodSeconds", period_s, detail)
 
 
 def csi_driver_update(new: Tree, old: Tree) -> Causes:
@@ -56,13 +58,27 @@ def csi_node(obj: Tree) -> Causes:
     seen: set[str] = set()
     for index, driver in enumerate(_spec(obj).get("drivers") or ()):
         here, name = f"spec.drivers[{index}]", driver.get("name") or ""
-        yield from _driver_name(name, f"{here}.name")
+        yield from driver_name(name, f"{here}.name")
         if not driver.get("nodeID"):
             yield Cause.required(f"{here}.nodeID")
         if name in seen:
             yield Cause.duplicate(f"{here}.name", name)
         seen.add(name)
         yield from not_negative(driver.get("allocatable") or {}, "count", f"{here}.allocatable")
+        keys = driver.get("topologyKeys") or []
+        for key in keys:
+            yield from named(key, here, names.qualified_name)
+        yield from (Cause.duplicate(here, keys[at]) for at in repeated(keys))
+
+
+def csi_node_update(new: Tree, old: Tree) -> Causes:
+    """Apply ``ValidateCSINodeUpdate``: of a driver that stays only what it can take changes."""
+    before = {each["name"]: each for each in _spec(old).get("drivers") or ()}
+    for index, driver in enumerate(_spec(new).get("drivers") or ()):
+        for key in ("nodeID", "topologyKeys") if driver["name"] in before else ():
+            yield from unchanged(
+                driver.get(key), before[driver["name"]].get(key), f"spec.drivers[{index}].{key}"
+            )
 
 
 def storage_capacity(obj: Tree) -> Causes:
@@ -83,22 +99,23 @@ def storage_capacity_update(new: Tree, old: Tree) -> Causes:
 def attachment(obj: Tree) -> Causes:
     """Apply ``ValidateVolumeAttachment``: exactly one source, by name or inline."""
     spec = _spec(obj)
-    yield from _driver_name(spec.get("attacher") or "", "spec.attacher")
+    yield from driver_name(spec.get("attacher") or "", "spec.attacher")
     source = spec.get("source") or {}
     name, inline = source.get("persistentVolumeName"), source.get("inlineVolumeSpec")
     if (name is None) == (inline is None):
         detail = "must specify exactly one of inlineVolumeSpec and persistentVolumeName"
-        yield Cause.required("spec.source", detail)
+        yield (Cause.required if name is None else Cause.forbidden)("spec.source", detail)
     elif name == "":
         detail = "must specify non empty persistentVolumeName"
         yield Cause.required("spec.source.persistentVolumeName", detail)
+    yield from named(name, "spec.source.persistentVolumeName", names.dns1123_subdomain)
     for fault in names.dns1123_subdomain(spec.get("nodeName") or ""):
         yield Cause.invalid("spec.nodeName", spec.get("nodeName") or "", fault)
 
 
 def attributes_class(obj: Tree) -> Causes:
     """Apply ``ValidateVolumeAttributesClass`` to the driver's name."""
-    yield from _driver_name(obj.get("driverName") or "", "driverName")
+    yield from driver_name(obj.get("driverName") or "", "driverName")
 
 
 def attributes_class_update(new: Tree, old: Tree) -> Causes:
@@ -111,23 +128,3 @@ def attributes_class_update(new: Tree, old: Tree) -> Causes:
 def spec_update(new: Tree, old: Tree) -> Causes:
     """Refuse any change of a spec that is settled for good."""
     yield from unchanged(_spec(new), _spec(old), "spec")
-
-
-def resource_slice(obj: Tree) -> Causes:
-    """Apply ``ValidateResourceSlice`` to driver and pool; devices are not checked."""
-    spec = _spec(obj)
-    yield from _driver_name(spec.get("driver") or "", "spec.driver")
-    pool = spec.get("pool") or {}
-    yield from required(pool, ("name",), "spec.pool")
-    if (pool.get("resourceSliceCount") or 0) <= 0:
-        count = pool.get("resourceSliceCount") or 0
-        yield Cause.invalid("spec.pool.resourceSliceCount", count, "must be greater than zero")
-
-
-def resource_slice_update(new: Tree, old: Tree) -> Causes:
-    """Apply ``ValidateResourceSliceUpdate``: pool, driver and node stay."""
-    spec, before = _spec(new), _spec(old)
-    pools = ((spec.get("pool") or {}).get("name"), (before.get("pool") or {}).get("name"))
-    yield from unchanged(*pools, "spec.pool.name")
-    for key in ("driver", "nodeName"):
-        yield from unchanged(spec.get(key), before.get(key), f"spec.{key}")

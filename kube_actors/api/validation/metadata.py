@@ -39,6 +39,10 @@ _RULES: dict[tuple[str, str], NameRules] = {
     ("", "Namespace"): _dns(names.dns1123_label),
     ("", "Service"): _dns(names.dns1035_label),
     ("apiregistration.k8s.io", "APIService"): _SEGMENT,
+    ("apps", "StatefulSet"): _dns(names.dns1123_label),
+    ("certificates.k8s.io", "CertificateSigningRequest"): _SEGMENT,
+    ("policy", "PodDisruptionBudget"): _SEGMENT,
+    ("", "Event"): _SEGMENT,
     ("networking.k8s.io", "IPAddress"): _ADDRESS,
     ("rbac.authorization.k8s.io", "Role"): _SEGMENT,
     ("rbac.authorization.k8s.io", "RoleBinding"): _SEGMENT,
@@ -173,9 +177,14 @@ def _finalizers(finalizers: list[str]) -> Causes:
 def known_finalizers(metadata: Tree) -> Causes:
     """Check that a built-in kind's finalizers are Kubernetes' own or say whose they are."""
     for index, finalizer in enumerate(metadata.get("finalizers") or ()):
-        if "/" not in finalizer and finalizer not in _STANDARD_FINALIZERS:
-            detail = "name is neither a standard finalizer name nor is it fully qualified"
-            yield Cause.invalid(f"metadata.finalizers[{index}]", finalizer, detail)
+        yield from known_finalizer(finalizer, f"metadata.finalizers[{index}]")
+
+
+def known_finalizer(finalizer: str, path: str) -> Causes:
+    """Check one of them."""
+    if "/" not in finalizer and finalizer not in _STANDARD_FINALIZERS:
+        detail = "name is neither a standard finalizer name nor is it fully qualified"
+        yield Cause.invalid(path, finalizer, detail)
 
 
 def label_selector(selector: Tree, path: str) -> Causes:

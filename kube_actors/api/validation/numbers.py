@@ -1,12 +1,11 @@
-"""Checks of numbers, percentages and quantities that many kinds have in common."""
+"""Checks of numbers, quantities, names and lists that many kinds have in common."""
 
-from collections.abc import Iterator
-from functools import lru_cache
+from collections.abc import Hashable, Iterable, Iterator
 from typing import Any
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause
-from kube_actors.api.quantities import MalformedQuantity, Quantity, parse_quantity
+from kube_actors.api.quantities import MalformedQuantity, Quantity, amount_of
 
 Tree = dict[str, Any]
 Causes = Iterator[Cause]
@@ -33,6 +32,43 @@ def within(tree: Tree, key: str, path: str, low: int, high: int) -> Causes:
     value = tree.get(key)
     if value is not None and not low <= value <= high:
         yield Cause.invalid(f"{path}.{key}", value, names.out_of_range(low, high))
+
+
+def named(value: str | None, path: str, rule: names.NameRule, *, required: bool = False) -> Causes:
+    """Check a name, if it is there; an empty one that is ``required`` is missing, not wrong."""
+    if required and not value:
+        yield Cause.required(path)
+    elif value is not None:
+        for fault in rule(value):
+            yield Cause.invalid(path, value, fault)
+
+
+def each_at(tree: Tree, key: str, path: str) -> Iterator[tuple[Any, str]]:
+    """Give the items of a list, if it is there, with their paths; ``path`` is the tree's."""
+    for index, item in enumerate(tree.get(key) or ()):
+        yield item, f"{path}.{key}[{index}]"
+
+
+def repeated(values: Iterable[Hashable]) -> Iterator[int]:
+    """Give the places of the values that came before."""
+    seen: set[Hashable] = set()
+    for index, value in enumerate(values):
+        if value in seen:
+            yield index
+        seen.add(value)
+
+
+def once(items: list[Any] | None, path: str, key: str = "") -> Causes:
+    """Check that no item of a list comes twice, or no value of their field ``key``."""
+    values = [each.get(key) if key else each for each in items or ()]
+    for index in repeated(values):
+        yield Cause.duplicate(f"{path}[{index}]{key and '.'}{key}", values[index])
+
+
+def at_most(tree: Tree, key: str, path: str, most: int) -> Causes:
+    """Check the length of a list; ``path`` is the tree's."""
+    if len(tree.get(key) or ()) > most:
+        yield Cause.too_many(f"{path}.{key}", len(tree[key]), most)
 
 
 def port(value: Any, path: str) -> Causes:
@@ -73,16 +109,6 @@ def no_more_than_all(value: Any, path: str) -> Causes:
         yield Cause.invalid(path, value, "must not be greater than 100%")
 
 
-# The same few amounts are written in every pod, and parsing is what costs.
-@lru_cache(maxsize=8192)
-def amount_of(value: str | int | float) -> Quantity | MalformedQuantity:
-    """Return the amount, or why it is none."""
-    try:
-        return parse_quantity(value)
-    except MalformedQuantity as error:
-        return error
-
-
 def quantity(value: Any, path: str) -> Causes:
     """Check that an amount is not negative."""
     amount = amount_of(value)
@@ -92,15 +118,31 @@ def quantity(value: Any, path: str) -> Causes:
         yield Cause.invalid(path, value, NOT_NEGATIVE)
 
 
+def positive(value: Any, path: str, detail: str = POSITIVE) -> Causes:
+    """Check that an amount, if it is there, is more than nothing."""
+    amount = None if value is None else amount_of(value)
+    if isinstance(amount, Quantity) and amount.nano <= 0:
+        yield Cause.invalid(path, value, detail)
+
+
+def driver_name(name: str, path: str) -> Causes:
+    """Check the name of a driver of storage or of devices."""
+    if not name:
+        yield Cause.required(path)
+    if len(name) > names.LABEL_MAX:
+        yield Cause.too_long(path, names.LABEL_MAX)
+    for fault in names.dns1123_subdomain(name.lower()):
+        yield Cause.invalid(path, name, fault)
+
+
 def one_of(
     tree: Tree, key: str, path: str, allowed: tuple[str, ...], *, required: bool = False
 ) -> Causes:
     """Check an enumeration; ``allowed`` is in the order that the message lists."""
     value = tree.get(key)
-    if value is None or value == "":
-        if required:
-            yield Cause.required(f"{path}.{key}")
-    elif value not in allowed:
+    if required and not value:
+        yield Cause.required(f"{path}.{key}")
+    elif value is not None and value not in allowed:
         yield Cause.not_supported(f"{path}.{key}", value, allowed)
 
 

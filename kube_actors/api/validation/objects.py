@@ -14,11 +14,13 @@ from kube_actors.api.validation import (
     batch,
     cluster,
     configuration,
+    devices,
     drivers,
     flow_control,
     limits,
     registrations,
     scaling,
+    statuses,
     storage,
     workloads,
 )
@@ -91,7 +93,10 @@ _CHECKS: dict[tuple[str, str], _Check] = {
     ("networking.k8s.io", "ServiceCIDR"): addresses.service_cidr,
     ("node.k8s.io", "RuntimeClass"): cluster.runtime_class,
     ("policy", "PodDisruptionBudget"): scaling.disruption_budget,
-    ("resource.k8s.io", "ResourceSlice"): drivers.resource_slice,
+    ("resource.k8s.io", "DeviceClass"): devices.device_class,
+    ("resource.k8s.io", "ResourceClaim"): devices.claim,
+    ("resource.k8s.io", "ResourceClaimTemplate"): devices.claim_template,
+    ("resource.k8s.io", "ResourceSlice"): devices.resource_slice,
     (_RBAC, "ClusterRole"): access.cluster_role,
     (_RBAC, "ClusterRoleBinding"): access.cluster_role_binding,
     (_RBAC, "Role"): access.role,
@@ -129,19 +134,22 @@ _UPDATES: dict[tuple[str, str], _UpdateCheck] = {
     ("node.k8s.io", "RuntimeClass"): cluster.runtime_class_update,
     ("resource.k8s.io", "ResourceClaim"): drivers.spec_update,
     ("resource.k8s.io", "ResourceClaimTemplate"): drivers.spec_update,
-    ("resource.k8s.io", "ResourceSlice"): drivers.resource_slice_update,
+    ("resource.k8s.io", "ResourceSlice"): devices.resource_slice_update,
     (_RBAC, "ClusterRoleBinding"): access.binding_update,
     (_RBAC, "RoleBinding"): access.binding_update,
     ("scheduling.k8s.io", "PriorityClass"): cluster.priority_class_update,
     ("storage.k8s.io", "CSIDriver"): drivers.csi_driver_update,
+    ("storage.k8s.io", "CSINode"): drivers.csi_node_update,
     ("storage.k8s.io", "CSIStorageCapacity"): drivers.storage_capacity_update,
     ("storage.k8s.io", "StorageClass"): storage.storage_class_update,
     ("storage.k8s.io", "VolumeAttachment"): drivers.spec_update,
     ("storage.k8s.io", "VolumeAttributesClass"): drivers.attributes_class_update,
 }
-# A stored pod is checked again only where an update touches it, and a claim never is: both may
-# have been valid by an older rule. A definition's update checks all of it by itself.
-_NOT_RECHECKED = {("", "Pod"), ("", "PersistentVolumeClaim"), ("", "Event")} | {
+# A stored pod is checked again only where an update touches it: it may have been valid by an older
+# rule. A definition's update checks all of it by itself.
+_NOT_RECHECKED = {
+    ("", "Pod"),
+    ("", "Event"),
     ("events.k8s.io", "Event"),
     ("apiextensions.k8s.io", "CustomResourceDefinition"),
 }
@@ -149,8 +157,22 @@ _SUBRESOURCES: dict[tuple[str, str, str], _UpdateCheck] = {
     ("apiextensions.k8s.io", "CustomResourceDefinition", "status"): definition_status,
     ("", "Pod", "status"): pod_updates.pod_status_update,
     ("", "Pod", "ephemeralcontainers"): pod_updates.ephemeral_containers_update,
-    ("", "Pod", "resize"): lambda new, old: pods.pod(new),
+    ("", "Pod", "resize"): pod_updates.resize_update,
     ("", "ResourceQuota", "status"): limits.resource_quota_status_update,
+    ("", "Namespace", "status"): statuses.namespace,
+    ("", "Node", "status"): statuses.machine,
+    ("", "PersistentVolumeClaim", "status"): statuses.claim,
+    ("", "ReplicationController", "status"): statuses.replicas,
+    ("", "Service", "status"): statuses.load_balancer,
+    ("apps", "DaemonSet", "status"): statuses.counts,
+    ("apps", "Deployment", "status"): statuses.replicas,
+    ("apps", "ReplicaSet", "status"): statuses.replicas,
+    ("apps", "StatefulSet", "status"): statuses.replicas,
+    ("autoscaling", "HorizontalPodAutoscaler", "status"): statuses.autoscaler,
+    ("batch", "Job", "status"): batch.job_status,
+    ("networking.k8s.io", "Ingress", "status"): statuses.load_balancer,
+    ("policy", "PodDisruptionBudget", "status"): statuses.disruption_budget,
+    ("resource.k8s.io", "ResourceClaim", "status"): devices.claim_status,
 }
 
 

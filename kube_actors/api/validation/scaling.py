@@ -2,23 +2,45 @@
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause
+from kube_actors.api.validation.limits import container_name
 from kube_actors.api.validation.metadata import label_selector
 from kube_actors.api.validation.numbers import (
     Causes,
     Tree,
     count_or_percent,
+    named,
     no_more_than_all,
     one_of,
+    positive,
+    quantity,
+    required,
 )
 
 _METRICS = {
-    "ContainerResource": "containerResource",
-    "External": "external",
     "Object": "object",
+    "External": "external",
     "Pods": "pods",
     "Resource": "resource",
+    "ContainerResource": "containerResource",
 }
-_POLICIES = ("Max", "Min", "Disabled")
+_OF_RESOURCES = (
+    ("averageUtilization", "averageValue"),
+    "must set either a target raw value or a target utilization",
+    "may not set both a target raw value and a target utilization",
+)
+# By source: what its target may say, and what is told when it says neither, or both.
+_TARGETS = {
+    "object": (("averageValue", "value"), "must set either a target value or averageValue", ""),
+    "external": (
+        ("averageValue", "value"),
+        "must set either a target value for metric or a per-pod target",
+        "may not set both a target value for metric and a per-pod target",
+    ),
+    "pods": (("averageValue",), "must specify a positive target averageValue", ""),
+    "resource": _OF_RESOURCES,
+    "containerResource": _OF_RESOURCES,
+}
+_POLICIES = ("Disabled", "Max", "Min")
 _PERIOD_MAX_S, _WINDOW_MAX_S = 1800, 3600
 
 
@@ -34,13 +56,13 @@ def autoscaler(obj: Tree) -> Causes:
     if least is not None and most < least:
         detail = "must be greater than or equal to `minReplicas`"
         yield Cause.invalid("spec.maxReplicas", most, detail)
-    target = spec.get("scaleTargetRef") or {}
-    for key in ("kind", "name"):
-        if not target.get(key):
-            yield Cause.required(f"spec.scaleTargetRef.{key}")
-        else:
-            for fault in names.path_segment(target[key]):
-                yield Cause.invalid(f"spec.scaleTargetRef.{key}", target[key], fault)
+    target = spec["scaleTargetRef"]
+    yield from _reference(target, "spec.scaleTargetRef")
+    version = target.get("apiVersion", "")
+    if "/" not in version and target["kind"] != "ReplicationController":
+        yield Cause.invalid(
+            "spec.scaleTargetRef.apiVersion", version, "apiVersion must specify API group"
+        )
     for index, metric in enumerate(spec.get("metrics") or ()):
         yield from _metric(metric, f"spec.metrics[{index}]")
     for key in ("scaleUp", "scaleDown"):
@@ -49,28 +71,66 @@ def autoscaler(obj: Tree) -> Causes:
             yield from _rules(rules, f"spec.behavior.{key}")
 
 
+def _reference(reference: Tree, path: str) -> Causes:
+    for key in ("kind", "name"):
+        yield from named(reference[key], f"{path}.{key}", names.path_segment, required=True)
+    version = reference.get("apiVersion", "")
+    if version.count("/") > 1:
+        yield Cause.invalid(
+            f"{path}.apiVersion", version, f"unexpected GroupVersion string: {version}"
+        )
+
+
 def _metric(metric: Tree, path: str) -> Causes:
-    kind = metric.get("type")
-    if not kind:
-        yield Cause.required(f"{path}.type", "must specify a metric source type")
-        return
-    if kind not in _METRICS:
-        yield Cause.not_supported(f"{path}.type", kind, tuple(sorted(_METRICS)))
-        return
-    source = _METRICS[kind]
-    if source not in metric:
-        detail = "must populate information for the given metric source"
-        yield Cause.required(f"{path}.{source}", detail)
-        return
-    if source in {"resource", "containerResource"} and not metric[source].get("name"):
-        yield Cause.required(f"{path}.{source}.name", "must specify a resource name")
-    kinds = ("Utilization", "Value", "AverageValue")
-    target = metric[source].get("target") or {}
-    yield from one_of(target, "type", f"{path}.{source}.target", kinds, required=True)
-    percent = target.get("averageUtilization")
-    if percent is not None and percent < 1:
-        here = f"{path}.{source}.target.averageUtilization"
-        yield Cause.invalid(here, percent, "must be greater than 0")
+    yield from required(metric, ("type",), path, "must specify a metric source type")
+    yield from one_of(metric, "type", path, tuple(sorted(_METRICS)))
+    given = [key for key in _METRICS.values() if key in metric]
+    for key in given[:1]:
+        yield from _source(key, metric[key], f"{path}.{key}")
+    wanted = _METRICS.get(metric["type"])
+    if wanted and wanted not in given:
+        yield Cause.required(
+            f"{path}.{wanted}", "must populate information for the given metric source"
+        )
+    for key in given if len(given) > 1 else ():
+        if key != wanted:
+            yield Cause.forbidden(f"{path}.{key}", "must populate the given metric source only")
+
+
+def _source(kind: str, source: Tree, path: str) -> Causes:
+    if "metric" in source:
+        yield from required(
+            source["metric"], ("name",), f"{path}.metric", "must specify a metric name"
+        )
+        yield from named(source["metric"]["name"], f"{path}.metric.name", names.path_segment)
+    else:
+        yield from required(source, ("name",), path, "must specify a resource name")
+    if kind == "object":
+        yield from _reference(source["describedObject"], f"{path}.describedObject")
+    if kind == "containerResource":
+        yield from container_name(source["name"], f"{path}.name") if source["name"] else ()
+        yield from required(source, ("container",), path, "must specify a container")
+        yield from named(source["container"] or None, f"{path}.container", names.dns1123_label)
+    yield from _target(kind, source["target"], f"{path}.target")
+
+
+def _target(kind: str, target: Tree, path: str) -> Causes:
+    yield from required(target, ("type",), path, "must specify a metric target type")
+    if target["type"] not in ("Utilization", "Value", "AverageValue"):
+        yield Cause.invalid(
+            f"{path}.type", target["type"], "must be either Utilization, Value, or AverageValue"
+        )
+    for key in ("value", "averageValue"):
+        yield from positive(target.get(key), f"{path}.{key}", "must be positive")
+    yield from positive(
+        target.get("averageUtilization"), f"{path}.averageUtilization", "must be greater than 0"
+    )
+    fields, neither, both = _TARGETS[kind]
+    given = sum(key in target for key in fields)
+    if not given:
+        yield Cause.required(f"{path}.{fields[0]}", neither)
+    elif given > 1 and both:
+        yield Cause.forbidden(f"{path}.{fields[1]}", both)
 
 
 def _rules(rules: Tree, path: str) -> Causes:
@@ -80,6 +140,7 @@ def _rules(rules: Tree, path: str) -> Causes:
         words = words if window < 0 else f"must be less than or equal to {_WINDOW_MAX_S}"
         yield Cause.invalid(f"{path}.stabilizationWindowSeconds", window, words)
     yield from one_of(rules, "selectPolicy", path, _POLICIES)
+    yield from quantity(rules.get("tolerance", 0), f"{path}.tolerance")
     policies = rules.get("policies") or []
     if not policies:
         yield Cause.required(f"{path}.policies", "must specify at least one Policy")

@@ -2,14 +2,30 @@
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause
-from kube_actors.api.quantities import is_quantity, parse_quantity
-from kube_actors.api.validation.metadata import label_selector
-from kube_actors.api.validation.numbers import Causes, Tree, one_of, quantity, required
-from kube_actors.api.validation.pods import REQUIRED, differences, host_path, node_selector
+from kube_actors.api.quantities import parse_quantity
+from kube_actors.api.validation.numbers import (
+    Causes,
+    Tree,
+    each_at,
+    named,
+    once,
+    one_of,
+    positive,
+    repeated,
+    required,
+    unchanged,
+)
+from kube_actors.api.validation.pods import (
+    VOLUME_MODES,
+    access_modes,
+    claim_spec,
+    differences,
+    node_selector,
+    one_source,
+)
 
-_ACCESS_MODES = ("ReadOnlyMany", "ReadWriteMany", "ReadWriteOnce", "ReadWriteOncePod")
-_VOLUME_MODES = ("Block", "Filesystem")
 _RECLAIM = ("Delete", "Recycle", "Retain")
+_BINDING = ("Immediate", "WaitForFirstConsumer")
 _NOT_SOURCES = {
     "accessModes",
     "capacity",
@@ -27,24 +43,6 @@ _CLAIM_FORBIDDEN = (
 )
 
 
-def _access_modes(spec: Tree, path: str, detail: str) -> Causes:
-    modes = spec.get("accessModes") or []
-    if not modes:
-        yield Cause.required(f"{path}.accessModes", detail)
-    for mode in modes:
-        if mode not in _ACCESS_MODES:
-            yield Cause.not_supported(f"{path}.accessModes", mode, _ACCESS_MODES)
-    if "ReadWriteOncePod" in modes and len(modes) > 1:
-        why = "may not use ReadWriteOncePod with other access modes"
-        yield Cause.forbidden(f"{path}.accessModes", why)
-
-
-def _positive(amount: str, path: str) -> Causes:
-    yield from quantity(amount, path)
-    if is_quantity(amount) and parse_quantity(amount).nano == 0:
-        yield Cause.invalid(path, amount, "must be greater than zero")
-
-
 def _sources(spec: Tree) -> Tree:
     return {key: value for key, value in spec.items() if key not in _NOT_SOURCES}
 
@@ -52,75 +50,68 @@ def _sources(spec: Tree) -> Tree:
 def persistent_volume(obj: Tree) -> Causes:
     """Apply ``ValidatePersistentVolume``: one source, a capacity of storage alone."""
     spec = obj.get("spec") or {}
-    yield from _access_modes(spec, "spec", "")
+    yield from access_modes(spec, "spec", "")
     capacity = spec.get("capacity") or {}
     if not capacity:
         yield Cause.required("spec.capacity")
-    if capacity and set(capacity) != {"storage"}:
-        yield Cause.not_supported("spec.capacity", capacity, ("storage",))
+    if set(capacity) != {"storage"}:
+        yield Cause.not_supported("spec.capacity", capacity or None, ("storage",))
     for name, amount in capacity.items():
-        yield from _positive(amount, f"spec.capacity[{name}]")
+        yield from positive(amount, f"spec.capacity[{name}]")
     policy = "persistentVolumeReclaimPolicy"
     yield from one_of(spec, policy, "spec", _RECLAIM)
-    yield from one_of(spec, "volumeMode", "spec", _VOLUME_MODES)
-    sources = _sources(spec)
-    if not sources:
-        yield Cause.required("spec", "must specify a volume type")
-    for kind in list(sources)[1:]:
-        yield Cause.forbidden(f"spec.{kind}", "may not specify more than 1 volume type")
+    yield from one_of(spec, "volumeMode", "spec", VOLUME_MODES)
+    yield from one_source(spec, _sources(spec), "spec")
+    yield from named(spec.get("storageClassName"), "spec.storageClassName", names.dns1123_subdomain)
+    attributes, here = spec.get("volumeAttributesClassName"), "spec.volumeAttributesClassName"
+    if attributes == "":
+        yield Cause.required(here, "an empty string is disallowed")
+    yield from named(attributes or None, here, names.dns1123_subdomain)
+    if attributes is not None and "csi" not in spec:
+        yield Cause.required("spec.csi", "has to be specified when using volumeAttributesClassName")
     mounted = (spec.get("hostPath") or {}).get("path", "")
     if mounted and not mounted.strip("/") and spec.get(policy) == "Recycle":
         detail = "may not be 'recycle' for a hostPath mount of '/'"
         yield Cause.forbidden(f"spec.{policy}", detail)
-    for kind, source in list(sources.items())[:1]:
-        yield from required(source, REQUIRED.get(kind, ()), f"spec.{kind}")
-        if kind == "hostPath":
-            yield from host_path(source, "spec.hostPath")
-        if kind == "local" and not spec.get("nodeAffinity"):
-            yield Cause.required("spec.nodeAffinity", "Local volume requires node affinity")
+    if "local" in spec and "nodeAffinity" not in spec:
+        yield Cause.required("spec.nodeAffinity", "Local volume requires node affinity")
+    if spec.get("nodeAffinity") == {}:
+        yield Cause.required("spec.nodeAffinity.required", "must specify required node constraints")
     chosen = (spec.get("nodeAffinity") or {}).get("required")
     if chosen is not None:
         yield from node_selector(chosen, "spec.nodeAffinity.required")
 
 
 def persistent_volume_update(new: Tree, old: Tree) -> Causes:
-    """Apply ``ValidatePersistentVolumeUpdate``: source and volume mode stay."""
+    """Apply ``ValidatePersistentVolumeUpdate``: source, volume mode and place stay."""
     after, before = new.get("spec") or {}, old.get("spec") or {}
     if _sources(after) != _sources(before):
         detail = "spec.persistentvolumesource is immutable after creation"
         lines = differences(_sources(before), _sources(after), "spec")
         yield Cause.forbidden("spec.persistentvolumesource", "\n".join([detail, *lines]))
-    if after.get("volumeMode") != before.get("volumeMode"):
-        yield Cause.invalid("spec.volumeMode", after.get("volumeMode"), "field is immutable")
+    yield from unchanged(after.get("volumeMode"), before.get("volumeMode"), "volumeMode")
+    if "nodeAffinity" in before:
+        detail = "field is immutable, except for updating from beta label to GA"
+        yield from unchanged(
+            after.get("nodeAffinity"), before["nodeAffinity"], "nodeAffinity", detail
+        )
 
 
 def claim(obj: Tree) -> Causes:
-    """Apply ``ValidatePersistentVolumeClaim``: access modes and a request above zero."""
-    spec = obj.get("spec") or {}
-    yield from _access_modes(spec, "spec", "at least 1 access mode is required")
-    if "selector" in spec:
-        yield from label_selector(spec["selector"], "spec.selector")
-    requests = (spec.get("resources") or {}).get("requests") or {}
-    if "storage" not in requests:
-        yield Cause.required("spec.resources[storage]")
-    else:
-        yield from _positive(requests["storage"], "spec.resources[storage]")
-    if spec.get("storageClassName"):
-        for fault in names.dns1123_subdomain(spec["storageClassName"]):
-            yield Cause.invalid("spec.storageClassName", spec["storageClassName"], fault)
-    yield from one_of(spec, "volumeMode", "spec", _VOLUME_MODES)
+    """Apply ``ValidatePersistentVolumeClaim``."""
+    return claim_spec(obj["spec"], "spec")
 
 
 def claim_update(new: Tree, old: Tree) -> Causes:
     """Apply ``ValidatePersistentVolumeClaimUpdate``: a bound claim never asks for less."""
     after, before = new.get("spec") or {}, old.get("spec") or {}
-    free = {"volumeAttributesClassName"}
+    free = set()
     # The controller binds a claim by giving it a volume; a bound one may ask for more.
     if not before.get("volumeName"):
         free.add("volumeName")
     bound = (old.get("status") or {}).get("phase") == "Bound"
     if bound:
-        free.add("resources")
+        free |= {"resources", "volumeAttributesClassName"}
     if before.get("storageClassName") is None:
         free.add("storageClassName")
     now = {key: value for key, value in after.items() if key not in free}
@@ -128,35 +119,38 @@ def claim_update(new: Tree, old: Tree) -> Causes:
     if now != was:
         lines = differences(was, now, "spec")
         yield Cause.forbidden("spec", "\n".join([_CLAIM_FORBIDDEN, *lines]))
-    elif bound:
-        yield from _no_less(new, old)
+    yield from _no_less(new, old)
 
 
 def _no_less(new: Tree, old: Tree) -> Causes:
-    asked = ((new["spec"].get("resources") or {}).get("requests") or {}).get("storage")
-    has = ((old.get("status") or {}).get("capacity") or {}).get("storage")
-    if asked and has and parse_quantity(asked) < parse_quantity(has):
+    """A request that was raised in vain may be lowered again, but not to what there is."""
+    asked, was = (_storage(each["spec"]["resources"].get("requests")) for each in (new, old))
+    if asked < was and asked <= _storage((old.get("status") or {}).get("capacity")):
         path = "spec.resources.requests.storage"
         yield Cause.forbidden(path, "field can not be less than status.capacity")
 
 
+def _storage(amounts: Tree | None) -> int:
+    return parse_quantity((amounts or {}).get("storage", 0)).nano
+
+
 def storage_class(obj: Tree) -> Causes:
     """Apply ``ValidateStorageClass``: provisioner, and both policies after defaulting."""
-    provisioner = obj.get("provisioner") or ""
-    if not provisioner:
-        yield Cause.required("provisioner", provisioner)
-    else:
-        for fault in names.qualified_name(provisioner.lower()):
-            yield Cause.invalid("provisioner", provisioner, fault)
-    for key, allowed in (
-        ("reclaimPolicy", ("Delete", "Retain")),
-        ("volumeBindingMode", ("Immediate", "WaitForFirstConsumer")),
-    ):
-        value = obj.get(key)
-        if value and value not in allowed:
-            yield Cause.not_supported(key, value, allowed)
-        elif not value:
-            yield Cause.required(key)
+    yield from named(obj["provisioner"].lower(), "provisioner", names.qualified_name, required=True)
+    if obj["reclaimPolicy"] not in ("", "Delete", "Retain"):
+        yield Cause.not_supported("reclaimPolicy", obj["reclaimPolicy"], ("Delete", "Retain"))
+    if obj["volumeBindingMode"] not in _BINDING:
+        yield Cause.not_supported("volumeBindingMode", obj["volumeBindingMode"], _BINDING)
+    terms = obj.get("allowedTopologies") or ()
+    for index in repeated(map(str, terms)):
+        yield Cause.duplicate(f"allowedTopologies[{index}].matchLabelExpressions", "")
+    for index, term in enumerate(terms):
+        path = f"allowedTopologies[{index}]"
+        yield from once(term.get("matchLabelExpressions"), f"{path}.matchLabelExpressions", "key")
+        for asked, here in each_at(term, "matchLabelExpressions", path):
+            yield from named(asked["key"], f"{here}.key", names.qualified_name)
+            yield from required(asked, ("values",), here)
+            yield from once(asked.get("values"), f"{here}.values")
 
 
 def storage_class_update(new: Tree, old: Tree) -> Causes:

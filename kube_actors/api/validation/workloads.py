@@ -2,12 +2,15 @@
 
 from typing import Any
 
+from kube_actors.api import names
 from kube_actors.api.causes import Cause
-from kube_actors.api.validation.metadata import is_empty_selector, label_selector, labels, selects
+from kube_actors.api.validation.metadata import is_empty_selector, label_selector, selects
 from kube_actors.api.validation.numbers import (
     Causes,
     Tree,
     count_or_percent,
+    each_at,
+    named,
     no_more_than_all,
     none_negative,
     not_negative,
@@ -15,7 +18,7 @@ from kube_actors.api.validation.numbers import (
     percent_of,
     unchanged,
 )
-from kube_actors.api.validation.pods import template
+from kube_actors.api.validation.pods import claim_spec, template
 
 UNMATCHED = "`selector` does not match template `labels`"
 _DEPLOYMENT_NUMBERS = (
@@ -45,12 +48,15 @@ def template_labels(found: Tree | None) -> dict[str, str]:
     return ((found or {}).get("metadata") or {}).get("labels") or {}
 
 
-def _selector(spec: Tree, empty: str) -> Causes:
+def _selector(spec: Tree, empty: str, invalid: str | None = None) -> Causes:
     selector = spec.get("selector")
     if selector is None:
         yield Cause.required("spec.selector")
         return
-    yield from label_selector(selector, "spec.selector")
+    faults = list(label_selector(selector, "spec.selector"))
+    yield from faults
+    if faults and invalid is not None:
+        yield Cause.invalid("spec.selector", selector, invalid)
     if is_empty_selector(selector):
         yield Cause.invalid("spec.selector", selector, empty)
 
@@ -83,14 +89,14 @@ def _numeric(value: Any) -> int:
     percent = percent_of(value)
     if percent is not None:
         return percent
-    return value if isinstance(value, int) else -1
+    return value if isinstance(value, int) else 0
 
 
 def deployment(obj: Tree) -> Causes:
     """Apply ``ValidateDeployment``: the deadline is longer than the time to be available."""
     spec = obj.get("spec") or {}
     yield from not_negative(spec, "replicas", "spec")
-    yield from _selector(spec, "empty selector is invalid for deployment")
+    yield from _selector(spec, "empty selector is invalid for deployment", "invalid label selector")
     yield from _endless_template(spec, "ReplicaSet")
     yield from _deployment_strategy(spec.get("strategy") or {}, "spec.strategy")
     yield from none_negative(spec, _DEPLOYMENT_NUMBERS[1:], "spec")
@@ -107,7 +113,8 @@ def _deployment_strategy(strategy: Tree, path: str) -> Causes:
             detail = "may not be specified when strategy `type` is 'Recreate'"
             yield Cause.forbidden(f"{path}.rollingUpdate", detail)
         return
-    yield from one_of(strategy, "type", path, ("Recreate", "RollingUpdate"))
+    if strategy["type"] != "RollingUpdate":
+        yield Cause.not_supported(path, strategy, ("Recreate", "RollingUpdate"))
     if rolling is None:
         return
     here = f"{path}.rollingUpdate"
@@ -130,7 +137,7 @@ def replica_set(obj: Tree) -> Causes:
     """Apply ``ValidateReplicaSet``; upstream's message speaks of a deployment, so this one does."""
     spec = obj.get("spec") or {}
     yield from none_negative(spec, ("replicas", "minReadySeconds"), "spec")
-    yield from _selector(spec, "empty selector is invalid for deployment")
+    yield from _selector(spec, "empty selector is invalid for deployment", "invalid label selector")
     yield from _endless_template(spec, "ReplicaSet")
 
 
@@ -142,9 +149,8 @@ def replication_controller(obj: Tree) -> Causes:
     if not selector:
         yield Cause.required("spec.selector")
     found = template_labels(spec.get("template"))
-    if selector and any(found.get(key) != value for key, value in selector.items()):
+    if "template" in spec and any(found.get(key) != value for key, value in selector.items()):
         yield Cause.invalid("spec.template.metadata.labels", found, UNMATCHED)
-    yield from labels(selector, "spec.selector")
     unselected: Tree = {"selector": {}, "template": spec.get("template")}
     yield from _endless_template(unselected, "ReplicationController")
 
@@ -156,7 +162,8 @@ def daemon_set(obj: Tree) -> Causes:
     yield from _endless_template(spec, "DaemonSet")
     yield from none_negative(spec, ("minReadySeconds", "revisionHistoryLimit"), "spec")
     strategy = spec.get("updateStrategy") or {}
-    yield from one_of(strategy, "type", "spec.updateStrategy", ("RollingUpdate", "OnDelete"))
+    if strategy["type"] not in ("RollingUpdate", "OnDelete"):
+        yield Cause.not_supported("spec.updateStrategy", strategy, ("RollingUpdate", "OnDelete"))
     if strategy.get("type") == "RollingUpdate":
         rolling = strategy.get("rollingUpdate")
         here = "spec.updateStrategy.rollingUpdate"
@@ -195,12 +202,16 @@ def stateful_set(obj: Tree) -> Causes:
     for key in ("whenDeleted", "whenScaled"):
         here = "spec.persistentVolumeClaimRetentionPolicy"
         yield from one_of(retention, key, here, ("Retain", "Delete"))
-    yield from none_negative(spec, ("replicas", "minReadySeconds", "revisionHistoryLimit"), "spec")
+    yield from none_negative(spec, ("replicas", "minReadySeconds"), "spec")
+    yield from named(spec["serviceName"] or None, "spec.serviceName", names.dns1123_label)
+    for claim, here in each_at(spec, "volumeClaimTemplates", "spec"):
+        yield from claim_spec(claim["spec"], f"{here}.spec")
     yield from not_negative(spec.get("ordinals") or {}, "start", "spec.ordinals")
-    yield from _selector(spec, "empty selector is invalid for statefulset")
+    yield from _selector(spec, "empty selector is invalid for statefulset", "")
+    claimed = (each["metadata"].get("name", "") for each in spec.get("volumeClaimTemplates") or ())
     claims = [
-        {"name": (each.get("metadata") or {}).get("name", ""), "emptyDir": {}}
-        for each in spec.get("volumeClaimTemplates") or ()
+        {"name": name, "persistentVolumeClaim": {"claimName": name}}
+        for name in dict.fromkeys(claimed)
     ]
     yield from _endless_template(_with_claims(spec, claims), "StatefulSet")
 
@@ -228,9 +239,11 @@ def _stateful_strategy(strategy: Tree) -> Causes:
     elif kind == "RollingUpdate":
         yield from not_negative(rolling or {}, "partition", f"{path}.rollingUpdate")
         if rolling and "maxUnavailable" in rolling:
-            yield from count_or_percent(
-                rolling["maxUnavailable"], f"{path}.rollingUpdate.maxUnavailable"
-            )
+            most, here = rolling["maxUnavailable"], f"{path}.rollingUpdate.maxUnavailable"
+            yield from count_or_percent(most, here)
+            if _numeric(most) == 0:
+                yield Cause.invalid(here, most, "cannot be 0")
+            yield from no_more_than_all(most, here)
     else:
         detail = "must be 'RollingUpdate' or 'OnDelete'"
         yield Cause.invalid(path, strategy, detail)

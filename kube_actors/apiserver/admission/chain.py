@@ -12,6 +12,7 @@ import attrs
 
 from kube_actors.api import Kind, Object
 from kube_actors.apiserver.admission import (
+    admin_access,
     certificates,
     limit_ranger,
     namespace_lifecycle,
@@ -118,6 +119,10 @@ def _certificate_subject(admission: Admission, obj: Object) -> None:
     certificates.admit(admission.user, admission.kind, obj)
 
 
+def _admin_access(admission: Admission, obj: Object) -> None:
+    admin_access.admit(admission.cache, admission.kind, admission.namespace, obj, admission.old)
+
+
 _PODS, _CLAIMS, _CLASSES = "pods", "persistentvolumeclaims", "priorityclasses.scheduling.k8s.io"
 _REQUESTS = "certificatesigningrequests.certificates.k8s.io"
 CHAIN: tuple[Plugin, ...] = (
@@ -134,6 +139,9 @@ CHAIN: tuple[Plugin, ...] = (
     Plugin("StorageObjectInUseProtection", _volume_protection, "persistentvolumes"),
     Plugin("RuntimeClass", _runtime_class, _PODS),
     Plugin("CertificateSubjectRestriction", _certificate_subject, _REQUESTS),
+    # Upstream's registry asks this, not a plugin.
+    Plugin("DRAAdminAccess", _admin_access, "resourceclaims.resource.k8s.io", updates=("status",)),
+    Plugin("DRAAdminAccess", _admin_access, "resourceclaimtemplates.resource.k8s.io"),
 )
 
 

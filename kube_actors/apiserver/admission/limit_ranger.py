@@ -8,8 +8,7 @@ Source: ``plugin/pkg/admission/limitranger``.
 from collections.abc import Iterator
 from typing import Any
 
-from kube_actors.api import Kind, Object, aggregate, errors
-from kube_actors.api.quotas import Amounts, amounts, pod_amounts
+from kube_actors.api import Amounts, Kind, Object, aggregate, errors, pod_amounts, read_amounts
 from kube_actors.apiserver.cache import WatchCache
 
 ANNOTATION = "kubernetes.io/limit-ranger"
@@ -93,7 +92,7 @@ def _of_pod(limit: dict[str, Any], pod: Object) -> Iterator[str]:
             for container in spec.get(field) or ():
                 given = container.get("resources") or {}
                 yield from _bounds(
-                    limit, amounts(given.get("requests")), amounts(given.get("limits"))
+                    limit, read_amounts(given.get("requests")), read_amounts(given.get("limits"))
                 )
     elif limit["type"] == "Pod":
         yield from _bounds(limit, pod_amounts(spec, "requests"), pod_amounts(spec, "limits"))
@@ -101,9 +100,9 @@ def _of_pod(limit: dict[str, Any], pod: Object) -> Iterator[str]:
 
 def _of_claim(limit: dict[str, Any], claim: Object) -> Iterator[str]:
     if limit["type"] == "PersistentVolumeClaim":
-        requests = amounts((claim["spec"].get("resources") or {}).get("requests"))
+        requests = read_amounts((claim["spec"].get("resources") or {}).get("requests"))
         yield from _least(limit, requests, {})
-        for name, most in amounts(limit.get("max")).items():
+        for name, most in read_amounts(limit.get("max")).items():
             about = f"maximum {name} usage per {limit['type']} is {most}"
             if name not in requests:
                 yield f"{about}.  No request is specified"
@@ -118,7 +117,7 @@ def _bounds(limit: dict[str, Any], requests: Amounts, limits: Amounts) -> Iterat
 
 
 def _least(limit: dict[str, Any], requests: Amounts, limits: Amounts) -> Iterator[str]:
-    for name, least in amounts(limit.get("min")).items():
+    for name, least in read_amounts(limit.get("min")).items():
         about = f"minimum {name} usage per {limit['type']} is {least}"
         if name not in requests:
             yield f"{about}.  No request is specified"
@@ -129,7 +128,7 @@ def _least(limit: dict[str, Any], requests: Amounts, limits: Amounts) -> Iterato
 
 
 def _most(limit: dict[str, Any], requests: Amounts, limits: Amounts) -> Iterator[str]:
-    for name, most in amounts(limit.get("max")).items():
+    for name, most in read_amounts(limit.get("max")).items():
         about = f"maximum {name} usage per {limit['type']} is {most}"
         if name not in limits:
             yield f"{about}.  No limit is specified"
@@ -140,7 +139,7 @@ def _most(limit: dict[str, Any], requests: Amounts, limits: Amounts) -> Iterator
 
 
 def _ratio(limit: dict[str, Any], requests: Amounts, limits: Amounts) -> Iterator[str]:
-    for name, most in amounts(limit.get("maxLimitRequestRatio")).items():
+    for name, most in read_amounts(limit.get("maxLimitRequestRatio")).items():
         about = f"{name} max limit to request ratio per {limit['type']} is {most}"
         if not requests.get(name):
             yield f"{about}, but no request is specified or request is 0"

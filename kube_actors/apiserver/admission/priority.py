@@ -27,7 +27,7 @@ def admit(cache: WatchCache, pod: Object) -> None:
             f"{value} from the given PriorityClass name",
         )
     asked = spec.get("preemptionPolicy")
-    if asked and asked != policy:
+    if asked is not None and asked != policy:
         raise errors.forbidden(
             _PODS,
             name,

@@ -77,7 +77,7 @@ def _ips(spec: dict[str, Any]) -> list[str]:
 
 def _ports(spec: dict[str, Any]) -> list[int]:
     found = [port.get("nodePort") for port in spec.get("ports") or ()]
-    return list(dict.fromkeys(port for port in found if port))
+    return list(dict.fromkeys(filter(None, (*found, spec.get("healthCheckNodePort")))))
 
 
 def _place(call: "Call", new: Object, old: Object) -> Placed:
@@ -193,35 +193,30 @@ def _place_ports(call: "Call", obj: Object, spec: dict[str, Any], had: list[int]
         return
     used = set(_used_ports(call, obj))
     low, high = call.server.config.node_port_range
-    for index, port in enumerate(ports):
-        number = port.get("nodePort") or 0
-        if number and number not in had:
-            problem = ""
-            if not low <= number <= high:
-                problem = (
-                    "provided port is not in the valid range. "
-                    f"The range of valid ports is {low}-{high}"
-                )
-            elif number in used:
-                problem = "provided port is already allocated"
-            if problem:
-                path = f"spec.ports[{index}].nodePort"
-                cause = Cause.invalid(path, number, problem)
-                raise errors.invalid(call.kind, obj["metadata"]["name"], [cause])
-    own = {port["nodePort"] for port in ports if port.get("nodePort")}
-    for port in ports:
-        if not port.get("nodePort"):
-            found = _first_free(call, (low, high), lambda n: n not in used and n not in own)
-            if not found:
+    places = [(port, "nodePort", f"spec.ports[{index}]") for index, port in enumerate(ports)]
+    if (spec["type"], spec.get("externalTrafficPolicy")) == ("LoadBalancer", "Local"):
+        places.append((spec, "healthCheckNodePort", "spec"))
+    for holder, key, path in places:
+        number = holder.get(key)
+        if number and number not in had and (number in used or not low <= number <= high):
+            outside = f"not in the valid range. The range of valid ports is {low}-{high}"
+            problem = f"provided port is {'already allocated' if number in used else outside}"
+            cause = Cause.invalid(f"{path}.{key}", number, problem)
+            raise errors.invalid(call.kind, obj["metadata"]["name"], [cause])
+    used.update(_ports(spec))
+    for holder, key, _ in places:
+        wanted = holder is spec or spec.get("allocateLoadBalancerNodePorts", True)
+        if wanted and not holder.get(key):
+            holder[key] = _first_free(call, (low, high), lambda n: n not in used)
+            if not holder[key]:
                 raise errors.internal("failed to allocate a nodePort: range is full")
-            port["nodePort"] = found
-            own.add(found)
+            used.add(holder[key])
 
 
 def _used_ports(call: "Call", obj: Object) -> Iterable[int]:
     for entry in call.server.cache.resource("", "services").entries():
         mine = entry.namespace == call.namespace and entry.name == obj["metadata"]["name"]
-        if not mine and b'"nodePort"' in entry.value:
+        if not mine and b'odePort"' in entry.value:
             yield from _ports(entry.decode().get("spec") or {})
 
 

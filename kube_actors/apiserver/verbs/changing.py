@@ -108,7 +108,9 @@ async def plan_change(call: Call, given: Object, old: Object, stored: bytes) -> 
     new = await call.aside(partial(rules.updated, call.kind, new, old, subresource), stored)
     restrict_signing(partial(_may_use_signer, call), call.kind, subresource, new, old)
     if not subresource:
-        call.warnings.extend(warnings_on_write(call.kind, new, old))
+        call.warnings.extend(
+            await call.aside(partial(warnings_on_write, call.kind, new, old), stored)
+        )
     await admitting.judged(call, "UPDATE", new, old)
     placed = allocation.on_update(call, new, old)
     if finished(call.kind, new):

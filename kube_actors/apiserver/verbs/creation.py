@@ -140,8 +140,8 @@ async def _prepared(call: Call, obj: Object) -> Object:
     granting.check(call, obj)
     timestamp = server.clock.timestamp()
     uid = server.uid()
-    call.warnings.extend(warnings_on_write(call.kind, obj))
     made = await call.aside(partial(rules.admitted, call.kind, obj, uid=uid, timestamp=timestamp))
+    call.warnings.extend(await call.aside(partial(warnings_on_write, call.kind, made)))
     await admitting.judged(call, "CREATE", made)
     return made
 

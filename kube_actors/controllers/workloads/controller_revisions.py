@@ -99,7 +99,9 @@ def record_template(
 def forget_old(
     known: Sequence[TemplateRevision], in_use: frozenset[str], limit: int
 ) -> tuple[Effect, ...]:
-    """Delete the oldest revisions beyond ``limit`` that no pod and no status names."""
+    """Delete the oldest revisions beyond ``limit`` that no pod or status names; -1: none."""
+    if limit < 0:
+        return []
     idle = [one for one in known if one.name not in in_use]
     surplus = sorted(idle, key=lambda one: (one.revision, one.name))[: max(0, len(idle) - limit)]
     return tuple(Delete("ControllerRevision", one.namespace, one.name, one.uid) for one in surplus)

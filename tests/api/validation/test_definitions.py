@@ -39,7 +39,10 @@ def wrong(obj: dict[str, Any]) -> list[str]:
 def test_a_plain_definition_is_valid_and_stores_its_version() -> None:
     found = definition()
     assert wrong(found) == []
-    assert found["status"] == {"storedVersions": ["v1"]}
+    assert found["status"] == {
+        "acceptedNames": {"kind": "", "plural": ""},
+        "storedVersions": ["v1"],
+    }
     assert found["spec"]["names"] == {
         "plural": "tabs",
         "kind": "Tab",

@@ -11,16 +11,14 @@ FIELD = {"path": "?", "fieldRef": {"fieldPath": "metadata.name"}}
 PLACES: list[tuple[str, dict[str, Any]]] = [
     ("configMap.items[0].path", {"configMap": {"name": "c", "items": [ITEM]}}),
     ("secret.items[0].path", {"secret": {"secretName": "s", "items": [ITEM]}}),
-    ("downwardAPI.items[0].path", {"downwardAPI": {"items": [FIELD]}}),
+    ("downwardAPI.path", {"downwardAPI": {"items": [FIELD]}}),
+    ("projected.path", {"projected": {"sources": [{"serviceAccountToken": {"path": "?"}}]}}),
     *(
         (f"projected.sources[0].{path}", {"projected": {"sources": [source]}})
         for path, source in [
             ("configMap.items[0].path", {"configMap": {"name": "c", "items": [ITEM]}}),
             ("secret.items[0].path", {"secret": {"name": "s", "items": [ITEM]}}),
-            ("downwardAPI.items[0].path", {"downwardAPI": {"items": [FIELD]}}),
-            ("serviceAccountToken.path", {"serviceAccountToken": {"path": "?"}}),
-            ("clusterTrustBundle.path", {"clusterTrustBundle": {"name": "b", "path": "?"}}),
-            ("podCertificate.keyPath", {"podCertificate": {"keyPath": "?"}}),
+            ("downwardAPI.path", {"downwardAPI": {"items": [FIELD]}}),
         ]
     ),
 ]

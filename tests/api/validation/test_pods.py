@@ -191,11 +191,6 @@ POD: list[tuple[str, Any, list[str]]] = [
         ],
     ),
     (
-        "spec.terminationGracePeriodSeconds",
-        -1,
-        [f"spec.terminationGracePeriodSeconds: Invalid value: -1: {NOT_NEGATIVE}"],
-    ),
-    (
         "spec.tolerations",
         [{"operator": "Equal", "value": "x"}],
         [

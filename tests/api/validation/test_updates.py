@@ -140,7 +140,8 @@ def test_scheduling_gates_are_only_removed() -> None:
     gate = [{"name": "example.com/a"}]
     assert change("Pod", "spec.schedulingGates", [], spec__schedulingGates=gate) == []
     assert change("Pod", "spec.schedulingGates", gate) == [
-        "spec.schedulingGates[0]: Forbidden: only deletion is allowed, but found new scheduling "
+        "spec.schedulingGates[0].name: Forbidden: only deletion is allowed, "
+        "but found new scheduling "
         "gate 'example.com/a'"
     ]
 

@@ -247,7 +247,8 @@ CASES: list[tuple[str, str, Any, list[str]]] = [
         "spec.taints",
         [{"key": "a", "effect": "Never"}],
         [
-            'spec.taints[0].effect: Unsupported value: "Never": supported values: "NoSchedule", '
+            "metadata.taints[0].effect: Unsupported value: "
+            '"Never": supported values: "NoSchedule", '
             '"PreferNoSchedule", "NoExecute"'
         ],
     ),

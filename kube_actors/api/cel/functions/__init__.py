@@ -10,10 +10,12 @@ from kube_actors.api.cel.functions.kubernetes import (
     AUTHORIZER,
     JSON_PATCH,
     KUBERNETES,
+    Amount,
     Authorizer,
     Decision,
     PathCheck,
     ResourceCheck,
+    parse_version,
 )
 from kube_actors.api.cel.functions.lists import LISTS
 from kube_actors.api.cel.functions.operators import MEMBERSHIP, OPERATORS, element
@@ -26,6 +28,7 @@ STANDARD = joined((OPERATORS, CONVERSIONS, TIMES, STRINGS, LISTS, OPTIONALS, *KU
 
 __all__ = [
     "AUTHORIZER",
+    "Amount",
     "Authorizer",
     "CONVERSIONS",
     "Decision",
@@ -39,6 +42,7 @@ __all__ = [
     "element",
     "joined",
     "optional_item",
+    "parse_version",
     "pieces",
     "table",
 ]

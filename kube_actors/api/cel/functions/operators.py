@@ -133,10 +133,10 @@ def _item(items: list[Any], index: Any) -> Any:
 
 
 def _entry(entries: dict[Any, Any], key: Any) -> Any:
-    found = index_key(key)
-    if isinstance(found, dict | list) or found not in entries:
-        raise EvaluationError(f"no such key: {key}")
-    return entries[found]
+    try:
+        return entries[index_key(key)]
+    except (KeyError, TypeError):
+        raise EvaluationError(f"no such key: {key}") from None
 
 
 def element(target: Any, index: Any) -> Any:

@@ -93,6 +93,7 @@ class Environment:
 
     ``root`` declares the data that ``self`` is, from which a program's ``cost_max`` is estimated.
     Kubernetes refuses literals whose items are of several types, unless they may be ``mixed``.
+    With ``binds`` there is ``cel.bind(name, value, body)``.
     """
 
     variables: Mapping[str, Variable]
@@ -100,11 +101,12 @@ class Environment:
     functions: Functions = field(default=STANDARD, repr=False)
     structs: Mapping[str, Struct] = field(factory=dict)
     mixed: bool = False
+    binds: bool = False
 
     def compile(self, text: str) -> Program:
         """Compile an expression; raises ``Refused`` with all that is wrong with it."""
         try:
-            tree = parse(text)
+            tree = parse(text, binds=self.binds)
             type_, issues = check(
                 tree, self.variables, self.functions, self.structs, mixed=self.mixed
             )

@@ -5,7 +5,7 @@ dot; ``x.map(1)`` is an ordinary call, to a function that does not exist.
 """
 
 from kube_actors.api.cel.errors import Issue
-from kube_actors.api.cel.nodes import Call, Fold, Ident, Node, OptionalMap, Select
+from kube_actors.api.cel.nodes import Call, Fold, Ident, Node, OptionalMap, Select, dotted_name
 
 _SIMPLE_NAME = "argument must be a simple name"
 _IDENTIFIER = "argument is not an identifier"
@@ -32,12 +32,21 @@ _FOLDS = {
 }
 
 
-def expand(call: Call, issues: list[Issue]) -> Node:
-    """Return the macro that ``call`` means, or the call itself if it is none."""
+def expand(call: Call, issues: list[Issue], *, binds: bool) -> Node:
+    """Return the macro that ``call`` means, or the call itself; ``binds``: ``cel.bind`` is one."""
     if call.target is None:
         if call.function == "has" and len(call.arguments) == 1:
             return _has(call, issues)
         return call
+    if binds and (dotted_name(call.target), call.function, len(call.arguments)) == (
+        "cel",
+        "bind",
+        3,
+    ):
+        # As optional.of(value).optMap(name, body).value(), which needs no node of its own.
+        (name, value, body), at = call.arguments, call.offset
+        mapped = Call(at, "optMap", Call(at, "of", Ident(at, "optional"), [value]), [name, body])
+        return Call(at, "value", expand(mapped, issues, binds=binds), [])
     shape = _FOLDS.get((call.function, len(call.arguments)))
     if shape is not None:
         return _fold(call, shape, issues)

@@ -55,13 +55,13 @@ _BEGIN_KINDS = frozenset(
 _CONSTANTS = {"true": (True, BOOL), "false": (False, BOOL), "null": (None, NULL)}
 
 
-def parse(text: str) -> Node:
-    """Return the tree of ``text``; raises ``Refused``."""
+def parse(text: str, *, binds: bool = False) -> Node:
+    """Return the tree of ``text``, with ``cel.bind`` if it ``binds``; raises ``Refused``."""
     if len(text) > CHARS_MAX:
         detail = f"expression code point size exceeds limit: size: {len(text)}, limit {CHARS_MAX}"
         raise Refused("", [Issue(-1, detail)])
     tokens, issues = tokenize(text)
-    parser = _Parser(tokens, issues)
+    parser = _Parser(tokens, issues, binds)
     try:
         tree = parser.whole()
     except _Stopped:
@@ -76,7 +76,8 @@ class _Stopped(Exception):
 
 
 class _Parser:
-    def __init__(self, tokens: list[Token], issues: list[Issue]) -> None:
+    def __init__(self, tokens: list[Token], issues: list[Issue], binds: bool) -> None:
+        self._binds = binds
         self._tokens = tokens
         self._issues = issues
         self._at = 0
@@ -204,7 +205,7 @@ class _Parser:
                 arguments.append(self._expression())
         self._close(")", "" if self._token.kind == END else "{')', ','}")
         call = Call(opening.offset, function, target, arguments)
-        made = expand(call, self._issues)
+        made = expand(call, self._issues, binds=self._binds)
         return self._made(made, target, *arguments)
 
     def _primary(self) -> Node:

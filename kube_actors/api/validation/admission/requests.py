@@ -50,7 +50,7 @@ def request_rule(rule: Tree, here: str) -> Causes:
         if not version:
             yield Cause.required(f"{here}.apiVersions[{index}]")
     yield from _resources(rule.get("resources") or [], f"{here}.resources")
-    if rule.get("scope") and rule["scope"] not in _SCOPES:
+    if "scope" in rule and rule["scope"] not in _SCOPES:
         yield Cause.not_supported(f"{here}.scope", rule["scope"], _SCOPES)
 
 

@@ -40,7 +40,7 @@ def _webhook(hook: Tree, here: str) -> Causes:
         yield from request_rule(rule, f"{here}.rules[{index}]")
     yield from _chosen(hook, here, "failurePolicy", "matchPolicy")
     effects = hook.get("sideEffects")
-    if not effects:
+    if effects is None:
         yield Cause.required(f"{here}.sideEffects", f"must specify one of {', '.join(_QUIET)}")
     elif effects not in _QUIET:
         yield Cause.not_supported(f"{here}.sideEffects", effects, _QUIET)
@@ -68,7 +68,7 @@ def _name(name: str, path: str) -> Causes:
 
 def _chosen(hook: Tree, here: str, *keys: str) -> Causes:
     for key in keys:
-        if hook.get(key) and hook[key] not in _ONE_OF[key]:
+        if key in hook and hook[key] not in _ONE_OF[key]:
             yield Cause.not_supported(f"{here}.{key}", hook[key], _ONE_OF[key])
 
 

@@ -4,6 +4,6 @@ A CronJob's schedule and time zone must be readable here: nobody could tell its 
 """
 
 from kube_actors.api.validation.batch.cronjobs import cron_job
-from kube_actors.api.validation.batch.jobs import job, job_update
+from kube_actors.api.validation.batch.jobs import job, job_status, job_update
 
-__all__ = ["cron_job", "job", "job_update"]
+__all__ = ["cron_job", "job", "job_status", "job_update"]

@@ -2,9 +2,17 @@
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause
-from kube_actors.api.validation.batch.policies import failure_policy, success_policy
+from kube_actors.api.validation.batch.policies import count_indexes, failure_policy, success_policy
 from kube_actors.api.validation.metadata import label_selector, selects
-from kube_actors.api.validation.numbers import Causes, Tree, none_negative, one_of, unchanged
+from kube_actors.api.validation.numbers import (
+    Causes,
+    Tree,
+    each_at,
+    none_negative,
+    once,
+    one_of,
+    unchanged,
+)
 from kube_actors.api.validation.pods import template
 from kube_actors.api.validation.workloads import UNMATCHED, template_labels
 
@@ -29,6 +37,12 @@ def job(obj: Tree) -> Causes:
     """Apply ``ValidateJob``: the selector, which the server makes, must match the template."""
     spec = obj.get("spec") or {}
     yield from job_spec(spec, "spec")
+    if spec.get("completionMode") == "Indexed" and spec.get("completions", 0) > 0:
+        name = obj["metadata"].get("name", "")
+        if names.dns1123_label(last := f"{name}-{spec['completions'] - 1}"):
+            yield Cause.invalid(
+                "metadata.name", name, f"will not able to create pod with invalid DNS label: {last}"
+            )
     selector = spec.get("selector")
     if selector is None:
         yield Cause.required("spec.selector")
@@ -42,7 +56,7 @@ def job(obj: Tree) -> Causes:
 def job_spec(spec: Tree, path: str) -> Causes:
     """Check a job's spec apart from its selector, which the server makes."""
     yield from none_negative(spec, _JOB_NUMBERS, path)
-    yield from one_of(spec, "completionMode", path, ("Indexed", "NonIndexed"))
+    yield from one_of(spec, "completionMode", path, ("NonIndexed", "Indexed"))
     if spec.get("completionMode") == "Indexed" and spec.get("completions") is None:
         yield Cause.required(f"{path}.completions", "when completion mode is Indexed")
     yield from _indexed(spec, path)
@@ -144,3 +158,43 @@ def _fixed(spec: Tree, free: bool) -> Tree:
         return found
     inner = found.get("spec") or {}
     return {key: value for key, value in inner.items() if key not in _SUSPENDED_MUTABLE}
+
+
+def job_status(new: Tree, old: Tree) -> Causes:
+    """Apply ``ValidateJobStatusUpdate``: what was counted stays so, and a Job ends once."""
+    spec, status, before = new["spec"], new["status"], old.get("status") or {}
+    yield from none_negative(
+        status, ("active", "succeeded", "failed", "ready", "terminating"), "status"
+    )
+    elastic = spec.get("completionMode") == "Indexed" and spec["completions"] == spec["parallelism"]
+    for key in ("failed",) if elastic else ("failed", "succeeded"):
+        if status.get(key, 0) < before.get(key, 0):
+            yield Cause.invalid(
+                f"status.{key}", status.get(key, 0), f"cannot decrease the {key} counter"
+            )
+    if "ready" in status and status["ready"] > status.get("active", 0):
+        yield Cause.invalid(
+            "status.ready", status["ready"], "cannot set more ready pods than active"
+        )
+    for key in ("completedIndexes", "failedIndexes"):
+        if key in status and status[key] != before.get(key):
+            _, fault = count_indexes(status[key], spec.get("completions", 0))
+            if fault:
+                yield Cause.invalid(f"status.{key}", status[key], f"error parsing {key}: {fault}")
+    uncounted, path = status.get("uncountedTerminatedPods") or {}, "status.uncountedTerminatedPods"
+    for key in uncounted:
+        yield from once(uncounted[key], f"{path}.{key}")
+        for uid, here in each_at(uncounted, key, path):
+            if not uid:
+                yield Cause.invalid(here, uid, "must not be empty")
+    for end in ("Failed", "Complete", "FailureTarget"):
+        if _holds(before, end) and not _holds(status, end):
+            yield Cause.invalid(
+                "status.conditions", None, f"cannot disable the terminal {end}=True condition"
+            )
+
+
+def _holds(status: Tree, kind: str) -> bool:
+    return any(
+        (each["type"], each["status"]) == (kind, "True") for each in status.get("conditions") or ()
+    )

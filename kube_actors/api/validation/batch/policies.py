@@ -112,7 +112,7 @@ def _success_rule(rule: Tree, completions: int, path: str) -> Causes:
     if indexes is not None:
         if len(indexes) > _INDEXES_CHARS_MAX:
             yield Cause.too_long(f"{path}.succeededIndexes", _INDEXES_CHARS_MAX)
-        named, fault = _count_indexes(indexes, completions)
+        named, fault = count_indexes(indexes, completions)
         if fault:
             detail = f"error parsing succeededIndexes: {fault}"
             yield Cause.invalid(f"{path}.succeededIndexes", indexes, detail)
@@ -128,7 +128,7 @@ def _success_rule(rule: Tree, completions: int, path: str) -> Causes:
             yield Cause.invalid(f"{path}.succeededCount", count, detail)
 
 
-def _count_indexes(text: str, completions: int) -> tuple[int, str]:
+def count_indexes(text: str, completions: int) -> tuple[int, str]:
     """Count ``1,3-5``; or say what is wrong (``validateIndexesFormat``)."""
     total, before = 0, -1
     for part in text.split(",") if text else ():

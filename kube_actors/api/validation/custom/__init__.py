@@ -10,14 +10,14 @@ from kube_actors.api.validation.custom.definitions import (
     definition_update,
 )
 from kube_actors.api.validation.custom.objects import at_path, custom_on_create, custom_on_update
-from kube_actors.api.validation.custom.warnings import warnings_on_write
+from kube_actors.api.validation.custom.warnings import custom_warnings
 
 __all__ = [
     "at_path",
     "custom_on_create",
     "custom_on_update",
+    "custom_warnings",
     "definition",
     "definition_status",
     "definition_update",
-    "warnings_on_write",
 ]

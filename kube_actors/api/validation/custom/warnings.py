@@ -12,7 +12,7 @@ Schema = Mapping[str, Any]
 _STANDARD = ("foregroundDeletion", "kubernetes", "orphan")
 
 
-def warnings_on_write(kind: Kind, new: Object, old: Object | None = None) -> list[str]:
+def custom_warnings(kind: Kind, new: Object, old: Object | None = None) -> list[str]:
     """Return the warnings for what ``new`` brings that was not in ``old``."""
     if kind.custom is not None:
         given = set((old or {}).get("metadata", {}).get("finalizers") or ())

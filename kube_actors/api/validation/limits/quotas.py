@@ -3,14 +3,14 @@
 from collections.abc import Iterable
 
 from kube_actors.api.causes import Cause
-from kube_actors.api.quantities import Quantity
+from kube_actors.api.quantities import Quantity, amount_of
 from kube_actors.api.validation.limits.resource_names import (
     COMPUTE,
     is_whole,
     known_to_quotas,
     quota_name,
 )
-from kube_actors.api.validation.numbers import Causes, Tree, amount_of, quantity
+from kube_actors.api.validation.numbers import Causes, Tree, quantity
 
 _OF_PODS = frozenset(("pods", *COMPUTE))
 _SCOPES: dict[str, frozenset[str]] = {

@@ -37,6 +37,10 @@ def families(spec: Tree) -> Causes:
 def _related(spec: Tree) -> Causes:
     addresses, given = spec.get("clusterIPs") or [], spec.get("ipFamilies") or []
     first = spec.get("clusterIP") or ""
+    if addresses and not first:
+        yield Cause.invalid(
+            "spec.clusterIPs", addresses, "must be empty when `clusterIP` is not specified"
+        )
     if first and addresses and addresses[0] != first:
         yield Cause.invalid("spec.clusterIPs", addresses, "first value must match `clusterIP`")
     for index, family in enumerate(given):

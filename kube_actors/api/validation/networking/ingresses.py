@@ -5,8 +5,9 @@ from kube_actors.api.causes import Cause
 from kube_actors.api.validation.numbers import (
     Causes,
     Tree,
+    named,
+    one_of,
     port,
-    required,
     unchanged,
 )
 
@@ -26,10 +27,11 @@ def ingress(obj: Tree) -> Causes:
         yield from _backend(spec["defaultBackend"], "spec.defaultBackend")
     for index, rule in enumerate(rules):
         yield from _rule(rule, f"spec.rules[{index}]")
-    if spec.get("ingressClassName"):
-        for fault in names.dns1123_subdomain(spec["ingressClassName"]):
-            yield Cause.invalid("spec.ingressClassName", spec["ingressClassName"], fault)
+    yield from named(spec.get("ingressClassName"), "spec.ingressClassName", names.dns1123_subdomain)
     for index, tls in enumerate(spec.get("tls") or ()):
+        yield from named(
+            tls.get("secretName"), f"spec.tls[{index}].secretName", names.dns1123_subdomain
+        )
         for place, host in enumerate(tls.get("hosts") or ()):
             yield from _host(host, f"spec.tls[{index}].hosts[{place}]")
 
@@ -86,11 +88,30 @@ def _backend(backend: Tree, path: str) -> Causes:
         detail = "cannot set both resource and service backends"
         yield Cause.invalid(path, "", detail)
     elif has_resource:
-        yield from required(backend["resource"], ("kind", "name"), f"{path}.resource")
+        yield from _reference(backend["resource"], f"{path}.resource")
     elif has_service:
         yield from _backend_service(backend["service"], path)
     else:
         yield Cause.invalid(path, "", "resource or service backend is required")
+
+
+def _reference(reference: Tree, path: str) -> Causes:
+    yield from named(reference.get("apiGroup"), f"{path}.apiGroup", names.dns1123_subdomain)
+    for key in ("kind", "name"):
+        yield from named(reference[key], f"{path}.{key}", names.path_segment, required=True)
+
+
+def _parameters(reference: Tree, path: str) -> Causes:
+    yield from _reference(reference, path)
+    yield from one_of(reference, "scope", path, ("Cluster", "Namespace"))
+    scope, namespace = reference["scope"], reference.get("namespace")
+    here, why = f"{path}.namespace", f"`parameters.scope` is set to '{scope}'"
+    if scope == "Namespace" and namespace is None:
+        yield Cause.required(here, why)
+    elif scope == "Cluster" and namespace is not None:
+        yield Cause.forbidden(here, why)
+    else:
+        yield from named(namespace, here, names.dns1123_label)
 
 
 def _backend_service(service: Tree, path: str) -> Causes:
@@ -114,7 +135,10 @@ def _backend_service(service: Tree, path: str) -> Causes:
 def ingress_class(obj: Tree) -> Causes:
     """Apply ``ValidateIngressClass``: the controller is a path below a domain."""
     controller = (obj.get("spec") or {}).get("controller") or ""
+    if "parameters" in obj["spec"]:
+        yield from _parameters(obj["spec"]["parameters"], "spec.parameters")
     if not controller:
+        yield Cause.required("spec.controller")
         return
     domain, slash, rest = controller.partition("/")
     if not slash or not rest:
@@ -127,4 +151,6 @@ def ingress_class(obj: Tree) -> Causes:
 def ingress_class_update(new: Tree, old: Tree) -> Causes:
     """Apply ``ValidateIngressClassUpdate``: the controller stays."""
     after, before = new.get("spec") or {}, old.get("spec") or {}
-    yield from unchanged(after.get("controller"), before.get("controller"), "spec.controller")
+    yield from unchanged(
+        after.get("controller", ""), before.get("controller", ""), "spec.controller"
+    )

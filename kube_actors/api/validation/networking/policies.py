@@ -1,12 +1,20 @@
 """Checks of NetworkPolicies: who may talk to whom, on which ports."""
 
+import ipaddress
 from typing import Any
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause
 from kube_actors.api.validation.metadata import label_selector
-from kube_actors.api.validation.numbers import Causes, Tree, one_of, port_or_name
-from kube_actors.api.validation.pods import PROTOCOLS
+from kube_actors.api.validation.numbers import (
+    Causes,
+    Tree,
+    each_at,
+    named,
+    one_of,
+    port,
+    port_or_name,
+)
 
 
 def network_policy(obj: Tree) -> Causes:
@@ -27,11 +35,11 @@ def network_policy(obj: Tree) -> Causes:
     for index, kind in enumerate(types):
         if kind not in {"Ingress", "Egress"}:
             path = f"spec.policyTypes[{index}]"
-            yield Cause.not_supported(path, kind, ("Egress", "Ingress"))
+            yield Cause.not_supported(path, kind, ("Ingress", "Egress"))
 
 
 def _policy_port(each: Tree, path: str) -> Causes:
-    yield from one_of(each, "protocol", path, PROTOCOLS)
+    yield from one_of(each, "protocol", path, ("TCP", "UDP", "SCTP"))
     chosen: Any = each.get("port")
     if chosen is not None:
         yield from port_or_name(chosen, f"{path}.port")
@@ -39,13 +47,18 @@ def _policy_port(each: Tree, path: str) -> Causes:
     if end is None:
         return
     if chosen is None:
-        yield Cause.required(f"{path}.port", "must be specified when `endPort` is specified")
+        yield Cause.invalid(
+            f"{path}.endPort", end, "may not be specified when `port` is not specified"
+        )
     elif isinstance(chosen, str):
         detail = "may not be specified when `port` is non-numeric"
         yield Cause.invalid(f"{path}.endPort", end, detail)
-    elif end < chosen:
-        detail = "must be greater than or equal to `port`"
-        yield Cause.invalid(f"{path}.endPort", end, detail)
+    else:
+        if end < chosen:
+            yield Cause.invalid(
+                f"{path}.endPort", chosen, "must be greater than or equal to `port`"
+            )
+        yield from port(end, f"{path}.endPort")
 
 
 def _peer(peer: Tree, path: str) -> Causes:
@@ -60,11 +73,10 @@ def _peer(peer: Tree, path: str) -> Causes:
     if len(peer) > 1:
         detail = "may not specify both ipBlock and another peer"
         yield Cause.forbidden(path, detail)
-    if not block.get("cidr"):
-        yield Cause.required(f"{path}.ipBlock.cidr")
-    else:
-        for fault in names.cidr(block["cidr"]):
-            yield Cause.invalid(f"{path}.ipBlock.cidr", block["cidr"], fault)
-    for index, text in enumerate(block.get("except") or ()):
-        for fault in names.cidr(text):
-            yield Cause.invalid(f"{path}.ipBlock.except[{index}]", text, fault)
+    yield from named(block["cidr"], f"{path}.ipBlock.cidr", names.cidr, required=True)
+    for text, here in each_at(block, "except", f"{path}.ipBlock"):
+        yield from named(text, here, names.cidr)
+        if not (names.cidr(text) or names.cidr(block["cidr"])):
+            whole, part = ipaddress.ip_network(block["cidr"]), ipaddress.ip_network(text)
+            if part.network_address not in whole or part.prefixlen <= whole.prefixlen:
+                yield Cause.invalid(here, text, "must be a strict subset of `cidr`")

@@ -10,6 +10,9 @@ from kube_actors.api.validation.networking.families import families, headless
 from kube_actors.api.validation.numbers import (
     Causes,
     Tree,
+    each_at,
+    named,
+    once,
     one_of,
     port,
     port_or_name,
@@ -57,7 +60,7 @@ def _type(spec: Tree) -> Causes:
         yield Cause.invalid("spec.clusterIPs[0]", "None", detail)
     if kind == "ExternalName":
         for key in ("clusterIPs", "ipFamilies", "ipFamilyPolicy"):
-            if spec.get(key):
+            if key in spec:
                 yield Cause.forbidden(f"spec.{key}", "may not be set for ExternalName services")
         name = (spec.get("externalName") or "").removesuffix(".")
         if not name:
@@ -87,9 +90,11 @@ def _ports(ports: list[Tree]) -> Causes:
         yield from port(each.get("port", 0), f"{here}.port")
         yield from one_of(each, "protocol", here, PROTOCOLS, required=True)
         yield from port_or_name(each.get("targetPort", 0), f"{here}.targetPort")
-        if each.get("appProtocol"):
-            for fault in names.qualified_name(each["appProtocol"]):
-                yield Cause.invalid(f"{here}.appProtocol", each["appProtocol"], fault)
+        yield from _app_protocol(each, here)
+
+
+def _app_protocol(each: Tree, path: str) -> Causes:
+    return named(each.get("appProtocol"), f"{path}.appProtocol", names.qualified_name)
 
 
 def _port_name(name: str, path: str, required: bool, seen: set[str]) -> Causes:
@@ -159,6 +164,8 @@ def _traffic(spec: Tree) -> Causes:
             "may only be set when `type` is 'LoadBalancer' and `externalTrafficPolicy` is 'Local'"
         )
         yield Cause.invalid("spec.healthCheckNodePort", checked, detail)
+    elif checked:
+        yield from port(checked, "spec.healthCheckNodePort")
     yield from one_of(spec, "internalTrafficPolicy", "spec", both)
     yield from one_of(spec, "trafficDistribution", "spec", _DISTRIBUTIONS)
 
@@ -173,9 +180,12 @@ def service_update(new: Tree, old: Tree) -> Causes:
     if was and was[0] and (not now or now[0] != was[0]):
         yield Cause.invalid("spec.clusterIPs[0]", now, "may not change once set")
     kind = before.get("loadBalancerClass")
-    if kind is not None and spec.get("type") == before.get("type") == "LoadBalancer":
+    if spec.get("type") == before.get("type") == "LoadBalancer":
         chosen = spec.get("loadBalancerClass")
         yield from unchanged(chosen, kind, "spec.loadBalancerClass", "may not change once set")
+    checked = {each.get("healthCheckNodePort") for each in (spec, before)}
+    if len(checked - {None}) > 1:
+        yield Cause.forbidden("spec.healthCheckNodePort", "field is immutable")
 
 
 def endpoints(obj: Tree) -> Causes:
@@ -190,12 +200,19 @@ def endpoints(obj: Tree) -> Causes:
                 for fault in _special_ip(address.get("ip", "")):
                     path = f"{here}.{key}[{place}].ip"
                     yield Cause.invalid(path, address.get("ip", ""), fault)
+                yield from _place(address, f"{here}.{key}[{place}]")
         ports = subset.get("ports") or []
         for place, each in enumerate(ports):
             path = f"{here}.ports[{place}]"
             yield from _port_name(each.get("name") or "", path, len(ports) > 1, set())
             yield from port(each.get("port", 0), f"{path}.port")
             yield from one_of(each, "protocol", path, PROTOCOLS, required=True)
+            yield from _app_protocol(each, path)
+
+
+def _place(endpoint: Tree, path: str) -> Causes:
+    yield from named(endpoint.get("hostname"), f"{path}.hostname", names.dns1123_label)
+    yield from named(endpoint.get("nodeName"), f"{path}.nodeName", names.dns1123_subdomain)
 
 
 def _special_ip(address: str) -> list[str]:
@@ -206,7 +223,7 @@ def _special_ip(address: str) -> list[str]:
         return faults
     found = ipaddress.ip_address(address)
     if found.is_unspecified:
-        return ["may not be unspecified (0.0.0.0 or ::)"]
+        return [f"may not be unspecified ({address})"]
     if found.is_link_local:
         return ["may not be in the link-local range (169.254.0.0/16, fe80::/10)"]
     if any(found in each for each in _LOCAL_GROUPS if each.version == found.version):
@@ -239,7 +256,8 @@ def endpoint_slice(obj: Tree) -> Causes:
         if name in seen:
             yield Cause.duplicate(f"{here}.name", name)
         seen.add(name)
-        yield from one_of(each, "protocol", here, PROTOCOLS, required=True)
+        yield from one_of(each, "protocol", here, PROTOCOLS)
+        yield from _app_protocol(each, here)
 
 
 def _endpoint(endpoint: Tree, path: str, kind: Any) -> Causes:
@@ -252,9 +270,12 @@ def _endpoint(endpoint: Tree, path: str, kind: Any) -> Causes:
     for index, address in enumerate(addresses):
         for fault in rule(address):
             yield Cause.invalid(f"{path}.addresses[{index}]", address, fault)
-    if endpoint.get("hostname"):
-        for fault in names.dns1123_label(endpoint["hostname"]):
-            yield Cause.invalid(f"{path}.hostname", endpoint["hostname"], fault)
+    yield from _place(endpoint, path)
+    hints = endpoint.get("hints") or {}
+    for key, rule in (("forZones", names.label_value), ("forNodes", names.dns1123_subdomain)):
+        yield from once(hints.get(key), f"{path}.hints.{key}", "name")
+        for hint, here in each_at(hints, key, f"{path}.hints"):
+            yield from named(hint["name"], f"{here}.name", rule)
 
 
 def endpoint_slice_update(new: Tree, old: Tree) -> Causes:

@@ -5,20 +5,27 @@ in a pod that exists. Workloads check their templates by the same functions.
 """
 
 from kube_actors.api.validation.pods import pods, updates
+from kube_actors.api.validation.pods.claims import VOLUME_MODES, access_modes, claim_spec
 from kube_actors.api.validation.pods.containers import PROTOCOLS
 from kube_actors.api.validation.pods.pods import template
-from kube_actors.api.validation.pods.scheduling import node_selector, taints
+from kube_actors.api.validation.pods.resources import resources
+from kube_actors.api.validation.pods.scheduling import node_selector, taints, tolerations
 from kube_actors.api.validation.pods.updates import differences
-from kube_actors.api.validation.pods.volumes import REQUIRED, host_path
+from kube_actors.api.validation.pods.volumes import one_source, token_lifetime
 
 __all__ = [
     "PROTOCOLS",
-    "REQUIRED",
+    "VOLUME_MODES",
+    "access_modes",
+    "claim_spec",
     "differences",
-    "host_path",
     "node_selector",
+    "one_source",
     "pods",
+    "resources",
     "taints",
     "template",
+    "token_lifetime",
+    "tolerations",
     "updates",
 ]

@@ -1,30 +1,28 @@
-"""Checks of containers: names, images, ports, environment, mounts, probes, resources."""
+"""Checks of containers: names, images, ports, environment, probes, restarts."""
 
-from collections.abc import Container
 from typing import Any
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause
-from kube_actors.api.quantities import Quantity
-from kube_actors.api.validation.limits import container_name, is_extended, may_overcommit
 from kube_actors.api.validation.numbers import (
     Causes,
     Tree,
-    amount_of,
+    at_most,
+    each_at,
     none_negative,
     one_of,
     port,
     port_or_name,
-    quantity,
-    within,
 )
+from kube_actors.api.validation.pods.mounts import Volumes, block_devices, mounts
 from kube_actors.api.validation.pods.references import environment_source, environment_sources
+from kube_actors.api.validation.pods.resources import resize_policies, resources
+from kube_actors.api.validation.pods.security import container_security
 
 PROTOCOLS = ("SCTP", "TCP", "UDP")
-_PULL_POLICIES = ("Always", "IfNotPresent", "Never")
+PULL_POLICIES = ("Always", "IfNotPresent", "Never")
 _MESSAGE_POLICIES = ("File", "FallbackToLogsOnError")
-_PROPAGATIONS = ("Bidirectional", "HostToContainer", "None")
-_RESIZED, _RESIZE_POLICIES = ("cpu", "memory"), ("NotRequired", "RestartContainer")
+_RULES_MAX, _EXIT_CODES_MAX = 20, 255
 _HANDLERS = ("exec", "httpGet", "tcpSocket", "grpc", "sleep")
 _PROBE_NUMBERS = (
     "initialDelaySeconds",
@@ -33,11 +31,10 @@ _PROBE_NUMBERS = (
     "successThreshold",
     "failureThreshold",
 )
-_ID_MAX = 2147483647
 
 
-def container(tree: Tree, path: str, volumes: Container[str]) -> Causes:
-    """Check one container of any sort; ``volumes`` are the names that mounts may use."""
+def container(tree: Tree, path: str, spec: Tree, volumes: Volumes) -> Causes:
+    """Check one container, of any sort, of the pod with this ``spec``."""
     name = tree.get("name")
     if not name:
         yield Cause.required(f"{path}.name")
@@ -45,24 +42,47 @@ def container(tree: Tree, path: str, volumes: Container[str]) -> Causes:
         for fault in names.dns1123_label(name):
             yield Cause.invalid(f"{path}.name", name, fault)
     yield from _image(tree.get("image"), f"{path}.image")
-    yield from one_of(tree, "imagePullPolicy", path, _PULL_POLICIES, required=True)
+    yield from one_of(tree, "imagePullPolicy", path, PULL_POLICIES, required=True)
     yield from one_of(tree, "terminationMessagePolicy", path, _MESSAGE_POLICIES, required=True)
     if "ports" in tree:
         yield from _ports(tree["ports"], f"{path}.ports")
     if "env" in tree:
-        yield from _environment(tree["env"], f"{path}.env")
+        yield from _environment(tree["env"], f"{path}.env", volumes)
     if "envFrom" in tree:
         yield from environment_sources(tree["envFrom"], f"{path}.envFrom")
     if "volumeMounts" in tree:
-        yield from _mounts(tree["volumeMounts"], f"{path}.volumeMounts", volumes)
+        yield from mounts(tree, f"{path}.volumeMounts", volumes)
     if tree.get("resources"):
         yield from resources(tree["resources"], f"{path}.resources")
-    for policy in tree.get("resizePolicy") or ():
-        for key, allowed in (("resourceName", _RESIZED), ("restartPolicy", _RESIZE_POLICIES)):
-            if policy.get(key) not in allowed:
-                yield Cause.not_supported(f"{path}.resizePolicy", policy.get(key), allowed)
+    if "volumeDevices" in tree:
+        yield from block_devices(tree, path, volumes)
+    if "resizePolicy" in tree:
+        yield from resize_policies(
+            tree["resizePolicy"], f"{path}.resizePolicy", spec["restartPolicy"]
+        )
     if tree.get("securityContext"):
-        yield from _security(tree["securityContext"], f"{path}.securityContext")
+        yield from container_security(tree["securityContext"], f"{path}.securityContext", spec)
+    if "restartPolicy" in tree or "restartPolicyRules" in tree:
+        yield from _restarts(tree, path)
+
+
+def _restarts(tree: Tree, path: str) -> Causes:
+    if "restartPolicy" not in tree:
+        yield Cause.required(
+            f"{path}.restartPolicy", "must specify restartPolicy when restart rules are used"
+        )
+    yield from one_of(tree, "restartPolicy", path, ("Always", "Never", "OnFailure"))
+    yield from at_most(tree, "restartPolicyRules", path, _RULES_MAX)
+    for rule, here in each_at(tree, "restartPolicyRules", path):
+        yield from one_of(
+            {"action": "", **rule}, "action", here, ("Restart", "RestartAllContainers")
+        )
+        if "exitCodes" not in rule:
+            yield Cause.required(f"{here}.exitCodes", "must be specified")
+            continue
+        codes = {"operator": "", **rule["exitCodes"]}
+        yield from one_of(codes, "operator", f"{here}.exitCodes", ("In", "NotIn"))
+        yield from at_most(codes, "values", f"{here}.exitCodes", _EXIT_CODES_MAX)
 
 
 def _image(image: Any, path: str) -> Causes:
@@ -86,7 +106,7 @@ def lively(tree: Tree, path: str, grace_s: int | None) -> Causes:
             here = f"{path}.lifecycle.{hook}"
             yield from _handler(lifecycle[hook], here)
             pause_s = (lifecycle[hook].get("sleep") or {}).get("seconds", 0)
-            if grace_s is not None and not 0 <= pause_s <= grace_s:
+            if "sleep" in lifecycle[hook] and grace_s is not None and not 0 <= pause_s <= grace_s:
                 detail = (
                     f"must be non-negative and less than terminationGracePeriodSeconds ({grace_s})"
                 )
@@ -114,7 +134,7 @@ def _ports(ports: list[Tree], path: str) -> Causes:
         yield from one_of(each, "protocol", here, PROTOCOLS, required=True)
 
 
-def _environment(variables: list[Tree], path: str) -> Causes:
+def _environment(variables: list[Tree], path: str, volumes: Volumes) -> Causes:
     for index, each in enumerate(variables):
         here = f"{path}[{index}]"
         name = each.get("name")
@@ -126,59 +146,20 @@ def _environment(variables: list[Tree], path: str) -> Causes:
         if "valueFrom" in each:
             has_value = bool(each.get("value"))
             source = each["valueFrom"]
-            yield from environment_source(source, f"{here}.valueFrom", has_value=has_value)
-
-
-def _mounts(mounts: list[Tree], path: str, volumes: Container[str]) -> Causes:
-    paths: set[str] = set()
-    for index, mount in enumerate(mounts):
-        here = f"{path}[{index}]"
-        name, target = mount.get("name") or "", mount.get("mountPath")
-        if not name:
-            yield Cause.required(f"{here}.name")
-        if not target:
-            yield Cause.required(f"{here}.mountPath")
-        if name not in volumes:
-            yield Cause.not_found(f"{here}.name", name)
-        if target in paths:
-            yield Cause.invalid(f"{here}.mountPath", target, "must be unique")
-        paths.add(target or "")
-        if mount.get("subPath") and mount.get("subPathExpr"):
-            detail = "subPathExpr and subPath are mutually exclusive"
-            yield Cause.invalid(f"{here}.subPathExpr", mount["subPathExpr"], detail)
-        # Of these Kubernetes does not say in which mount they are.
-        for key in ("subPath", "subPathExpr"):
-            if mount.get(key):
-                yield from relative_path(mount[key], f"{path}.{key}")
-        yield from one_of(mount, "mountPropagation", path, _PROPAGATIONS)
-
-
-def relative_path(text: str, path: str) -> Causes:
-    """Apply ``validateLocalDescendingPath``: not absolute, and no way up by ``..``."""
-    if text.startswith("/"):
-        yield Cause.invalid(path, text, "must be a relative path")
-    if ".." in text.split("/"):
-        yield Cause.invalid(path, text, "must not contain '..'")
-
-
-def local_path(text: str, path: str) -> Causes:
-    """Apply ``validateLocalNonReservedPath``: names with two dots first are the volume's own."""
-    yield from relative_path(text, path)
-    if text.startswith("..") and not text.startswith("../"):
-        yield Cause.invalid(path, text, "must not start with '..'")
+            yield from environment_source(source, f"{here}.valueFrom", volumes, has_value=has_value)
 
 
 def _probe(probe: Tree, path: str, kind: str) -> Causes:
     yield from _handler(probe, path)
     yield from none_negative(probe, _PROBE_NUMBERS, path)
     grace = probe.get("terminationGracePeriodSeconds")
+    if grace is not None and grace <= 0:
+        yield Cause.invalid(f"{path}.terminationGracePeriodSeconds", grace, _MORE_THAN_ZERO)
     if kind == "readinessProbe":
         if grace is not None:
             detail = "must not be set for readinessProbes"
             yield Cause.invalid(f"{path}.terminationGracePeriodSeconds", grace, detail)
         return
-    if grace is not None and grace <= 0:
-        yield Cause.invalid(f"{path}.terminationGracePeriodSeconds", grace, _MORE_THAN_ZERO)
     if probe.get("successThreshold", 1) not in {0, 1}:
         yield Cause.invalid(f"{path}.successThreshold", probe["successThreshold"], "must be 1")
 
@@ -214,42 +195,3 @@ def _http_get(action: Tree, path: str) -> Causes:
         name = header.get("name", "")
         for fault in names.http_header(name):
             yield Cause.invalid(f"{path}.httpHeaders", name, fault)
-
-
-def resources(tree: Tree, path: str) -> Causes:
-    """Check requests and limits, and that no request is above its limit."""
-    limits, requests = tree.get("limits") or {}, tree.get("requests") or {}
-    for side, amounts in (("limits", limits), ("requests", requests)):
-        for name, amount in amounts.items():
-            here = f"{path}.{side}[{name}]"
-            yield from container_name(name, here)
-            yield from quantity(amount, here)
-            known = amount_of(amount)
-            if isinstance(known, Quantity) and is_extended(name) and known.nano % 10**9:
-                yield Cause.invalid(here, amount, "must be an integer")
-    for name, amount in requests.items():
-        limit = limits.get(name)
-        if limit is not None:
-            yield from _within_limit(name, amount, limit, f"{path}.requests")
-        elif not may_overcommit(name):
-            detail = "Limit must be set for non overcommitable resources"
-            yield Cause.required(f"{path}.limits", detail)
-
-
-def _within_limit(name: str, amount: str, limit: str, path: str) -> Causes:
-    asked, most = amount_of(amount), amount_of(limit)
-    if amount == limit or not isinstance(asked, Quantity) or not isinstance(most, Quantity):
-        return
-    if not may_overcommit(name) and asked.nano != most.nano:
-        yield Cause.invalid(path, amount, f"must be equal to {name} limit of {limit}")
-    elif asked.nano > most.nano:
-        detail = f"must be less than or equal to {name} limit of {limit}"
-        yield Cause.invalid(path, amount, detail)
-
-
-def _security(tree: Tree, path: str) -> Causes:
-    yield from within(tree, "runAsUser", path, 0, _ID_MAX)
-    yield from within(tree, "runAsGroup", path, 0, _ID_MAX)
-    if tree.get("privileged") and tree.get("allowPrivilegeEscalation") is False:
-        detail = "cannot set `allowPrivilegeEscalation` to false and `privileged` to true"
-        yield Cause.invalid(path, tree, detail)

@@ -2,9 +2,15 @@
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause
-from kube_actors.api.validation.numbers import Causes, Tree
+from kube_actors.api.validation.numbers import (
+    Causes,
+    Tree,
+    each_at,
+    named,
+)
 
 _SERVERS_MAX, _SEARCHES_MAX, _SEARCH_CHARS_MAX = 3, 32, 2048
+_HOSTNAME_MAX = 64
 
 
 def name_service(spec: Tree, path: str) -> Causes:
@@ -32,6 +38,14 @@ def name_service(spec: Tree, path: str) -> Causes:
             "search list"
         )
         yield Cause.invalid(f"{path}.searches", searches, detail)
+    for domain, here in each_at(config or {}, "searches", path):
+        # Names of services have underscores; the root is a dot alone.
+        for fault in (
+            names.dns1123_subdomain(domain.removesuffix(".").replace("_", "a"))
+            if domain != "."
+            else ()
+        ):
+            yield Cause.invalid(here, domain, fault)
     for index, option in enumerate((config or {}).get("options") or ()):
         if not option.get("name"):
             yield Cause.required(f"{path}.options[{index}]", "must not be empty")
@@ -68,3 +82,13 @@ def host_network(found: list[Tree], path: str, *, of_pod: bool) -> Causes:
             if (number or of_pod) and number != port.get("containerPort"):
                 detail = "must match `containerPort` when `hostNetwork` is true"
                 yield Cause.invalid(f"{path}[{index}].ports[{place}].hostPort", number, detail)
+
+
+def hostname_override(spec: Tree, path: str) -> Causes:
+    """Apply ``validatePodHostName``; ``path`` is the field's."""
+    for key in ("setHostnameAsFQDN", "hostNetwork"):
+        if spec.get(key):
+            yield Cause.forbidden(path, f"may not be specified when {key} is true")
+    if len(spec["hostnameOverride"]) > _HOSTNAME_MAX:
+        yield Cause.too_long(path, _HOSTNAME_MAX)
+    yield from named(spec["hostnameOverride"], path, names.dns1123_subdomain)

@@ -3,15 +3,25 @@
 from kube_actors.api import names
 from kube_actors.api.causes import Cause
 from kube_actors.api.validation.metadata import annotations, labels
-from kube_actors.api.validation.numbers import Causes, Tree, not_negative, one_of, within
+from kube_actors.api.validation.numbers import (
+    Causes,
+    Tree,
+    each_at,
+    one_of,
+    within,
+)
 from kube_actors.api.validation.pods.containers import container, lively
+from kube_actors.api.validation.pods.mounts import Volumes
 from kube_actors.api.validation.pods.network import (
     host_alias,
     host_network,
     host_ports,
+    hostname_override,
     name_service,
 )
+from kube_actors.api.validation.pods.resources import device_claims, resources, whole_resources
 from kube_actors.api.validation.pods.scheduling import affinity, spread_constraints, tolerations
+from kube_actors.api.validation.pods.security import pod_security
 from kube_actors.api.validation.pods.volumes import volumes
 
 _RESTART = ("Always", "OnFailure", "Never")
@@ -20,6 +30,7 @@ _NOT_EPHEMERAL = (
     "resources",
     "resizePolicy",
     "restartPolicy",
+    "restartPolicyRules",
     "livenessProbe",
     "readinessProbe",
     "startupProbe",
@@ -28,7 +39,6 @@ _NOT_EPHEMERAL = (
 _SYSTEMS = ("linux", "windows")
 _DNS = ("ClusterFirstWithHostNet", "ClusterFirst", "Default", "None")
 _INT32_MAX = 2147483647
-_ID_MAX = 2147483647
 _INIT_ONLY = "may not be set for init containers without restartPolicy=Always"
 _NAMED = (
     ("nodeName", names.dns1123_subdomain),
@@ -37,7 +47,6 @@ _NAMED = (
     ("runtimeClassName", names.dns1123_subdomain),
     ("hostname", names.dns1123_label),
     ("subdomain", names.dns1123_label),
-    ("schedulerName", names.qualified_name),
 )
 
 
@@ -47,6 +56,9 @@ def pod(obj: Tree) -> Causes:
     yield from pod_spec(spec, "spec")
     if spec.get("ephemeralContainers"):
         yield Cause.forbidden("spec.ephemeralContainers", "cannot be set on create")
+    if spec.get("nodeName") and spec.get("schedulingGates"):
+        detail = "cannot be set until all schedulingGates have been cleared"
+        yield Cause.forbidden("spec.nodeName", detail)
 
 
 def template(tree: Tree | None, path: str) -> Causes:
@@ -66,9 +78,16 @@ def template(tree: Tree | None, path: str) -> Causes:
 
 def pod_spec(spec: Tree, path: str, *, of_pod: bool = True) -> Causes:
     """Check the spec of a pod or a template; it must be defaulted."""
-    if "volumes" in spec:
-        yield from volumes(spec["volumes"], f"{path}.volumes")
-    yield from _containers(spec, path)
+    mountable: dict[str, Tree] = {}
+    yield from volumes(spec, path, mountable, of_pod=of_pod)
+    yield from _containers(spec, path, mountable)
+    yield from device_claims(spec, path)
+    if "resources" in spec:
+        yield from whole_resources(spec, path)
+    if "overhead" in spec:
+        yield from resources({"limits": spec["overhead"]}, f"{path}.overhead")
+    if "hostnameOverride" in spec:
+        yield from hostname_override(spec, f"{path}.hostnameOverride")
     if spec.get("hostNetwork"):
         yield from host_network(spec.get("containers") or [], f"{path}.containers", of_pod=of_pod)
     yield from one_of(spec, "restartPolicy", path, _RESTART, required=True)
@@ -79,13 +98,11 @@ def pod_spec(spec: Tree, path: str, *, of_pod: bool = True) -> Causes:
         if spec.get(key):
             for fault in rule(spec[key]):
                 yield Cause.invalid(f"{path}.{key}", spec[key], fault)
-    if spec.get("securityContext"):
-        yield from _security(spec["securityContext"], f"{path}.securityContext")
+    yield from pod_security(spec, f"{path}.securityContext")
     if "affinity" in spec:
         yield from affinity(spec["affinity"], f"{path}.affinity")
     yield from name_service(spec, path)
     yield from within(spec, "activeDeadlineSeconds", path, 1, _INT32_MAX)
-    yield from not_negative(spec, "terminationGracePeriodSeconds", path)
     if "tolerations" in spec:
         yield from tolerations(spec["tolerations"], f"{path}.tolerations")
     if "topologySpreadConstraints" in spec:
@@ -95,7 +112,7 @@ def pod_spec(spec: Tree, path: str, *, of_pod: bool = True) -> Causes:
     if spec.get("hostUsers") is False:
         for key, name in (("hostNetwork",) * 2, ("hostPID", "HostPID"), ("hostIPC", "HostIPC")):
             if spec.get(key):
-                yield Cause.forbidden(f"{path}.{name}", "when `pod.Spec.HostUsers` is false")
+                yield Cause.forbidden(f"{path}.{name}", "when `hostUsers` is false")
     for index, gate in enumerate(spec.get("readinessGates") or ()):
         kind = gate.get("conditionType", "")
         for fault in names.qualified_name(kind):
@@ -104,7 +121,9 @@ def pod_spec(spec: Tree, path: str, *, of_pod: bool = True) -> Causes:
         yield from host_alias(alias, f"{path}.hostAliases[{index}]")
     yield from one_of(spec, "preemptionPolicy", path, ("PreemptLowerPriority", "Never"))
     system = (spec.get("os") or {}).get("name")
-    if "os" in spec and system not in _SYSTEMS:
+    if system == "":
+        yield Cause.required(f"{path}.os.name")
+    elif "os" in spec and system not in _SYSTEMS:
         yield Cause.not_supported(f"{path}.os", system or "", _SYSTEMS)
 
 
@@ -117,33 +136,30 @@ def _gates(spec: Tree, path: str) -> Causes:
         if name in seen:
             yield Cause.duplicate(here, name)
         seen.add(name)
-    if spec.get("nodeName") and spec.get("schedulingGates"):
-        detail = "cannot be set until all schedulingGates have been cleared"
-        yield Cause.forbidden(f"{path}.nodeName", detail)
 
 
-def _containers(spec: Tree, path: str) -> Causes:
-    mountable = {each.get("name") for each in spec.get("volumes") or () if each.get("name")}
+def _containers(spec: Tree, path: str, mountable: Volumes) -> Causes:
     seen: set[str] = set()
     found, grace_s = spec.get("containers") or [], spec.get("terminationGracePeriodSeconds")
     if not found:
         yield Cause.required(f"{path}.containers")
     for index, each in enumerate(found):
         here = f"{path}.containers[{index}]"
-        yield from container(each, here, mountable)
+        yield from container(each, here, spec, mountable)
         yield from lively(each, here, grace_s)
         yield from _unseen(each, here, seen)
     for index, each in enumerate(spec.get("initContainers") or ()):
         here = f"{path}.initContainers[{index}]"
-        yield from container(each, here, mountable)
+        yield from container(each, here, spec, mountable)
         yield from _init(each, here, grace_s)
         yield from _unseen(each, here, seen)
     lasting = frozenset(seen)
     for index, each in enumerate(spec.get("ephemeralContainers") or ()):
         here = f"{path}.ephemeralContainers[{index}]"
-        yield from container(each, here, mountable)
+        yield from container(each, here, spec, mountable)
         yield from _unseen(each, here, seen)
         yield from _ephemeral(each, here, lasting)
+        yield from _whole_mounts(each, here)
     yield from host_ports(found, f"{path}.containers")
 
 
@@ -169,18 +185,13 @@ def _init(each: Tree, path: str, grace_s: int | None) -> Causes:
     if policy == "Always":
         yield from lively(each, path, grace_s)
         return
-    if policy is not None:
-        yield Cause.not_supported(f"{path}.restartPolicy", policy, ("Always",))
     for key in ("lifecycle", "livenessProbe", "readinessProbe", "startupProbe"):
         if key in each:
             yield Cause.forbidden(f"{path}.{key}", _INIT_ONLY)
 
 
-def _security(context: Tree, path: str) -> Causes:
-    yield from one_of(context, "fsGroupChangePolicy", path, ("Always", "OnRootMismatch"))
-    for key in ("runAsUser", "runAsGroup", "fsGroup"):
-        yield from within(context, key, path, 0, _ID_MAX)
-    for index, group in enumerate(context.get("supplementalGroups") or ()):
-        if not 0 <= group <= _ID_MAX:
-            detail = names.out_of_range(0, _ID_MAX)
-            yield Cause.invalid(f"{path}.supplementalGroups[{index}]", group, detail)
+def _whole_mounts(each: Tree, path: str) -> Causes:
+    for mount, here in each_at(each, "volumeMounts", path):
+        for key in ("subPath", "subPathExpr"):
+            if key in mount:
+                yield Cause.forbidden(f"{here}.{key}", "cannot be set for an Ephemeral Container")

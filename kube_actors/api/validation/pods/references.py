@@ -4,7 +4,13 @@ import re
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause
-from kube_actors.api.validation.numbers import Causes, Tree
+from kube_actors.api.validation.numbers import (
+    Causes,
+    Tree,
+    named,
+    required,
+)
+from kube_actors.api.validation.pods.mounts import Volumes
 
 _SOURCES = ("fieldRef", "resourceFieldRef", "configMapKeyRef", "secretKeyRef", "fileKeyRef")
 _ENVIRONMENT_FIELDS = (
@@ -51,7 +57,9 @@ _DIVISORS = {
 }
 
 
-def environment_source(source: Tree, path: str, *, has_value: bool = False) -> Causes:
+def environment_source(
+    source: Tree, path: str, volumes: Volumes, *, has_value: bool = False
+) -> Causes:
     """Apply ``validateEnvVarValueFrom``."""
     found = [name for name in _SOURCES if name in source]
     if has_value and found:
@@ -64,13 +72,31 @@ def environment_source(source: Tree, path: str, *, has_value: bool = False) -> C
     if "fieldRef" in source:
         yield from field_ref(source["fieldRef"], f"{path}.fieldRef", _ENVIRONMENT_FIELDS)
     if "resourceFieldRef" in source:
-        yield from _resource_ref(source["resourceFieldRef"], f"{path}.resourceFieldRef")
+        yield from resource_ref(source["resourceFieldRef"], f"{path}.resourceFieldRef")
     for name in ("configMapKeyRef", "secretKeyRef"):
         if name in source:
             yield from _key_ref(source[name], f"{path}.{name}")
+    if "fileKeyRef" in source:
+        yield from _file_ref(source["fileKeyRef"], f"{path}.fileKeyRef", volumes)
 
 
-def _resource_ref(ref: Tree, path: str) -> Causes:
+def _file_ref(ref: Tree, path: str, volumes: Volumes) -> Causes:
+    name = ref["volumeName"]
+    yield from named(ref["key"], f"{path}.key", names.environment_name, required=True)
+    yield from named(name, f"{path}.volumeName", names.dns1123_label, required=True)
+    yield from required(ref, ("path",), path)
+    if ".." in ref["path"].split("/"):
+        yield Cause.invalid(f"{path}.path", ref["path"], "must not contain '..'")
+    if name not in volumes:
+        yield Cause.not_found(f"{path}.volumeName", name)
+    elif "emptyDir" not in volumes[name]:
+        yield Cause.invalid(
+            f"{path}.volumeName", name, "referenced volume must be of type emptyDir"
+        )
+
+
+def resource_ref(ref: Tree, path: str) -> Causes:
+    """Apply ``validateContainerResourceFieldSelector``."""
     resource = ref.get("resource") or ""
     if not resource:
         yield Cause.required(f"{path}.resource")
@@ -122,6 +148,9 @@ def field_ref(ref: Tree, path: str, allowed: tuple[str, ...] = _VOLUME_FIELDS) -
         yield Cause.required(f"{path}.apiVersion")
     elif not field:
         yield Cause.required(f"{path}.fieldPath")
+    elif ref["apiVersion"] != "v1":
+        detail = f"error converting fieldPath: unsupported pod version: {ref['apiVersion']}"
+        yield Cause.invalid(f"{path}.fieldPath", field, detail)
     elif (subscript := _SUBSCRIPT.fullmatch(field)) is not None:
         whole, key = subscript.groups()
         if whole not in _WITH_SUBSCRIPT:

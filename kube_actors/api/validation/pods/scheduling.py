@@ -1,9 +1,19 @@
 """Checks of where a pod may run: tolerations, affinity, spreading, taints."""
 
+from collections import Counter
+
 from kube_actors.api import names
 from kube_actors.api.causes import Cause
 from kube_actors.api.validation.metadata import label_selector, set_operator
-from kube_actors.api.validation.numbers import POSITIVE, Causes, Tree, one_of
+from kube_actors.api.validation.numbers import (
+    POSITIVE,
+    Causes,
+    Tree,
+    each_at,
+    named,
+    one_of,
+    required,
+)
 
 EFFECTS = ("NoSchedule", "PreferNoSchedule", "NoExecute")
 _PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
@@ -54,7 +64,7 @@ def taints(found: list[Tree], path: str) -> Causes:
         yield from one_of(taint, "effect", here, EFFECTS, required=True)
         if (key, effect) in seen:
             shown = {name: taint[name] for name in ("key", "value", "effect") if taint.get(name)}
-            yield Cause.duplicate(here, shown)
+            yield Cause.duplicate(here, shown, "taints must be unique by key and effect pair")
         seen.add((key, effect))
 
 
@@ -81,12 +91,37 @@ def _pod_term(term: Tree, path: str) -> Causes:
     for key in ("labelSelector", "namespaceSelector"):
         if key in term:
             yield from label_selector(term[key], f"{path}.{key}")
-    topology = term.get("topologyKey")
-    if not topology:
-        yield Cause.required(f"{path}.topologyKey", "can not be empty")
-    else:
-        for fault in names.qualified_name(topology):
-            yield Cause.invalid(f"{path}.topologyKey", topology, fault)
+    for namespace in term.get("namespaces") or ():
+        yield from named(namespace, f"{path}.namespace", names.dns1123_label)
+    yield from _label_keys(term, path)
+    yield from required(term, ("topologyKey",), path, "can not be empty")
+    yield from named(term["topologyKey"], f"{path}.topologyKey", names.qualified_name)
+
+
+def _label_keys(term: Tree, path: str) -> Causes:
+    """Check the keys whose values a pod gives to its own selector, where each stands once."""
+    selector = term.get("labelSelector")
+    for field in ("matchLabelKeys", "mismatchLabelKeys"):
+        if field in term and selector is None:
+            yield Cause.forbidden(
+                f"{path}.{field}", "must not be specified when labelSelector is not set"
+            )
+            continue
+        for key, here in each_at(term, field, path):
+            yield from named(key, here, names.qualified_name)
+    if selector is None or "matchLabelKeys" not in term:
+        return
+    asked = Counter(each["key"] for each in selector.get("matchExpressions") or ())
+    asked.update(list(selector.get("matchLabels") or ()))
+    others = set(term.get("mismatchLabelKeys") or ())
+    for key, index in {key: index for index, key in enumerate(term["matchLabelKeys"])}.items():
+        if asked[key] > 1:
+            yield Cause.invalid(
+                f"{path}[{index}]", key, "exists in both matchLabelKeys and labelSelector"
+            )
+        if key in others:
+            detail = "exists in both matchLabelKeys and mismatchLabelKeys"
+            yield Cause.invalid(f"{path}.matchLabelKeys[{index}]", key, detail)
 
 
 def _node_affinity(tree: Tree, path: str) -> Causes:
@@ -106,6 +141,11 @@ def node_selector(tree: Tree, path: str) -> Causes:
         yield Cause.required(f"{path}.nodeSelectorTerms", detail)
     for index, term in enumerate(terms):
         yield from _node_term(term, f"{path}.nodeSelectorTerms[{index}]")
+        for expression, here in each_at(
+            term, "matchExpressions", f"{path}.nodeSelectorTerms[{index}]"
+        ):
+            for value, inside in each_at(expression, "values", here):
+                yield from named(value, inside, names.label_value)
 
 
 def _node_term(term: Tree, path: str) -> Causes:
@@ -119,7 +159,14 @@ def _node_term(term: Tree, path: str) -> Causes:
         key = expression.get("key", "")
         if key != "metadata.name":
             yield Cause.invalid(f"{here}.key", key, "not a valid field selector key")
-        if len(expression.get("values") or []) != 1:
+        else:
+            for value, inside in each_at(expression, "values", here):
+                yield from named(value, inside, names.dns1123_subdomain)
+        if expression["operator"] not in ("In", "NotIn"):
+            yield Cause.invalid(
+                f"{here}.operator", expression["operator"], "not a valid selector operator"
+            )
+        elif len(expression.get("values") or []) != 1:
             detail = (
                 "must be only one value when `operator` is 'In' or 'NotIn' for node field selector"
             )
@@ -137,7 +184,7 @@ def _node_requirement(expression: Tree, path: str) -> Causes:
 
 def spread_constraints(found: list[Tree], path: str) -> Causes:
     """Apply ``validateTopologySpreadConstraints``: each topology and reaction once."""
-    seen: set[tuple[str, str]] = set()
+    last = {(each["topologyKey"], each["whenUnsatisfiable"]): at for at, each in enumerate(found)}
     for index, each in enumerate(found):
         here = f"{path}[{index}]"
         skew, topology = each.get("maxSkew", 0), each.get("topologyKey", "")
@@ -147,9 +194,17 @@ def spread_constraints(found: list[Tree], path: str) -> Causes:
         if not topology:
             yield Cause.required(f"{here}.topologyKey", "can not be empty")
         yield from one_of(each, "whenUnsatisfiable", here, ("DoNotSchedule", "ScheduleAnyway"))
-        if (topology, unsatisfiable) in seen:
+        if last[topology, unsatisfiable] != index:
             pair = f"{{{topology}, {unsatisfiable}}}"
             yield Cause.duplicate(f"{here}.{{topologyKey, whenUnsatisfiable}}", pair)
-        seen.add((topology, unsatisfiable))
+        least = each.get("minDomains")
+        if least is not None and least <= 0:
+            yield Cause.invalid(f"{here}.minDomains", least, POSITIVE)
+        if least is not None and unsatisfiable != "DoNotSchedule":
+            detail = "can only use minDomains if whenUnsatisfiable=DoNotSchedule, not "
+            yield Cause.invalid(f"{here}.minDomains", least, detail + unsatisfiable)
+        for key in ("nodeAffinityPolicy", "nodeTaintsPolicy"):
+            yield from one_of(each, key, here, ("Honor", "Ignore"))
+        yield from _label_keys(each, here)
         if "labelSelector" in each:
             yield from label_selector(each["labelSelector"], f"{here}.labelSelector")

@@ -3,9 +3,19 @@
 import json
 from typing import Any
 
+from kube_actors.api import names
 from kube_actors.api.causes import Cause
-from kube_actors.api.validation.numbers import Causes, Tree
+from kube_actors.api.copy_on_write import dropped
+from kube_actors.api.validation.numbers import (
+    Causes,
+    Tree,
+    each_at,
+    named,
+    repeated,
+    unchanged,
+)
 from kube_actors.api.validation.pods.pods import pod_spec
+from kube_actors.api.validation.pods.resources import resized
 
 _FORBIDDEN = (
     "pod updates may not change fields other than `spec.containers[*].image`,"
@@ -15,6 +25,7 @@ _FORBIDDEN = (
 )
 _COUNT = "pod updates may not add or remove containers"
 _LISTS = ("containers", "initContainers")
+_REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 _DIFFERENCES_MAX = 20
 
 
@@ -24,16 +35,15 @@ def pod_update(new: Tree, old: Tree) -> Causes:
     if spec == before:
         return
     yield from pod_spec(spec, "spec")
-    counts_differ = False
     for name in _LISTS:
         if len(spec.get(name) or ()) != len(before.get(name) or ()):
-            counts_differ = True
             yield Cause.forbidden(f"spec.{name}", _COUNT)
-    if counts_differ:
-        return
+            return
     yield from _deadline(spec.get("activeDeadlineSeconds"), before.get("activeDeadlineSeconds"))
     yield from _only_added(spec.get("tolerations") or [], before.get("tolerations") or [])
     yield from _gates(spec, before)
+    if before.get("schedulingGates"):
+        yield from _narrowed(spec, before)
     munged = _munged(spec, before)
     if munged != before:
         lines = differences(before, munged, "spec")
@@ -52,7 +62,8 @@ def _munged(spec: Tree, before: Tree) -> Tree:
     if spec.get(grace) == 1 and before.get(grace, 0) < 0:
         kept.append(grace)
     if before.get("schedulingGates"):
-        kept += _narrowed(spec, before)
+        others = [dropped(each.get("affinity") or {}, "nodeAffinity") for each in (spec, before)]
+        kept += ["nodeSelector", "affinity"] if others[0] == others[1] else ["nodeSelector"]
     for key in kept:
         munged.pop(key, None)
         if key in before:
@@ -60,12 +71,31 @@ def _munged(spec: Tree, before: Tree) -> Tree:
     return munged
 
 
-def _narrowed(spec: Tree, before: Tree) -> list[str]:
-    # A pod that is held back by gates may still be told more narrowly where to run.
-    old, new = before.get("nodeSelector") or {}, spec.get("nodeSelector") or {}
-    narrower = all(new.get(key) == value for key, value in old.items())
-    found = ["nodeSelector"] if narrower else []
-    return [*found, "affinity"] if "affinity" not in before else found
+def _narrowed(spec: Tree, before: Tree) -> Causes:
+    """A pod that is held back by gates may still be told more narrowly where to run."""
+    selector, only = (
+        spec.get("nodeSelector"),
+        "only additions{} are allowed (no mutations or deletions)",
+    )
+    if not (before.get("nodeSelector") or {}).items() <= (selector or {}).items():
+        yield Cause.invalid("spec.nodeSelector", selector, only.format(" to spec.nodeSelector"))
+    now, were = _required_terms(spec), _required_terms(before)
+    path = f"spec.affinity.nodeAffinity.{_REQUIRED}.nodeSelectorTerms"
+    if were and len(now) != len(were):
+        yield Cause.invalid(
+            path, now, "no additions/deletions to non-empty NodeSelectorTerms list are allowed"
+        )
+        return
+    for index, (term, was) in enumerate(zip(now, were, strict=False)):
+        kept = all(term.get(key, [])[: len(asked)] == asked for key, asked in was.items())
+        # An empty term allows no node: whatever is added to it allows more.
+        if not kept or (term and not was):
+            yield Cause.invalid(f"{path}[{index}]", term, only.format(""))
+
+
+def _required_terms(spec: Tree) -> list[Tree]:
+    affinity = (spec.get("affinity") or {}).get("nodeAffinity") or {}
+    return (affinity.get(_REQUIRED) or {}).get("nodeSelectorTerms") or []
 
 
 def _deadline(new: int | None, old: int | None) -> Causes:
@@ -95,7 +125,7 @@ def _gates(spec: Tree, before: Tree) -> Causes:
     for index, gate in enumerate(spec.get("schedulingGates") or ()):
         if gate.get("name") not in old:
             detail = f"only deletion is allowed, but found new scheduling gate '{gate.get('name')}'"
-            yield Cause.forbidden(f"spec.schedulingGates[{index}]", detail)
+            yield Cause.forbidden(f"spec.schedulingGates[{index}].name", detail)
 
 
 def differences(old: Any, new: Any, path: str) -> list[str]:
@@ -129,6 +159,44 @@ def pod_status_update(new: Tree, old: Tree) -> Causes:
     phase = (new.get("status") or {}).get("phase")
     if finished and phase not in {"Succeeded", "Failed"} and not before.get("nodeName"):
         yield Cause.forbidden("status.phase", "a finished pod may not run again")
+    status, was = new["status"], old.get("status") or {}
+    yield from unchanged(status.get("qosClass"), was.get("qosClass"), "status.qosClass")
+    yield from named(
+        status.get("nominatedNodeName"), "status.nominatedNodeName", names.dns1123_subdomain
+    )
+    conditions = list(each_at(status, "conditions", "status"))
+    for condition, here in conditions:
+        yield from named(condition["type"], f"{here}.Type", names.qualified_name)
+    for part, here in ((status, "status"), *conditions):
+        if part.get("observedGeneration", 0) < 0:
+            yield Cause.invalid(
+                f"{here}.observedGeneration",
+                part["observedGeneration"],
+                "must be a non-negative integer",
+            )
+    for key in ("podIPs", "hostIPs"):
+        if status.get(key) != was.get(key):
+            yield from _addresses(status, key)
+    claims = {each["name"] for each in spec.get("resourceClaims") or ()}
+    for claim, here in each_at(status, "resourceClaimStatuses", "status"):
+        if claim["name"] not in claims:
+            detail = "must match the name of an entry in `spec.resourceClaims`"
+            yield Cause.invalid(f"{here}.name", claim["name"], detail)
+
+
+def _addresses(status: Tree, key: str) -> Causes:
+    for each, here in each_at(status, key, "status"):
+        yield from named(each["ip"], here, names.ip_address)
+    if any(repeated(":" in each["ip"] for each in status.get(key) or ())):
+        yield Cause.invalid(
+            f"status.{key}", status[key], "may specify no more than one IP for each IP family"
+        )
+
+
+def resize_update(new: Tree, old: Tree) -> Causes:
+    """Check an update that may only change amounts."""
+    yield from pod_spec(new["spec"], "spec")
+    yield from resized(new, old)
 
 
 def ephemeral_containers_update(new: Tree, old: Tree) -> Causes:

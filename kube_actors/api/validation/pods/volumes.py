@@ -1,10 +1,23 @@
 """Checks of a pod's volumes: one source each, complete and with sane modes and paths."""
 
+from collections.abc import Iterable
+
 from kube_actors.api import names
 from kube_actors.api.causes import Cause
-from kube_actors.api.validation.numbers import Causes, Tree, one_of, required
-from kube_actors.api.validation.pods.containers import local_path, relative_path
-from kube_actors.api.validation.pods.references import field_ref
+from kube_actors.api.validation.metadata import annotations, labels
+from kube_actors.api.validation.numbers import (
+    Causes,
+    Tree,
+    driver_name,
+    each_at,
+    named,
+    one_of,
+    required,
+)
+from kube_actors.api.validation.pods.claims import claim_spec
+from kube_actors.api.validation.pods.containers import PULL_POLICIES
+from kube_actors.api.validation.pods.mounts import local_path, relative_path
+from kube_actors.api.validation.pods.references import field_ref, resource_ref
 
 _MODE_DETAIL = "must be a number between 0 and 0777 (octal), both inclusive"
 _HOST_PATH_TYPES = (
@@ -18,71 +31,111 @@ _HOST_PATH_TYPES = (
     "Socket",
 )
 _OFF = "{} are not served here, nor by Kubernetes 1.36 unless their feature gate is set"
-# What each source cannot do without.
-REQUIRED: dict[str, tuple[str, ...]] = {
-    "awsElasticBlockStore": ("volumeID",),
-    "azureFile": ("secretName", "shareName"),
-    "cephfs": ("monitors",),
-    "configMap": ("name",),
-    "csi": ("driver",),
-    "gcePersistentDisk": ("pdName",),
-    "gitRepo": ("repository",),
-    "glusterfs": ("endpoints", "path"),
+# What each source cannot do without. Of two sources the one that is first here counts.
+_REQUIRED: dict[str, tuple[str, ...]] = {
+    "emptyDir": (),
     "hostPath": ("path",),
-    "image": (),
-    "iscsi": ("targetPortal", "iqn"),
-    "local": ("path",),
+    "gitRepo": ("repository",),
+    "gcePersistentDisk": ("pdName",),
+    "awsElasticBlockStore": ("volumeID",),
+    "secret": ("secretName",),
     "nfs": ("server", "path"),
+    "iscsi": ("targetPortal", "iqn"),
+    "glusterfs": ("endpoints", "path"),
     "persistentVolumeClaim": ("claimName",),
     "rbd": ("monitors", "image"),
-    "secret": ("secretName",),
+    "cephfs": ("monitors",),
+    "downwardAPI": (),
+    "configMap": ("name",),
+    "azureFile": ("secretName", "shareName"),
+    "local": ("path",),
+    "projected": (),
+    "csi": (),
+    "ephemeral": ("volumeClaimTemplate",),
+    "image": (),
 }
+_RANKS = {kind: rank for rank, kind in enumerate(_REQUIRED)}
 
 
-def volumes(found: list[Tree], path: str) -> Causes:
-    """Apply ``ValidateVolumes``: unique names, exactly one source each."""
-    seen: set[str] = set()
-    for index, volume in enumerate(found):
-        here = f"{path}[{index}]"
-        name = volume.get("name")
-        if not name:
-            yield Cause.required(f"{here}.name")
-        elif faults := names.dns1123_label(name):
-            for fault in faults:
-                yield Cause.invalid(f"{here}.name", name, fault)
-        elif name in seen:
-            yield Cause.duplicate(f"{here}.name", name)
-        seen.add(name or "")
-        yield from _source(volume, here)
+def volumes(spec: Tree, path: str, valid: dict[str, Tree], *, of_pod: bool) -> Causes:
+    """Apply ``ValidateVolumes``, and put those without a fault into ``valid`` by their names."""
+    for volume, here in each_at(spec, "volumes", path):
+        name = volume["name"]
+        causes = list(one_source(volume, volume.keys() - {"name"}, here))
+        causes += named(name, f"{here}.name", names.dns1123_label, required=True)
+        if name in valid:
+            causes.append(Cause.duplicate(f"{here}.name", name))
+        if of_pod and volume.keys() == {"name", "image"}:
+            causes += required(volume["image"], ("reference",), f"{here}.image")
+        if not causes:
+            valid[name] = volume
+        yield from causes
 
 
-def _source(volume: Tree, path: str) -> Causes:
-    sources = [key for key in volume if key != "name"]
-    if not sources:
+def one_source(volume: Tree, kinds: Iterable[str], path: str) -> Causes:
+    """Check that the fields ``kinds`` of a pod's or a persistent volume are one, and that one."""
+    ranked = sorted(kinds, key=lambda kind: (_RANKS.get(kind, len(_RANKS)), kind))
+    if not ranked:
         yield Cause.required(path, "must specify a volume type")
-    for extra in sources[1:]:
+        return
+    yield from _source(ranked[0], volume[ranked[0]], f"{path}.{ranked[0]}")
+    for extra in ranked[1:]:
         yield Cause.forbidden(f"{path}.{extra}", "may not specify more than 1 volume type")
-    for kind in sources[:1]:
-        source, here = volume[kind], f"{path}.{kind}"
-        yield from required(source, REQUIRED.get(kind, ()), here)
-        yield from _mode(source, "defaultMode", here)
-        if kind == "emptyDir" and str(source.get("sizeLimit", "")).startswith("-"):
+
+
+def _source(kind: str, source: Tree, path: str) -> Causes:
+    yield from required(source, _REQUIRED.get(kind, ()), path)
+    yield from _mode(source, "defaultMode", path)
+    match kind:
+        case "emptyDir" if str(source.get("sizeLimit", "")).startswith("-"):
             detail = "SizeLimit field must be a valid resource quantity"
-            yield Cause.forbidden(f"{here}.sizeLimit", detail)
-        elif kind == "hostPath":
-            yield from host_path(source, here)
-        elif kind == "gitRepo":
-            yield from relative_path(source.get("directory", ""), f"{here}.directory")
-        elif kind in {"secret", "configMap"}:
-            yield from _items(source.get("items") or [], f"{here}.items")
-        elif kind == "downwardAPI":
-            yield from _downward_items(source.get("items") or [], f"{here}.items")
-        elif kind == "projected":
-            for index, each in enumerate(source.get("sources") or ()):
-                yield from _projection(each, f"{here}.sources[{index}]")
+            yield Cause.forbidden(f"{path}.sizeLimit", detail)
+        case "hostPath" | "local":
+            yield from _host_path(source, path)
+        case "gitRepo":
+            yield from relative_path(source.get("directory", ""), f"{path}.directory")
+        case "secret" | "configMap":
+            yield from _items(source.get("items") or [], f"{path}.items")
+        case "downwardAPI":
+            yield from _downward_items(source, path)
+        case "projected":
+            yield from _projected(source, path)
+        case "nfs" if not source["path"].startswith("/"):
+            yield Cause.invalid(f"{path}.path", source["path"], "must be an absolute path")
+        case "csi":
+            yield from _csi(source, path)
+        case "ephemeral" if "volumeClaimTemplate" in source:
+            template, here = source["volumeClaimTemplate"], f"{path}.volumeClaimTemplate"
+            metadata = template["metadata"]
+            yield from labels(metadata.get("labels") or {}, f"{here}.metadata.labels")
+            yield from annotations(
+                metadata.get("annotations") or {}, f"{here}.metadata.annotations"
+            )
+            yield from claim_spec(template["spec"], f"{here}.spec")
+        case "image":
+            yield from one_of(source, "pullPolicy", path, PULL_POLICIES)
 
 
-def host_path(source: Tree, path: str) -> Causes:
+def _csi(source: Tree, path: str) -> Causes:
+    persistent = "volumeHandle" in source
+    yield from driver_name(source["driver"], f"{path}.driver")
+    if persistent:
+        yield from required(source, ("volumeHandle",), path)
+    for use in ("controllerPublish", "controllerExpand", "nodePublish", "nodeExpand"):
+        secret, here = source.get(f"{use}SecretRef"), f"{path}.{use}SecretRef"
+        if secret is not None:
+            yield from named(
+                secret.get("name"), f"{here}.name", names.dns1123_subdomain, required=True
+            )
+            yield from named(
+                secret.get("namespace"),
+                f"{here}.namespace",
+                names.dns1123_label,
+                required=persistent,
+            )
+
+
+def _host_path(source: Tree, path: str) -> Causes:
     """Apply ``validateHostPathVolumeSource`` to path and type; that it is given is not asked."""
     if ".." in source.get("path", "").split("/"):
         yield Cause.invalid(f"{path}.path", source["path"], "must not contain '..'")
@@ -104,42 +157,62 @@ def _items(items: list[Tree], path: str) -> Causes:
         yield from _mode(item, "mode", here)
 
 
-def _downward_items(items: list[Tree], path: str) -> Causes:
-    for index, item in enumerate(items):
-        here = f"{path}[{index}]"
-        yield from required(item, ("path",), here)
-        yield from local_path(item.get("path", ""), f"{here}.path")
-        yield from _mode(item, "mode", here)
+def _downward_items(source: Tree, path: str) -> Causes:
+    """Check the files of a pod's own fields; Kubernetes does not say which of them is wrong."""
+    for item in source.get("items") or ():
+        yield from required(item, ("path",), path)
+        yield from local_path(item["path"], f"{path}.path")
         if "fieldRef" in item:
-            yield from field_ref(item["fieldRef"], f"{here}.fieldRef")
+            yield from field_ref(item["fieldRef"], f"{path}.fieldRef")
+            if "resourceFieldRef" in item:
+                detail = "fieldRef and resourceFieldRef can not be specified simultaneously"
+                yield Cause.invalid(path, "resource", detail)
         elif "resourceFieldRef" not in item:
-            detail = "one of fieldRef and resourceFieldRef is required"
-            yield Cause.required(f"{here}.fieldRef", detail)
+            yield Cause.required(path, "one of fieldRef and resourceFieldRef is required")
+        elif "containerName" not in item["resourceFieldRef"]:
+            yield Cause.required(f"{path}.resourceFieldRef.containerName")
+        else:
+            yield from resource_ref(item["resourceFieldRef"], f"{path}.resourceFieldRef")
+        yield from _mode(item, "mode", path)
 
 
-def _projection(each: Tree, path: str) -> Causes:
-    for extra in list(each)[1:]:
-        detail = "may not specify more than 1 volume type"
-        yield Cause.forbidden(f"{path}.{extra}", detail)
-    for kind, source in list(each.items())[:1]:
-        here = f"{path}.{kind}"
-        if kind in {"secret", "configMap"}:
-            yield from required(source, ("name",), here)
-            yield from _items(source.get("items") or [], f"{here}.items")
-        elif kind == "downwardAPI":
-            yield from _downward_items(source.get("items") or [], f"{here}.items")
-        elif kind == "serviceAccountToken":
-            yield from required(source, ("path",), here)
-            yield from local_path(source.get("path", ""), f"{here}.path")
-            if source.get("expirationSeconds", 3600) < 600:
-                detail = "may not specify a duration less than 10 minutes"
-                seconds = source["expirationSeconds"]
-                yield Cause.invalid(f"{here}.expirationSeconds", seconds, detail)
-        elif kind == "clusterTrustBundle":
-            yield from required(source, ("path",), here)
-            yield from local_path(source.get("path", ""), f"{here}.path")
-            yield Cause.forbidden(here, _OFF.format("ClusterTrustBundles"))
-        elif kind == "podCertificate":
-            yield Cause.forbidden(here, _OFF.format("PodCertificateRequests"))
-            for key in ("credentialBundlePath", "keyPath", "certificateChainPath"):
-                yield from local_path(source.get(key, ""), f"{here}.{key}")
+def _projected(projected: Tree, path: str) -> Causes:
+    taken: set[str] = set()
+    for each, here in each_at(projected, "sources", path):
+        for kind, source in each.items():
+            yield from _projection(kind, source, f"{here}.{kind}", path)
+            for item in source.get("items") or ():
+                if item["path"] and item["path"] in taken:
+                    yield Cause.invalid(
+                        path, source.get("name", item["path"]), "conflicting duplicate paths"
+                    )
+                taken.add(item["path"])
+        if len(each) > 1:
+            yield Cause.forbidden(here, "may not specify more than 1 volume type per source")
+
+
+def _projection(kind: str, source: Tree, path: str, volume_path: str) -> Causes:
+    match kind:
+        case "secret" | "configMap":
+            yield from required(source, ("name",), path)
+            yield from _items(source.get("items") or [], f"{path}.items")
+        case "downwardAPI":
+            yield from _downward_items(source, path)
+        case "serviceAccountToken":
+            yield from token_lifetime(source, path)
+            yield from required(source, ("path",), volume_path)
+            yield from local_path(source["path"], f"{volume_path}.path")
+        case "clusterTrustBundle":
+            yield Cause.forbidden(path, _OFF.format("ClusterTrustBundles"))
+        case "podCertificate":
+            yield Cause.forbidden(path, _OFF.format("PodCertificateRequests"))
+
+
+def token_lifetime(asking: Tree, path: str) -> Causes:
+    """Check the ``expirationSeconds`` of who asks for a token, if they are said."""
+    seconds = asking.get("expirationSeconds", 600)
+    if not 600 <= seconds <= 1 << 32:
+        bound = "less than 10 minutes" if seconds < 600 else "larger than 2^32 seconds"
+        yield Cause.invalid(
+            f"{path}.expirationSeconds", seconds, f"may not specify a duration {bound}"
+        )

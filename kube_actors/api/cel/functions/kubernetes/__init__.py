@@ -15,18 +15,20 @@ from kube_actors.api.cel.functions.kubernetes.authorizer import (
 )
 from kube_actors.api.cel.functions.kubernetes.formats import FORMATS
 from kube_actors.api.cel.functions.kubernetes.patches import JSON_PATCH
-from kube_actors.api.cel.functions.kubernetes.quantities import QUANTITIES
+from kube_actors.api.cel.functions.kubernetes.quantities import QUANTITIES, Amount
 from kube_actors.api.cel.functions.kubernetes.urls import URLS
-from kube_actors.api.cel.functions.kubernetes.versions import VERSIONS
+from kube_actors.api.cel.functions.kubernetes.versions import VERSIONS, parse_version
 
 KUBERNETES = (QUANTITIES, ADDRESSES, URLS, VERSIONS, FORMATS)
 
 __all__ = [
     "AUTHORIZER",
+    "Amount",
     "Authorizer",
     "Decision",
     "JSON_PATCH",
     "KUBERNETES",
     "PathCheck",
     "ResourceCheck",
+    "parse_version",
 ]

@@ -27,7 +27,8 @@ class Version:
     numbers: tuple[int, int, int] = field(eq=False)
 
 
-def _parsed(text: str, normalize: bool = False) -> Version:
+def parse_version(text: str, normalize: bool = False) -> Version:
+    """Read a version; raises ``EvaluationError``."""
     match = _VERSION.match(_normalized(text) if normalize else text)
     pre = match[4].split(".") if match is not None and match[4] else []
     if match is None or any(map(_LEADING_ZERO.match, pre)) or len(text) > 1000:
@@ -66,7 +67,7 @@ def _normalized(text: str) -> str:
 
 def _is_version(text: str, normalize: bool = False) -> bool:
     try:
-        _parsed(text, normalize)
+        parse_version(text, normalize)
     except EvaluationError:
         return False
     return True
@@ -78,8 +79,8 @@ def _compared(left: Version, right: Version) -> int:
 
 _NAME = "kubernetes.Semver"
 VERSIONS = table(
-    (f"semver(string) -> {_NAME}", _parsed, traversal()),
-    (f"semver(string, bool) -> {_NAME}", _parsed, traversal()),
+    (f"semver(string) -> {_NAME}", parse_version, traversal()),
+    (f"semver(string, bool) -> {_NAME}", parse_version, traversal()),
     ("isSemver(string) -> bool", _is_version, traversal()),
     ("isSemver(string, bool) -> bool", _is_version, traversal()),
     (f"({_NAME}).isGreaterThan({_NAME}) -> bool", lambda a, b: _compared(a, b) > 0),

@@ -1,0 +1,52 @@
+"""The containers of a pod's spec, which stand in three lists, and what they take of a node."""
+
+from collections.abc import Iterator
+
+from kube_actors.api.copy_on_write import Tree
+
+CONTAINER_LISTS = ("initContainers", "containers", "ephemeralContainers")
+STATUS_LISTS = ("initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses")
+_ANY_ADDRESS = "0.0.0.0"
+
+HostPort = tuple[str, str, int]
+"""Address, protocol and port; 0.0.0.0 is every address."""
+
+
+def containers_of(spec: Tree, *, ephemeral: bool = False) -> list[Tree]:
+    """Return init containers, then the others, then the ``ephemeral`` ones if they are wanted."""
+    added = spec.get("ephemeralContainers") if ephemeral else None
+    return [*(spec.get("initContainers") or ()), *(spec.get("containers") or ()), *(added or ())]
+
+
+def containers_at(spec: Tree, path: str) -> Iterator[tuple[Tree, str]]:
+    """Give every container with its field path; ``path`` is the spec's."""
+    for name in CONTAINER_LISTS:
+        for index, container in enumerate(spec.get(name) or ()):
+            yield container, f"{path}.{name}[{index}]"
+
+
+def container_statuses(pod: Tree) -> dict[str, Tree]:
+    """Return what is reported of the containers of all three lists, by name."""
+    status = pod.get("status") or {}
+    return {each["name"]: each for name in STATUS_LISTS for each in status.get(name) or ()}
+
+
+def is_sidecar(init_container: Tree) -> bool:
+    """Say whether an init container keeps running beside the others."""
+    return init_container.get("restartPolicy") == "Always"
+
+
+def host_ports_of(spec: Tree) -> tuple[HostPort, ...]:
+    """Return the ports of its node that a pod holds while it runs."""
+    sidecars = filter(is_sidecar, spec.get("initContainers") or ())
+    return tuple(
+        (port.get("hostIP") or _ANY_ADDRESS, port.get("protocol") or "TCP", port["hostPort"])
+        for container in (*sidecars, *spec["containers"])
+        for port in container.get("ports") or ()
+        if port.get("hostPort")
+    )
+
+
+def ports_collide(one: HostPort, other: HostPort) -> bool:
+    """Say whether two pods cannot have these on one node."""
+    return one[1:] == other[1:] and (one[0] == other[0] or _ANY_ADDRESS in (one[0], other[0]))

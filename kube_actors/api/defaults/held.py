@@ -1,0 +1,104 @@
+"""An object as Go's types hold it: what is no pointer is there, if only as a zero.
+
+Clients rely on it: the official Python client refuses a ReplicaSet's status without ``replicas``.
+On the same way amounts of resources are rounded up to thousandths, and fields whose feature gate is
+closed in 1.36 are dropped, both as kube-apiserver does. Only those parts of an object are walked in
+which there can be anything to do.
+"""
+
+from collections.abc import Callable
+from functools import cache, lru_cache
+from typing import Any
+
+from kube_actors.api.copy_on_write import Tree, dropped
+from kube_actors.api.data import Zeros, definitions, zeros
+from kube_actors.api.quantities import Quantity, amount_of
+
+_Hold = Callable[[Any], Any]
+
+_CORE = "io.k8s.api.core.v1."
+_GATED = {
+    f"{_CORE}Lifecycle": ("stopSignal",),
+    f"{_CORE}NodeSpec": ("configSource",),
+    f"{_CORE}NodeStatus": ("config",),
+    f"{_CORE}PodSpec": ("schedulingGroup",),
+    f"{_CORE}PodStatus": ("nodeAllocatableResourceClaimStatuses",),
+    "io.k8s.api.coordination.v1.LeaseSpec": ("strategy", "preferredHolder"),
+    "io.k8s.api.resource.v1.Device": ("nodeAllocatableResourceMappings",),
+    "io.k8s.api.resource.v1.DeviceAttribute": ("bools", "ints", "strings", "versions"),
+    "io.k8s.api.storage.v1.CSIDriverSpec": ("preventPodSchedulingIfMissing",),
+}
+# Nothing valid lacks a zero in these; the second is large and holds itself.
+_LEFT_ALONE = (".ObjectMeta", ".JSONSchemaProps")
+_ZEROS = {"string": "", "integer": 0, "boolean": False, "quantity": "0", "int-or-string": 0}
+_MILLI = 10**6
+
+
+def held(definition: str, tree: Tree) -> Tree:
+    """Return ``tree``, which has the definition's structure; itself if it lacks nothing."""
+    hold = _struct(definition) if definition in definitions() else None
+    return hold(tree) if hold else tree
+
+
+@cache
+def _struct(name: str) -> _Hold | None:
+    if name.endswith(_LEFT_ALONE):
+        return None
+    fields, go = definitions()[name].get("properties", {}), zeros().get(name, Zeros())
+    present = {key: _zero(each) for key, each in fields.items() if key in go.always | go.written}
+    present = {key: zero for key, zero in present.items() if zero is not None}
+    inner = {key: hold for key, each in fields.items() if (hold := _field(each, name))}
+    gated, needed = _GATED.get(name, ()), present.keys()
+
+    def hold_struct(tree: Tree) -> Tree:
+        if not needed <= tree.keys():
+            lacking = (key for key in needed if key not in tree)
+            tree = {
+                **tree,
+                **{key: {} if present[key] is dict else present[key] for key in lacking},
+            }
+        for key, hold in inner.items():
+            if key in tree and (new := hold(tree[key])) is not tree[key]:
+                tree = {**tree, key: new}
+        return dropped(tree, *gated) if gated else tree
+
+    return hold_struct if present or inner or gated else None
+
+
+def _zero(schema: Tree) -> Any:
+    """Return ``dict`` for a struct, and None where Go writes null: lists, bytes, times."""
+    schema = definitions().get(schema.get("$ref", ""), schema)
+    if "properties" in schema:
+        return dict
+    integer = schema.get("type") == "integer"
+    return _ZEROS.get("integer" if integer else schema.get("format") or schema.get("type", ""))
+
+
+def _field(schema: Tree, owner: str) -> _Hold | None:
+    if "$ref" in schema:
+        return _struct(schema["$ref"])
+    item = schema.get("items") or schema.get("additionalProperties")
+    if not isinstance(item, dict):
+        return None
+    is_amount = owner.startswith(_CORE) and item.get("$ref", "").endswith(".Quantity")
+    hold = _rounded if is_amount else _field(item, owner)
+    if hold is None:
+        return None
+
+    def hold_list(items: list[Any]) -> list[Any]:
+        new = list(map(hold, items))
+        return items if new == items else new
+
+    def hold_map(items: Tree) -> Tree:
+        new = {key: hold(each) for key, each in items.items()}
+        return items if new == items else new
+
+    return hold_list if "items" in schema else hold_map
+
+
+@lru_cache(maxsize=8192)
+def _rounded(text: str) -> str:
+    amount = amount_of(text)
+    if not isinstance(amount, Quantity) or not amount.nano % _MILLI:
+        return text
+    return str(Quantity(amount.milli() * _MILLI, amount.format))

@@ -1,0 +1,65 @@
+"""What an update of a Service keeps of what the server gave it: addresses and ports of nodes."""
+
+from kube_actors.api.copy_on_write import Tree, dropped, filled, only, replaced
+from kube_actors.api.kinds import Object
+
+
+def kept_allocations(new: Object, old: Object) -> Object:
+    """Return ``new`` with what it leaves out of the old one's, and without what it has outgrown."""
+    spec, before = new.get("spec") or {}, old.get("spec") or {}
+    spec = _without_fields_of_old_type(spec, before)
+    new = replaced(new, "spec", spec)
+    if spec.get("type") != "LoadBalancer":
+        new = {**new, "status": {**(new.get("status") or {}), "loadBalancer": {}}}
+    if spec.get("type") == "ExternalName" or before.get("type") == "ExternalName":
+        return new
+    # An old client that knows nothing of addresses leaves them as they are.
+    if not spec.get("clusterIP") and before.get("clusterIP"):
+        spec = {**spec, **only(before, "clusterIP", "clusterIPs")}
+    elif spec.get("clusterIPs") == before.get("clusterIPs") and "clusterIP" in before:
+        # A client that knows of one address only: the other field follows it.
+        spec = {**spec, "clusterIPs": [spec["clusterIP"], *(before.get("clusterIPs") or [])[1:]]}
+    elif spec.get("clusterIP") and not spec.get("clusterIPs"):
+        spec = {**spec, "clusterIPs": [spec["clusterIP"]]}
+    return replaced(new, "spec", _kept_node_ports(spec, before))
+
+
+def _without_fields_of_old_type(spec: Tree, before: Tree) -> Tree:
+    """Drop what only the old type had, unless it was changed: then validation refuses it."""
+    outside = {"NodePort", "LoadBalancer"}
+    lost: list[str] = []
+    if before.get("type") != "ExternalName" and spec.get("type") == "ExternalName":
+        lost += ["clusterIP", "clusterIPs", "internalTrafficPolicy", "ipFamilies", "ipFamilyPolicy"]
+    if before.get("type") in outside and spec.get("type") not in outside:
+        lost += [] if spec.get("externalIPs") else ["externalTrafficPolicy"]
+        spec = _without_node_ports(spec, before)
+    if before.get("type") == "LoadBalancer" and spec.get("type") != "LoadBalancer":
+        lost += ["allocateLoadBalancerNodePorts", "loadBalancerClass"]
+    if (spec.get("type"), spec.get("externalTrafficPolicy")) == ("LoadBalancer", "Local"):
+        spec = filled(spec, only(before, "healthCheckNodePort"))
+    else:
+        lost += ["healthCheckNodePort"]
+    unchanged = [name for name in lost if name in spec and spec[name] == before.get(name)]
+    return dropped(spec, *unchanged)
+
+
+def _without_node_ports(spec: Tree, before: Tree) -> Tree:
+    ports, old_ports = spec.get("ports") or [], before.get("ports") or []
+    if [p.get("nodePort") for p in ports] != [p.get("nodePort") for p in old_ports]:
+        return spec
+    return {**spec, "ports": [dropped(port, "nodePort") for port in ports]} if ports else spec
+
+
+def _kept_node_ports(spec: Tree, before: Tree) -> Tree:
+    outside = {"NodePort", "LoadBalancer"}
+    if spec.get("type") not in outside or before.get("type") not in outside:
+        return spec
+    known = {(p.get("protocol"), p.get("port")): p.get("nodePort") for p in before.get("ports", [])}
+    taken = {port.get("nodePort") for port in spec.get("ports", [])}
+    ports = []
+    for port in spec.get("ports", []):
+        found = known.get((port.get("protocol"), port.get("port")))
+        if not port.get("nodePort") and found and found not in taken:
+            port = {**port, "nodePort": found}
+        ports.append(port)
+    return {**spec, "ports": ports} if ports else spec

@@ -1,0 +1,146 @@
+"""Checks of ResourceSlices: a driver's pool, where it can be reached, and its devices."""
+
+from kube_actors.api import names
+from kube_actors.api.causes import Cause
+from kube_actors.api.cel import CelError, parse_version
+from kube_actors.api.validation.numbers import (
+    Causes,
+    Tree,
+    at_most,
+    driver_name,
+    each_at,
+    named,
+    once,
+    positive,
+    unchanged,
+)
+from kube_actors.api.validation.pods import node_selector
+
+_DEVICES_MAX, _PROPERTIES_MAX, _IDENTIFIER_MAX, _TEXT_MAX = 128, 32, 32, 64
+_PLACES = ("nodeName", "nodeSelector", "allNodes", "perDeviceNodeSelection")
+_FEATURES = {
+    **dict.fromkeys(("sharedCounters", "consumesCounters", *_PLACES), "DRAPartitionableDevices"),
+    **dict.fromkeys(
+        ("allowMultipleAllocations", "requestPolicy", "capacity", "distinctAttribute"),
+        "DRAConsumableCapacity",
+    ),
+    **dict.fromkeys(
+        ("bindsToNode", "bindingConditions", "bindingFailureConditions"),
+        "DRADeviceBindingConditions",
+    ),
+    "taints": "DRADeviceTaints",
+    "extendedResourceName": "DRAExtendedResource",
+}
+
+
+def unserved(tree: Tree, path: str, *served: str) -> Causes:
+    """Refuse the fields of features that are not here; ``served`` ones only have such a name."""
+    for key, value in tree.items():
+        if key in _FEATURES and key not in served and value is not False:
+            yield Cause.forbidden(
+                f"{path}.{key}", f"{_FEATURES[key]} is not served here: leave it out"
+            )
+
+
+def resource_slice(obj: Tree) -> Causes:
+    """Apply ``ValidateResourceSlice``."""
+    spec, pool = obj["spec"], obj["spec"]["pool"]
+    yield from driver_name(spec["driver"], "spec.driver")
+    yield from pool_name(pool["name"], "spec.pool.name")
+    yield from positive(pool["resourceSliceCount"], "spec.pool.resourceSliceCount")
+    if pool["generation"] < 0:
+        yield Cause.invalid(
+            "spec.pool.generation", pool["generation"], "must be greater than or equal to zero"
+        )
+    yield from unserved(spec, "spec", *_PLACES[:3])
+    yield from _place(spec)
+    yield from at_most(spec, "devices", "spec", _DEVICES_MAX)
+    yield from once(spec.get("devices"), "spec.devices", "name")
+    for device, here in each_at(spec, "devices", "spec"):
+        yield from _device(device, here)
+
+
+def pool_name(name: str, path: str) -> Causes:
+    """Check a pool's name: subdomains with slashes between them."""
+    for part in name.split("/"):
+        yield from named(part, path, names.dns1123_subdomain, required=not name)
+
+
+def _place(spec: Tree) -> Causes:
+    given = [key for key in _PLACES if spec.get(key) not in (None, "", False)]
+    one = f"exactly one of `{'`, `'.join(_PLACES)}` is required"
+    if not given:
+        yield Cause.required("spec", one)
+    elif len(given) > 1:
+        yield Cause.invalid(
+            "spec", f"{{`{'`, `'.join(given)}`}}", f"{one}, but multiple fields are set"
+        )
+    if spec.get("nodeName") == "":
+        yield Cause.invalid(
+            "spec.nodeName", "", "must be either unset or set to a non-empty string"
+        )
+    yield from named(spec.get("nodeName") or None, "spec.nodeName", names.dns1123_subdomain)
+    if "nodeSelector" in spec:
+        yield from node_selector(spec["nodeSelector"], "spec.nodeSelector")
+        terms = spec["nodeSelector"].get("nodeSelectorTerms")
+        if len(terms or ()) != 1:
+            yield Cause.invalid(
+                "spec.nodeSelector.nodeSelectorTerms",
+                terms,
+                "must have exactly one node selector term",
+            )
+
+
+def _device(device: Tree, path: str) -> Causes:
+    yield from named(device["name"], f"{path}.name", names.dns1123_label)
+    yield from unserved(device, path, "capacity")
+    attributes, capacity = device.get("attributes") or {}, device.get("capacity") or {}
+    if (count := len(attributes) + len(capacity)) > _PROPERTIES_MAX:
+        yield Cause.invalid(
+            path,
+            count,
+            f"the total number of attributes and capacities must not exceed {_PROPERTIES_MAX}",
+        )
+    for name, each in capacity.items():
+        yield from property_name(name, f"{path}.capacity[{name}]")
+        yield from unserved(each, f"{path}.capacity[{name}]")
+    for name, each in attributes.items():
+        here = f"{path}.attributes[{name}]"
+        yield from property_name(name, here)
+        if not each:
+            yield Cause.required(here, "exactly one value must be specified")
+        elif len(each) > 1:
+            yield Cause.invalid(here, each, "exactly one value must be specified")
+        if len(each.get("string", "")) > _TEXT_MAX:
+            yield Cause.too_long(f"{here}.string", _TEXT_MAX)
+        yield from named(each.get("version"), f"{here}.version", _version)
+
+
+def _version(text: str) -> list[str]:
+    try:
+        parse_version(text)
+    except CelError:
+        return ["must be a string compatible with semver.org spec 2.0.0"]
+    return []
+
+
+def property_name(name: str, path: str) -> Causes:
+    """Check the name of an attribute or a capacity: an identifier, perhaps behind a domain."""
+    *domains, own = name.split("/")
+    if not name:
+        yield Cause.required(path, "name required")
+    elif len(domains) <= 1:
+        for domain in domains:
+            yield from driver_name(domain, path)
+        if len(own) > _IDENTIFIER_MAX:
+            yield Cause.too_long(path, _IDENTIFIER_MAX)
+        yield from named(own, path, names.c_identifier)
+
+
+def resource_slice_update(new: Tree, old: Tree) -> Causes:
+    """Apply ``ValidateResourceSliceUpdate``: pool, driver and node stay."""
+    spec, before = new["spec"], old["spec"]
+    pools = ((spec.get("pool") or {}).get("name"), (before.get("pool") or {}).get("name"))
+    yield from unchanged(*pools, "spec.pool.name")
+    for key in ("driver", "nodeName"):
+        yield from unchanged(spec.get(key), before.get(key), f"spec.{key}")

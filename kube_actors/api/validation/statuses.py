@@ -1,0 +1,111 @@
+"""Checks of what controllers report: counts that can be, addresses that are some."""
+
+from kube_actors.api import names
+from kube_actors.api.causes import Cause
+from kube_actors.api.validation.cluster import node
+from kube_actors.api.validation.numbers import (
+    Causes,
+    Tree,
+    each_at,
+    named,
+    none_negative,
+    once,
+    one_of,
+    quantity,
+    repeated,
+    required,
+)
+
+_OF_ALL_REPLICAS = (
+    "fullyLabeledReplicas",
+    "currentReplicas",
+    "updatedReplicas",
+    "readyReplicas",
+    "availableReplicas",
+)
+
+
+def counts(new: Tree, old: Tree) -> Causes:
+    """Check a status whose numbers all count something."""
+    status = new["status"]
+    yield from none_negative(
+        status, tuple(key for key in status if type(status[key]) is int), "status"
+    )
+    if "collisionCount" in (before := old.get("status") or {}):
+        found = status.get("collisionCount", 0)
+        if found < before["collisionCount"]:
+            yield Cause.invalid("status.collisionCount", found, "cannot be decremented")
+
+
+def replicas(new: Tree, old: Tree) -> Causes:
+    """Check a workload's status: no part is more than all, and who is available is ready."""
+    yield from counts(new, old)
+    status = new["status"]
+    for key in _OF_ALL_REPLICAS:
+        if key in status and status[key] > status.get("replicas", 0):
+            yield Cause.invalid(
+                f"status.{key}", status[key], "cannot be greater than status.replicas"
+            )
+    available = status.get("availableReplicas", 0)
+    if available > status.get("readyReplicas", 0):
+        bound = "status.readyReplicas" if new["kind"] == "StatefulSet" else "readyReplicas"
+        yield Cause.invalid(
+            "status.availableReplicas", available, f"cannot be greater than {bound}"
+        )
+
+
+def autoscaler(new: Tree, old: Tree) -> Causes:
+    """Apply ``ValidateHorizontalPodAutoscalerStatusUpdate``."""
+    return none_negative(new["status"], ("currentReplicas", "desiredReplicas"), "status")
+
+
+def disruption_budget(new: Tree, old: Tree) -> Causes:
+    """Apply ``ValidatePodDisruptionBudgetStatusUpdate``."""
+    status = new["status"]
+    yield from once(status.get("conditions"), "status.conditions", "type")
+    for condition, here in each_at(status, "conditions", "status"):
+        yield from named(condition["type"], f"{here}.type", names.qualified_name)
+        yield from one_of(condition, "status", here, ("False", "True", "Unknown"))
+        yield from required(condition, ("lastTransitionTime", "reason"), here)
+    counted = ("disruptionsAllowed", "currentHealthy", "desiredHealthy", "expectedPods")
+    yield from none_negative(status, counted, "status")
+
+
+def load_balancer(new: Tree, old: Tree) -> Causes:
+    """Check where a Service or an Ingress is said to be reached."""
+    balancer, path = new["status"]["loadBalancer"], "status.loadBalancer"
+    if balancer and new["spec"].get("type", "LoadBalancer") != "LoadBalancer":
+        yield Cause.forbidden(
+            f"{path}.ingress", "may only be used when `spec.type` is 'LoadBalancer'"
+        )
+    for ingress, here in each_at(balancer, "ingress", path):
+        yield from named(ingress.get("ip"), f"{here}.ip", names.ip_address)
+        yield from named(ingress.get("hostname"), f"{here}.hostname", names.dns1123_subdomain)
+        if "ipMode" in ingress and "ip" not in ingress:
+            yield Cause.forbidden(f"{here}.ipMode", "may not be specified when `ip` is not set")
+        else:
+            yield from one_of(ingress, "ipMode", here, ("Proxy", "VIP"))
+
+
+def namespace(new: Tree, old: Tree) -> Causes:
+    """Apply ``ValidateNamespaceStatusUpdate``: the phase says whether it was deleted."""
+    deleted = "deletionTimestamp" in new["metadata"]
+    wanted, why = ("Terminating", "not empty") if deleted else ("Active", "empty")
+    if new["status"]["phase"] != wanted:
+        detail = f"may only be '{wanted}' if `deletionTimestamp` is {why}"
+        yield Cause.invalid("status.Phase", new["status"]["phase"], detail)
+
+
+def machine(new: Tree, old: Tree) -> Causes:
+    """Check a Node's amounts, and that no address is named twice."""
+    yield from node({"status": new["status"]})
+    addresses = new["status"].get("addresses") or []
+    for index in repeated((each["type"], each["address"]) for each in addresses):
+        yield Cause.duplicate(f"status.addresses[{index}]", addresses[index])
+
+
+def claim(new: Tree, old: Tree) -> Causes:
+    """Check the amounts that a PersistentVolumeClaim has got."""
+    for key in ("capacity", "allocatedResources"):
+        for name, amount in (new["status"].get(key) or {}).items():
+            yield from quantity(amount, f"status.{key}[{name}]")

@@ -1,0 +1,27 @@
+"""Devices that others use are claimed only in namespaces that an administrator labelled for it."""
+
+from kube_actors.api import Cause, Kind, Object, errors
+from kube_actors.apiserver.cache import WatchCache
+
+_LABEL = "resource.kubernetes.io/admin-access"
+_WHY = f"admin access to devices requires the `{_LABEL}: true` label on the containing namespace"
+
+
+def admit(cache: WatchCache, kind: Kind, namespace: str, obj: Object, old: Object | None) -> None:
+    """Judge a new claim or template, or a claim's new allocation; raises ``StatusError`` 422."""
+    if old is None:
+        spec, path = obj["spec"].get("spec", obj["spec"]), "spec.devices.requests"
+        asking = [each.get("exactly") or {} for each in spec["devices"].get("requests") or ()]
+    elif "allocation" in (old.get("status") or {}):
+        return
+    else:
+        allocation = (obj.get("status") or {}).get("allocation") or {}
+        path = "status.allocation.devices.results"
+        asking = (allocation.get("devices") or {}).get("results") or []
+    index = next((at for at, each in enumerate(asking) if each.get("adminAccess")), None)
+    if index is None:
+        return
+    entry = cache.resource("", "namespaces").get("", namespace)
+    if entry is None or (entry.decode()["metadata"].get("labels") or {}).get(_LABEL) != "true":
+        cause = Cause.forbidden(f"{path}[{index}].adminAccess", _WHY)
+        raise errors.invalid(kind, obj["metadata"].get("name", ""), [cause])

@@ -1,0 +1,115 @@
+"""Asks a real kube-apiserver, new and without controllers, and keeps its answers for the tests.
+
+    python -m tests.apiserver.recorded.record https://127.0.0.1:6443 TOKEN
+
+The answers at hand are those of v1.34.3 with ``--allow-privileged`` and these gates, which are open
+in 1.36: ContainerRestartRules, EnvFiles, HostnameOverride, ImageVolume, HPAConfigurableTolerance,
+DeploymentReplicaSetTerminatingReplicas, MutableCSINodeAllocatableCount.
+"""
+
+import lzma
+import sys
+from collections.abc import Iterator
+from typing import Any
+
+import anyio
+import httpx
+import orjson
+
+from kube_actors.api import Object
+from kube_actors.api.data import definitions
+from tests.apiserver.recorded.questions import ANSWERS, Question, answers, objects
+from tests.apiserver.world import Answered
+
+Place = list[str | int]
+
+_BAD = "Not/../Valid!"
+_VALUES = {"string": ["", "other", _BAD], "integer": [-1, 0, 1, 100_000], "boolean": [True]}
+_SPECIAL = {
+    "Quantity": ["-1", "0", "1500u", "2Gi"],
+    "IntOrString": [-1, 0, 100_000, "150%", "other"],
+    "Time": [],
+    "MicroTime": [],
+    "RawExtension": [],
+}
+_REWORDED = ("a qualified name must consist", "a valid label key must consist")
+"""What 1.34 says, and 1.36."""
+# Drivers that have left Kubernetes, or need hardware: no node here has them.
+_DRIVERS = {"awsElasticBlockStore", "azureDisk", "azureFile", "cephfs", "cinder", "fc", "flocker"}
+_DRIVERS |= {"flexVolume", "gcePersistentDisk", "gitRepo", "glusterfs", "iscsi", "quobyte", "rbd"}
+_DRIVERS |= {"photonPersistentDisk", "portworxVolume", "scaleIO", "storageos", "vsphereVolume"}
+
+
+def _changes(schema: Object, tree: Any, place: Place) -> Iterator[tuple[Place, Any]]:
+    """Take away, spoil and double what is there; add what is not, one level deep."""
+    name = schema.get("$ref", "").rpartition("/")[2]
+    schema = definitions()[name] if name else schema
+    values = _SPECIAL.get(name.rpartition(".")[2], _VALUES.get(schema.get("type")))
+    if tree is not None and isinstance(place[-1], str):
+        yield place, None
+    if schema.get("format") == "byte":
+        return
+    if values is not None:
+        yield from ((place, value) for value in values if value != tree)
+    elif "items" in schema and tree is None:
+        yield from ((place, [each]) for _, each in _changes(schema["items"], None, place))
+    elif "items" in schema:
+        yield place, [*tree, tree[0]]
+        for index, item in enumerate(tree):
+            yield from _changes(schema["items"], item, [*place, index])
+    elif "additionalProperties" in schema:
+        for key, item in (tree or {}).items():
+            yield place, {**tree, _BAD: item}
+            yield from _changes(schema["additionalProperties"], item, [*place, key])
+    elif tree is None:
+        yield place, {}
+    else:
+        # Pods and metadata are the same in every kind: what is not there is added in one of them.
+        whole = not name.endswith(".ObjectMeta") and (
+            "template" not in place or place[2:3] == ["volumes"]
+        )
+        for key, inner in schema.get("properties", {}).items():
+            if key in tree or (whole and key not in _DRIVERS):
+                yield from _changes(inner, tree.get(key), [*place, key])
+
+
+def _questions(valid: Object) -> Iterator[Question]:
+    group, _, version = valid["apiVersion"].rpartition("/")
+    schema = definitions()[f"io.k8s.api.{group.split('.')[0] or 'core'}.{version}.{valid['kind']}"]
+    yield "create", [], None
+    for key, inner in schema["properties"].items():
+        if key in ("apiVersion", "kind") or (key == "status" and key not in valid):
+            continue
+        for place, value in _changes(inner, valid.get(key), [key]):
+            yield "status" if key == "status" else "create", place, value
+            if key not in ("status", "metadata") and value in (None, "other", 1, "2Gi"):
+                yield "update", place, value
+
+
+async def _record(url: str, token: str) -> None:
+    headers = {"Authorization": f"Bearer {token}"}
+    async with httpx.AsyncClient(base_url=url, headers=headers, verify=False) as client:
+
+        async def ask(method: str, path: str, body: Any = None, query: Any = None) -> Answered:
+            try:
+                got = await client.request(method, path, json=body, params=query)
+            except httpx.RemoteProtocolError:
+                return Answered(500, {"message": "it panics"}, ())
+            warned = (each.removeprefix("299 - ") for each in got.headers.get_list("warning"))
+            return Answered(got.status_code, got.json(), tuple(map(orjson.loads, warned)))
+
+        kept = {}
+        for name, valid in objects().items():
+            questions = list(_questions(valid))
+            pairs = zip(questions, await answers(ask, valid, questions), strict=True)
+            # Of fields that are newer than that server it can say nothing.
+            kept[name] = [
+                (question, [line.replace(*_REWORDED) for line in lines])
+                for question, lines in pairs
+                if lines[0] != "500" and "unknown field" not in "".join(lines)
+            ]
+    ANSWERS.write_bytes(lzma.compress(orjson.dumps(kept)))
+
+
+if __name__ == "__main__":
+    anyio.run(_record, *sys.argv[1:])
