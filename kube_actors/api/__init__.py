@@ -17,11 +17,14 @@ from kube_actors.api.amounts import (
 from kube_actors.api.causes import Cause, aggregate, quote
 from kube_actors.api.containers import (
     HostPort,
+    allocated_spec,
     container_statuses,
     containers_of,
     host_ports_of,
     is_sidecar,
     ports_collide,
+    resources_by_name,
+    with_resources,
 )
 from kube_actors.api.discovery import paths
 from kube_actors.api.errors import (
@@ -77,6 +80,7 @@ __all__ = [
     "UNSCHEDULABLE",
     "UnknownKind",
     "aggregate",
+    "allocated_spec",
     "container_statuses",
     "containers_of",
     "discovery",
@@ -97,6 +101,7 @@ __all__ = [
     "quote",
     "read_amounts",
     "repelled",
+    "resources_by_name",
     "restricted_labels",
     "service_unavailable",
     "shared_condition",
@@ -104,4 +109,5 @@ __all__ = [
     "taints_of",
     "tolerations_of",
     "unauthorized",
+    "with_resources",
 ]

@@ -1,8 +1,8 @@
 """The containers of a pod's spec, which stand in three lists, and what they take of a node."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 
-from kube_actors.api.copy_on_write import Tree
+from kube_actors.api.copy_on_write import Tree, edited_each
 
 CONTAINER_LISTS = ("initContainers", "containers", "ephemeralContainers")
 STATUS_LISTS = ("initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses")
@@ -29,6 +29,32 @@ def container_statuses(pod: Tree) -> dict[str, Tree]:
     """Return what is reported of the containers of all three lists, by name."""
     status = pod.get("status") or {}
     return {each["name"]: each for name in STATUS_LISTS for each in status.get(name) or ()}
+
+
+def resources_by_name(spec: Tree) -> dict[str, Tree]:
+    """Return the ``resources`` of each container by its name, and the whole pod's by ""."""
+    return {
+        each.get("name", ""): each.get("resources") or {} for each in (spec, *containers_of(spec))
+    }
+
+
+def with_resources(spec: Tree, resources: Mapping[str, Tree]) -> Tree:
+    """Return the spec with these in place of its own, named as by ``resources_by_name``."""
+
+    def given(each: Tree) -> Tree:
+        name = each.get("name", "")
+        return {**each, "resources": resources[name]} if name in resources else each
+
+    return edited_each(edited_each(given(spec), "initContainers", given), "containers", given)
+
+
+def allocated_spec(pod: Tree) -> Tree:
+    """Return a pod's spec with the resources that its node says it has, asked for or not."""
+    reported = {"": pod.get("status") or {}, **container_statuses(pod)}
+    return with_resources(
+        pod["spec"],
+        {name: each["resources"] for name, each in reported.items() if "resources" in each},
+    )
 
 
 def is_sidecar(init_container: Tree) -> bool:

@@ -27,6 +27,7 @@ from kube_actors.client.messages import (
     ReadLog,
     ReadUsage,
     ReleaseAddress,
+    ShutDown,
     WatchBatch,
     WatchEvent,
 )
@@ -75,6 +76,7 @@ __all__ = [
     "SessionOpened",
     "SessionOutput",
     "SessionSize",
+    "ShutDown",
     "Watch",
     "WatchBatch",
     "WatchEvent",

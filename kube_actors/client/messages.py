@@ -96,6 +96,11 @@ class ReadUsage:
     """A call to ``kubelet/<node>``, answered by ``NodeUsage``: what runs there uses how much."""
 
 
+@message("kubelet.shut_down")
+class ShutDown:
+    """A call to ``kubelet/<node>``: its machine goes off. It comes back when its pods ended."""
+
+
 @message("kubelet.container_usage")
 class ContainerUsage:
     """``cpu_cores`` is a mean over the last seconds; ``memory_bytes`` is resident now."""

@@ -77,7 +77,7 @@ def _tuple(value: Any) -> Any:
 
 def _path(value: Any) -> Path | None:
     taken(value is None or isinstance(value, str | Path), "data_dir", "a path", value)
-    return None if value is None else Path(value)
+    return None if value is None else Path(value).resolve()
 
 
 def _all_seconds(cls: type, fields: "list[attrs.Attribute[Any]]") -> "list[attrs.Attribute[Any]]":
@@ -140,7 +140,8 @@ class NodeSpec:
 
     ``isolation`` is for real processes: "auto" gives containers mounts of their own where the
     kernel lets it, "none" never does.
-    ``script`` says how the containers of a simulated node behave; a pod's annotations win over it.
+    ``script`` says how the containers of a simulated node behave, ``image_scripts`` how those of
+    some images do, with or without a tag; a pod's annotations win over both.
     """
 
     runtime: str = "process"
@@ -151,6 +152,9 @@ class NodeSpec:
     pods: int = attrs.field(default=110, validator=_is("a number of pods", int))
     script: Script | None = None
     isolation: str = "auto"
+    image_scripts: Mapping[str, Script] = attrs.field(
+        factory=dict, validator=_is("a dict of image names and their Scripts", dict)
+    )
 
 
 @attrs.frozen
@@ -206,7 +210,7 @@ class ClusterConfig:
                 raise InvalidConfig(
                     f"a node may not give itself the label {own[0]}: `kubectl label node` may"
                 )
-            if node.script is not None and node.runtime != "simulated":
+            if (node.script or node.image_scripts) and node.runtime != "simulated":
                 raise InvalidConfig("only a simulated node takes a script")
         names = [node.name for node in self.nodes if node.name]
         if len(set(names)) != len(names):

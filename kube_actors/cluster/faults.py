@@ -5,7 +5,8 @@ A target is an actor (``store/1``, ``kubelet/node-2``), a whole machine (``maste
 is revived or everything is healed. The verbs' names are those of the fault-injection literature.
 """
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from functools import partial
 from typing import Any
 
 import attrs
@@ -14,7 +15,7 @@ from kube_actors.actor import MemoryNetwork, State, Supervisor
 from kube_actors.apiserver.faults import RuleBook
 from kube_actors.debug import REQUESTS, ApiChaos, FaultHit, FaultRule
 
-TARGETED_VERBS = ("kill", "revive", "crash", "pause", "resume")
+TARGETED_VERBS = ("kill", "revive", "crash", "pause", "resume", "shutdown")
 """The verbs that act on one target at a time; the others act on links, or on everything."""
 
 VERBS = (*TARGETED_VERBS, "partition", "heal")
@@ -34,6 +35,8 @@ class Machine:
     name: str
     supervisor: Supervisor | None = None
     trouble: str = ""
+    shut_down: Callable[[Callable[[], None]], None] | None = None
+    """Of a node that is up: ends its pods, and then calls what it is given."""
 
     def addresses(self) -> tuple[str, ...]:
         """The actors that belong there, killed ones too; none while it is down."""
@@ -73,8 +76,8 @@ class AddedRules:
 
 
 class Faults:
-    """Acts on the supervisors, the network and the API's door of one cluster; every verb is
-    immediate.
+    """Acts on the supervisors, the network and the API's door of one cluster; every verb but
+    ``shutdown`` is immediate.
     """
 
     def __init__(self, root: Supervisor, network: MemoryNetwork, api: RuleBook) -> None:
@@ -139,6 +142,19 @@ class Faults:
         """End it as a killed process or a machine without power; it stays down."""
         self._supervisor_of(target).kill(target)
         self._killed[target] = None
+
+    def shutdown(self, target: str) -> None:
+        """Have a node say that it goes, end its pods in good order, and stay down then.
+
+        Raises ValueError for what is no node that is up.
+        """
+        self._supervisor_of(target)
+        machine = self.machines.get(target)
+        if machine is None or machine.shut_down is None:
+            raise ValueError(
+                f"only a node that is up shuts down, as node/NAME; kill takes {target}"
+            )
+        machine.shut_down(partial(self.kill, target))
 
     def revive(self, target: str) -> None:
         """Start a killed part again, with nothing but what it had stored."""

@@ -1,18 +1,23 @@
 """One node: its kubelet and its proxy under one supervisor, around a runtime that outlives both."""
 
 from collections.abc import Awaitable, Callable, Mapping
+from contextlib import suppress
 from pathlib import Path
 
 import anyio
 import attrs
 
-from kube_actors.actor import Actor, ActorSystem, Address, Child, Supervisor
+from kube_actors.actor import Actor, ActorError, ActorSystem, Address, Child, Supervisor
+from kube_actors.client import ShutDown
 from kube_actors.cluster.addresses import SIMULATED_PLAN, AddressPlan
 from kube_actors.cluster.config import NodeSpec, Timings
 from kube_actors.cluster.faults import Machine
 from kube_actors.node import KubeletConfig, run_kubelet
 from kube_actors.node.runtimes import ContainerRuntime, ProcessRuntime, SimulatedRuntime
 from kube_actors.proxy import ProxyConfig, run_proxy
+
+_SHUTDOWN_S = 60.0
+"""A machine waits so long for its kubelet."""
 
 
 @attrs.frozen
@@ -73,12 +78,28 @@ async def run_node(
             try:
                 for child in _children(plan, runtime):
                     supervisor.start(child)
-                await anyio.sleep_forever()
+                await _until_shut_down(system, plan, machine)
             finally:
-                machine.supervisor = None
+                machine.supervisor = machine.shut_down = None
     finally:
         with anyio.CancelScope(shield=True):
             await runtime.aclose()
+
+
+async def _until_shut_down(system: ActorSystem, plan: NodePlan, machine: Machine) -> None:
+    asked, switches = anyio.Event(), []
+
+    def shut_down(switch_off: Callable[[], None]) -> None:
+        switches.append(switch_off)
+        asked.set()
+
+    machine.shut_down = shut_down
+    await asked.wait()
+    async with system.client(f"power/{plan.spec.name}") as actor:
+        with suppress(ActorError):
+            await actor.call(f"kubelet/{plan.spec.name}", ShutDown(), timeout_s=_SHUTDOWN_S)
+    switches[0]()
+    await anyio.sleep_forever()
 
 
 async def open_runtime(
@@ -86,7 +107,7 @@ async def open_runtime(
 ) -> ContainerRuntime:
     """Open what a node runs its containers with; its files are below ``directory``."""
     if spec.runtime == "simulated":
-        return SimulatedRuntime(lambda: actor.random, spec.script)
+        return SimulatedRuntime(lambda: actor.random, spec.script, spec.image_scripts)
     root = directory / "nodes" / spec.name
     return await ProcessRuntime.open(root, images=images, isolation=spec.isolation)
 

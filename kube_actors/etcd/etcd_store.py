@@ -13,11 +13,11 @@ from typing import Any
 
 from kube_actors.actor import Actor, ActorCrashed
 from kube_actors.etcd.addresses import InvalidAddress, parse_endpoints
-from kube_actors.etcd.grpc import Call, Channel, Code, Dial, Endpoint, GrpcError, dial_tcp
 from kube_actors.etcd.key_values import event_from, range_to, ranged_from, txn_from, txn_to
 from kube_actors.etcd.refusals import is_about_server, read_failure, refusal, write_failure
 from kube_actors.etcd.schema import Parser, pb
 from kube_actors.etcd.user_channel import EtcdUser, UserChannel
+from kube_actors.grpc import Call, Channel, Code, Dial, Endpoint, GrpcError, dial_tcp
 from kube_actors.store.messages import (
     Compacted,
     InvalidRequest,

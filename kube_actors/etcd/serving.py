@@ -8,7 +8,6 @@ from anyio.abc import Listener
 from kube_actors.actor import Actor, Address
 from kube_actors.etcd.client_certificates import ClientCertificates
 from kube_actors.etcd.failures import to_grpc
-from kube_actors.etcd.grpc import GrpcServer
 from kube_actors.etcd.services import (
     CLUSTER_ID,
     Administration,
@@ -24,6 +23,7 @@ from kube_actors.etcd.services import (
     Visitors,
     WatchService,
 )
+from kube_actors.grpc import GrpcServer
 from kube_actors.store import StoreClient
 
 

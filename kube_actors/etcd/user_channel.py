@@ -7,8 +7,8 @@ import anyio
 from attrs import field, frozen
 
 from kube_actors.etcd import failures
-from kube_actors.etcd.grpc import Call, Channel, Code, Dial, Endpoint, GrpcError, Headers, Spawn
 from kube_actors.etcd.schema import Parser, pb
+from kube_actors.grpc import Call, Channel, Code, Dial, Endpoint, GrpcError, Headers, Spawn
 
 TIMEOUT_S = 10.0
 _ANSWER = Parser(pb.AuthenticateResponse)

@@ -29,6 +29,8 @@ class KubeletConfig:
     ``cluster_dns`` are the servers that pods ask for names, on port 53 (``resolv_conf.py``).
     ``lease_*`` and ``status_report_s`` are the heartbeats; ``restart_*`` delay a crashing
     container's next start, doubling from the first to the second; ``image_*`` the next pull.
+    MemoryPressure is said for ``pressure_transition_s`` after it was last so. When the node shuts
+    down, ordinary and then critical pods have ``shutdown_grace_s`` at most.
     ``record_normal_events`` False keeps only warnings; that is the default of runtimes without
     files, where Pulled, Created and Started would be most of what a large cluster writes.
     """
@@ -54,6 +56,8 @@ class KubeletConfig:
     image_backoff_s: float = 10.0
     image_backoff_max_s: float = 300.0
     retry_s: float = 5.0
+    pressure_transition_s: float = 300.0
+    shutdown_grace_s: tuple[float, float] = (20.0, 10.0)
     record_normal_events: bool = field(
         default=Factory(lambda self: self.runtime.uses_files, takes_self=True)
     )

@@ -3,7 +3,7 @@
 It owns the node's pods in memory and nothing else: the runtime outlives it, so an actor that
 crashes and starts again finds its containers running and goes on. One loop waits for everything
 (the view of its pods, the runtime, timers); a pod costs a task only while something is being done
-for it. Its mailbox answers ``ReadLog``, ``ReadUsage`` and ``ReadMetrics``.
+for it. Its mailbox answers ``ReadLog``, ``ReadUsage``, ``ReadMetrics`` and ``ShutDown``.
 """
 
 from functools import partial
@@ -11,17 +11,25 @@ from functools import partial
 import anyio
 from anyio.abc import TaskGroup
 
-from kube_actors.actor import Actor, Metrics
+from kube_actors.actor import Actor, Delivery, Metrics
 from kube_actors.api import Object
-from kube_actors.client import Client, EventRecorder, Informer, Record
+from kube_actors.client import Client, EventRecorder, Informer, Record, ShutDown
 from kube_actors.node.addresses import Addresses
 from kube_actors.node.config import KubeletConfig
-from kube_actors.node.lifecycle import TERMINAL, admit, requests_of
-from kube_actors.node.log_server import LogServer
+from kube_actors.node.evictor import Evictor
+from kube_actors.node.lifecycle import offer_of
 from kube_actors.node.metrics import MEANINGS, tell_node
 from kube_actors.node.node_reporter import NodeReporter
-from kube_actors.node.pods import Events, NodeContext, PodEntry, PodNumbers, PodQueue, PodWorker
-from kube_actors.node.registration import node_labels
+from kube_actors.node.pods import (
+    Allocator,
+    Events,
+    NodeContext,
+    PodEntry,
+    PodNumbers,
+    PodQueue,
+    PodWorker,
+)
+from kube_actors.node.serving import LogServer, UsageMeter
 
 
 async def run_kubelet(actor: Actor, config: KubeletConfig) -> None:
@@ -59,6 +67,7 @@ class Kubelet:
         self._metrics.before["node"] = partial(
             tell_node, self._metrics, config.node_name, config.runtime, self._pods
         )
+        self._troubles: set[str] = set()
         context = NodeContext(
             config,
             actor.clock,
@@ -68,19 +77,21 @@ class Kubelet:
             self._queue,
             self._events,
             PodNumbers(self._metrics),
+            self._troubles,
         )
-        self._worker = PodWorker(context, self._addresses)
-        self._reporter = NodeReporter(config, self._client, actor.clock)
-        self._labels = node_labels(config)
+        self._allocator = Allocator(context)
+        self._worker = PodWorker(context, self._addresses, self._allocator)
+        self._reporter = NodeReporter(
+            config, self._client, actor.clock, self._troubles, self._node_seen
+        )
+        self._usage = UsageMeter(config.runtime, self._pods, actor.clock)
+        self._evictor = Evictor(context, self._usage)
 
     async def run(self) -> None:
         """Register, see which pods are ours, then make them happen."""
         self._runtime.attach(self._queue.look, self._clock.now)
         self._tasks.start_soon(self._runtime.run)
-        mailbox = LogServer(
-            self._actor, self._runtime, self._pods, self._tasks, self._metrics.message
-        )
-        self._tasks.start_soon(mailbox.run)
+        self._tasks.start_soon(self._answer)
         await self._reporter.register()
         name = self._config.node_name
         about = {"kind": "Node", "apiVersion": "v1", "name": name, "uid": name}
@@ -99,6 +110,24 @@ class Kubelet:
     def close(self) -> None:
         """Hear no more of a runtime that goes on without this kubelet."""
         self._queue.close()
+
+    async def _answer(self) -> None:
+        server = LogServer(
+            self._actor, self._runtime, self._pods, self._tasks, self._metrics.message, self._usage
+        )
+        while True:
+            delivery = await self._actor.receive()
+            if isinstance(delivery.message, ShutDown):
+                self._tasks.start_soon(self._shut_down, delivery)
+            else:
+                server.answer(delivery)
+
+    async def _shut_down(self, delivery: Delivery) -> None:
+        self._troubles.add("Ready")
+        # First, or the pods' successors would be sent here.
+        await self._reporter.report()
+        await self._evictor.shut_down()
+        delivery.reply(ShutDown())
 
     async def _turn(self) -> None:
         """Do all that is due, then wait for news or for the next timer."""
@@ -120,9 +149,13 @@ class Kubelet:
         self._tasks.start_soon(self._report)
 
     async def _report(self) -> None:
+        self._evictor.relieve()
         await self._reporter.report()
         self._plan_report()
         self._queue.nudge()
+
+    def _node_seen(self, node: Object) -> None:
+        self._allocator.offer = offer_of(node)
 
     def _seen(self, old: Record | None, new: Record | None) -> None:
         """The view of the node's pods changed."""
@@ -130,6 +163,7 @@ class Kubelet:
             gone = self._pods.get(old.uid) if old is not None else None
             if gone is not None:
                 gone.gone = True
+                self._allocator.release(gone)
                 self._queue.look(gone.uid)
         if new is None:
             return
@@ -138,6 +172,8 @@ class Kubelet:
             self._accept(new)
         else:
             entry.seen(new)
+            if self._runtime.uses_files and old is not None and _told(old) != _told(new):
+                self._worker.files_changed(new.uid)
         self._queue.look(new.uid)
 
     def _accept(self, record: Record) -> None:
@@ -149,29 +185,18 @@ class Kubelet:
         self._pods[record.uid] = entry
 
     def _place(self, entry: PodEntry, pod: Object) -> None:
-        """Adopt what runs already, admit or reject what is new."""
+        """Adopt what runs already, admit what is new."""
         status = pod.get("status") or {}
         sandbox = self._runtime.sandbox(entry.uid)
-        entry.requests = requests_of(pod)
+        self._allocator.accept(entry, pod)
         if sandbox is not None:
             entry.ip = sandbox.ip
             if sandbox.ip != self._config.node_ip:
                 self._addresses.adopt(entry.uid, sandbox.ip)
             if self._runtime.uses_files:
                 self._worker.remount(entry, pod)
-            return
-        if status.get("phase") in TERMINAL or pod["metadata"].get("deletionTimestamp"):
+        elif entry.over or pod["metadata"].get("deletionTimestamp"):
             entry.ip = status.get("podIP") or ""
-            entry.over = status.get("phase") in TERMINAL
-            return
-        if status.get("containerStatuses"):
-            return
-        # As the scheduler counts: what has ended holds no room, whatever is still shown of it.
-        others = [e.requests for e in self._pods.values() if e.rejection is None and not e.over]
-        entry.rejection = admit(pod, others, self._config.capacity, self._labels)
-        if entry.rejection is not None:
-            reason, message = entry.rejection.reason, entry.rejection.message
-            self._events.record(entry, "Warning", reason, message)
 
     async def _clear_orphans(self) -> None:
         """What runs for a pod that the API no longer knows ends."""
@@ -179,3 +204,9 @@ class Kubelet:
             if sandbox.pod_uid not in self._pods:
                 await self._runtime.remove_sandbox(sandbox.pod_uid)
                 self._addresses.release(sandbox.pod_uid)
+
+
+def _told(record: Record) -> tuple[object, ...]:
+    """Return what can change of all that a pod's volumes may tell it about itself."""
+    metadata = record.object()["metadata"]
+    return record.labels, metadata.get("annotations"), metadata.get("generation")

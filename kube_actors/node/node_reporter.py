@@ -5,10 +5,12 @@ wrote it. A Node that was deleted stays deleted until this kubelet starts anew, 
 makes one of its name: whoever deletes a Node means it.
 """
 
+from collections.abc import Callable
+
 import anyio
 
 from kube_actors.actor import ActorError, Clock
-from kube_actors.api import StatusError
+from kube_actors.api import Object, StatusError
 from kube_actors.client import Client
 from kube_actors.node.config import KubeletConfig
 from kube_actors.node.registration import (
@@ -26,9 +28,21 @@ _NOT_FOUND, _CONFLICT = 404, 409
 
 
 class NodeReporter:
-    """``due_at`` is when ``report`` should run next (unix seconds)."""
+    """``due_at`` is when ``report`` should run next (unix seconds).
 
-    def __init__(self, config: KubeletConfig, client: Client, clock: Clock) -> None:
+    ``troubles`` are reported as they change; ``seen`` is shown the Node when it has changed.
+    """
+
+    def __init__(
+        self,
+        config: KubeletConfig,
+        client: Client,
+        clock: Clock,
+        troubles: set[str],
+        seen: Callable[[Object], None],
+    ) -> None:
+        self._troubles, self._told = troubles, frozenset[str]()
+        self._seen, self._version = seen, ""
         self._config = config
         # An API server that is cut off must not hold a heartbeat until the lease has expired.
         attempt_s = min(10.0, config.lease_renew_s / 2)
@@ -53,7 +67,8 @@ class NodeReporter:
         config = self._config
         try:
             now = self._clock.now()
-            if not self._uid or now >= self._status_at or await self._is_doubted():
+            is_due = not self._uid or now >= self._status_at or self._told != self._troubles
+            if is_due or await self._is_doubted():
                 await self._report_node(now)
                 self._status_at = now + config.status_report_s
             await self._renew()
@@ -74,11 +89,18 @@ class NodeReporter:
         return True
 
     async def _is_doubted(self) -> bool:
-        """Whether somebody set a condition of ours: after a silence, node lifecycle does."""
+        """Whether somebody set a condition of ours, as node lifecycle does, or added a resource."""
         # What the server has at hand will do, as in Kubernetes: this is asked again and again.
         node = await self._client.get("nodes", self._config.node_name, resource_version="0")
-        conditions = (node.get("status") or {}).get("conditions") or ()
-        return any(condition.get("status") == "Unknown" for condition in conditions)
+        self._show(node)
+        status = node.get("status") or {}
+        unknown = any(each.get("status") == "Unknown" for each in status.get("conditions") or ())
+        return unknown or status.get("capacity") != status.get("allocatable")
+
+    def _show(self, node: Object) -> None:
+        if node["metadata"]["resourceVersion"] != self._version:
+            self._version = node["metadata"]["resourceVersion"]
+            self._seen(node)
 
     async def _report_node(self, now: float) -> None:
         node = None
@@ -94,10 +116,13 @@ class NodeReporter:
             node = await self._client.update(adopted) if adopted is not None else node
         elif (node.get("status") or {}).get("conditions"):
             self._uid, self._registered = node["metadata"]["uid"], True
+            self._show(node)
             return
         self._uid, self._registered = node["metadata"]["uid"], True
-        status = node_status(self._config, node.get("status") or {}, now)
-        await self._client.update_status({**node, "status": status})
+        troubles = frozenset(self._troubles)
+        status = node_status(self._config, node.get("status") or {}, now, troubles)
+        self._show(await self._client.update_status({**node, "status": status}))
+        self._told = troubles
 
     async def _renew(self) -> None:
         now = self._clock.now()

@@ -4,7 +4,7 @@ Conditions keep their transition time while their status is the same; labels and
 put on the node are left alone.
 """
 
-from collections.abc import Mapping
+from collections.abc import Container, Mapping
 from typing import Any
 
 from kube_actors.api import Object
@@ -23,6 +23,14 @@ _CONDITIONS = (
     ("PIDPressure", "False", "KubeletHasSufficientPID", "kubelet has sufficient PID available"),
     ("Ready", "True", "KubeletReady", "kubelet is posting ready status"),
 )
+_TROUBLES = {
+    "MemoryPressure": (
+        "True",
+        "KubeletHasInsufficientMemory",
+        "kubelet has insufficient memory available",
+    ),
+    "Ready": ("False", "KubeletNotReady", "node is shutting down"),
+}
 
 
 def node_labels(config: KubeletConfig) -> dict[str, str]:
@@ -62,12 +70,18 @@ def adopted_node(config: KubeletConfig, node: Object) -> Object | None:
     return {**node, "metadata": {**meta, "labels": labels}, "spec": {**cidr, **spec}}
 
 
-def node_status(config: KubeletConfig, old: Mapping[str, Any], now: float) -> dict[str, Any]:
-    """Return the whole status; ``old`` is the one that the API has."""
+def node_status(
+    config: KubeletConfig, old: Mapping[str, Any], now: float, troubles: Container[str] = ()
+) -> dict[str, Any]:
+    """Return the whole status; ``old`` is the API's, with resources that others gave the node.
+
+    ``troubles`` are the conditions that are not as they should be.
+    """
     before = {entry["type"]: entry for entry in old.get("conditions") or ()}
     stamp = format_timestamp(now)
     conditions = []
-    for kind, status, reason, message in _CONDITIONS:
+    for kind, *well in _CONDITIONS:
+        status, reason, message = _TROUBLES[kind] if kind in troubles else well
         known = before.get(kind) or {}
         since = known.get("lastTransitionTime") if known.get("status") == status else None
         conditions.append(
@@ -82,10 +96,11 @@ def node_status(config: KubeletConfig, old: Mapping[str, Any], now: float) -> di
         )
     others = [entry for kind, entry in before.items() if kind not in {c[0] for c in _CONDITIONS}]
     runtime = config.runtime
+    capacity = {**(old.get("capacity") or {}), **config.capacity}
     return {
         **old,
-        "capacity": dict(config.capacity),
-        "allocatable": dict(config.capacity),
+        "capacity": capacity,
+        "allocatable": capacity,
         "conditions": others + conditions,
         "addresses": [
             {"type": "InternalIP", "address": config.node_ip},

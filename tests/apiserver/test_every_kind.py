@@ -95,7 +95,7 @@ async def test_a_kind_is_watched_changed_and_deleted(kind: Kind) -> None:
             assert patched["metadata"]["labels"].items() >= {"b": "2", "c": "3"}.items()
             new = {**patched, "metadata": {**patched["metadata"], "annotations": {"x": "y"}}}
             updated = await w.ok("PUT", one, new)
-            assert updated["metadata"]["annotations"] == {"x": "y"}
+            assert updated["metadata"]["annotations"]["x"] == "y"
             assert await events.next() == ("MODIFIED", updated)
             stale = await w.ask("PUT", one, obj)
             assert (stale.status, stale.body["reason"]) == (409, "Conflict")

@@ -8,7 +8,7 @@ import pytest
 
 from kube_actors.actor import Clock
 from kube_actors.node.runtimes import ContainerState, ContainerStats, ContainerStatus
-from kube_actors.node.usage import UsageMeter
+from kube_actors.node.serving.usage import UsageMeter
 
 pytestmark = pytest.mark.anyio
 

@@ -1,7 +1,7 @@
 """What a request about a container needs of its pod, and what is said when the kubelet refuses."""
 
 from kube_actors.actor import ActorError, DeadlineExceeded, Unreachable
-from kube_actors.api import Object, errors
+from kube_actors.api import Object, containers_of, errors
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.freshness import catch_up
 from kube_actors.client import KubeletRefused
@@ -30,7 +30,7 @@ def container_of(name: str, pod: Object, wanted: str) -> str:
     names = [each["name"] for each in spec.get("containers") or ()]
     initial = [each["name"] for each in spec.get("initContainers") or ()]
     if wanted:
-        if wanted not in names and wanted not in initial:
+        if all(each["name"] != wanted for each in containers_of(spec, ephemeral=True)):
             raise errors.bad_request(f"container {wanted} is not valid for pod {name}")
         return wanted
     if len(names) == 1:

@@ -101,7 +101,7 @@ def forget_old(
 ) -> tuple[Effect, ...]:
     """Delete the oldest revisions beyond ``limit`` that no pod or status names; -1: none."""
     if limit < 0:
-        return []
+        return ()
     idle = [one for one in known if one.name not in in_use]
     surplus = sorted(idle, key=lambda one: (one.revision, one.name))[: max(0, len(idle) - limit)]
     return tuple(Delete("ControllerRevision", one.namespace, one.name, one.uid) for one in surplus)

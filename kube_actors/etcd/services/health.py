@@ -6,9 +6,9 @@ from typing import Any
 import anyio
 
 from kube_actors.actor import ActorError
-from kube_actors.etcd.grpc import Answers, Methods, Peer, Streaming, Unary
 from kube_actors.etcd.schema import Parser, pb
 from kube_actors.etcd.services.origin import Origin
+from kube_actors.grpc import Answers, Methods, Peer, Streaming, Unary
 
 SERVING, NOT_SERVING = 1, 2
 POLL_S = 1.0

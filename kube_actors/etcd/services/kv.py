@@ -2,7 +2,6 @@
 
 from typing import Any
 
-from kube_actors.etcd.grpc import Methods, Peer, Unary
 from kube_actors.etcd.key_values import (
     delete_of,
     fill_delete,
@@ -17,6 +16,7 @@ from kube_actors.etcd.schema import Parser, pb
 from kube_actors.etcd.services.origin import Origin
 from kube_actors.etcd.services.request_checks import check_delete, check_put, check_range, check_txn
 from kube_actors.etcd.services.visitors import Visitors
+from kube_actors.grpc import Methods, Peer, Unary
 from kube_actors.store.messages import (
     Compact,
     DeleteDone,

@@ -11,8 +11,8 @@ import anyio
 from kube_actors.actor import ActorError
 from kube_actors.actor.loop import only
 from kube_actors.etcd.failures import NO_LEADER
-from kube_actors.etcd.grpc import Code, GrpcError, Headers
 from kube_actors.etcd.services.origin import Origin
+from kube_actors.grpc import Code, GrpcError, Headers
 
 WANTED = (b"hasleader", b"true")
 POLL_S = 1.0

@@ -6,7 +6,7 @@ The store refuses the same; which of several faults is named first is etcd's hab
 from typing import Any
 
 from kube_actors.etcd.failures import EMPTY_KEY, INVALID_SORT, KEY_NOT_FOUND
-from kube_actors.etcd.grpc import Code, GrpcError
+from kube_actors.grpc import Code, GrpcError
 
 TXN_OPERATIONS_MAX = 128
 _SORT_ORDERS = 3

@@ -6,7 +6,7 @@ A token in the call's headers says who, else the common name of his certificate,
 
 from typing import Any
 
-from kube_actors.etcd.grpc import Peer
+from kube_actors.grpc import Peer
 from kube_actors.store import StoreClient
 from kube_actors.store.messages import MayAdminister, MayEnter, OnBehalf
 

@@ -7,14 +7,18 @@ what came before it.
 """
 
 import base64
+import re
 from collections.abc import Iterable, Mapping
 from typing import Any
 
 from attrs import field, frozen
 
-from kube_actors.api import Object, parse_quantity
+from kube_actors.api import Object, containers_of, parse_quantity
 from kube_actors.node.env.expansion import expand
 from kube_actors.node.env.fields import field_value
+
+# Env files are a part of the shell's language: NAME='value', which may have several lines.
+_ASSIGNMENT = re.compile(r"^[ \t]*+([^#=\s]++)='([^']*+)'", re.MULTILINE)
 
 
 class MissingReference(Exception):
@@ -23,7 +27,7 @@ class MissingReference(Exception):
 
 @frozen
 class Reference:
-    """``kind`` is ConfigMap or Secret."""
+    """An object that a pod names: mostly a ConfigMap or a Secret."""
 
     kind: str
     name: str
@@ -38,6 +42,8 @@ class Sources:
     allocatable: Mapping[str, str] = field(factory=dict)
     host_ip: str = ""
     pod_ip: str = ""
+    files: Mapping[tuple[str, str], bytes] = field(factory=dict, repr=False)
+    """By volume and path."""
 
 
 def references(container: dict[str, Any]) -> list[Reference]:
@@ -114,6 +120,8 @@ def _value(
             return field_value(pod, path, pod_ip=sources.pod_ip, host_ip=sources.host_ip)
         except KeyError:
             raise MissingReference(f"failed to resolve fieldRef {path}") from None
+    if "fileKeyRef" in value_from:
+        return _file_key(value_from["fileKeyRef"], sources)
     if "resourceFieldRef" in value_from:
         return resource_value(pod, container, value_from["resourceFieldRef"], sources.allocatable)
     for key, kind in (("configMapKeyRef", "ConfigMap"), ("secretKeyRef", "Secret")):
@@ -139,6 +147,15 @@ def _key(pod: Object, kind: str, reference: dict[str, Any], sources: Sources) ->
     return data[key].decode("utf-8", "replace")
 
 
+def _file_key(reference: dict[str, Any], sources: Sources) -> str | None:
+    key, path = reference["key"], reference["path"]
+    text = sources.files.get((reference["volumeName"], path), b"").decode("utf-8", "replace")
+    found = next((value for name, value in _ASSIGNMENT.findall(text) if name == key), None)
+    if found is None and not reference.get("optional"):
+        raise MissingReference(f'environment variable key "{key}" not found in file "{path}"')
+    return found
+
+
 def _not_found(kind: str, name: str) -> str:
     return f'{kind.lower()} "{name}" not found'
 
@@ -152,7 +169,7 @@ def resource_value(
     """Divide a request or limit by its divisor, rounded up; without a limit the node's own."""
     named = reference.get("containerName")
     if named:
-        every = [*pod["spec"]["containers"], *(pod["spec"].get("initContainers") or ())]
+        every = containers_of(pod["spec"])
         container = next((c for c in every if c["name"] == named), container)
     which, _, resource = reference["resource"].partition(".")
     resources = container.get("resources") or {}
@@ -160,7 +177,8 @@ def resource_value(
     if amount is None and which == "requests":
         amount = (resources.get("limits") or {}).get(resource)
     if amount is None and which == "limits":
-        amount = allocatable.get(resource)
+        whole = (pod["spec"].get("resources") or {}).get("limits") or {}
+        amount = whole.get(resource, allocatable.get(resource))
     nano = parse_quantity(amount if amount is not None else "0").nano
     divisor = parse_quantity(reference.get("divisor") or "1").nano or 10**9
     return str(-(-nano // divisor))

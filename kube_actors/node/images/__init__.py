@@ -4,6 +4,7 @@ A ``Catalogue`` maps image names, with or without a tag, to what is executed; no
 anywhere. An image without an entry runs only in a container that brings a command of its own.
 """
 
-from kube_actors.node.images.catalogue import BUILTIN_IMAGES, Catalogue, Image, split_name
+from kube_actors.node.images.catalogue import BUILTIN_IMAGES, PYTHON, Catalogue, Image, split_name
+from kube_actors.node.images.logins import logins_for
 
-__all__ = ["BUILTIN_IMAGES", "Catalogue", "Image", "split_name"]
+__all__ = ["BUILTIN_IMAGES", "Catalogue", "Image", "PYTHON", "logins_for", "split_name"]

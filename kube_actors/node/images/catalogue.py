@@ -5,6 +5,7 @@ the message says so. A name matches with its tag first, then without it, and a p
 ``kube-actors/web:*`` gives the tag to the program as ``VERSION``.
 """
 
+import os
 import sys
 from collections.abc import Mapping
 from pathlib import Path
@@ -12,7 +13,9 @@ from typing import Final
 
 from attrs import field, frozen
 
-WEB_PROGRAM = str(Path(__file__).with_name("web.py"))
+PYTHON = os.path.abspath(sys.executable)
+"""Without the ``..`` that it may have been called by, which leads elsewhere inside a container."""
+WEB_PROGRAM = os.path.abspath(Path(__file__).with_name("web.py"))
 _PAUSE: Final = """
 f=tmp/pause; mkfifo "$f" && exec 3<>"$f" && rm "$f"
 trap 'exit 0' TERM INT
@@ -33,7 +36,7 @@ class Image:
 BUILTIN_IMAGES: Mapping[str, Image] = {
     "pause": Image(("/bin/sh", "-c", _PAUSE)),
     "registry.k8s.io/pause": Image(("/bin/sh", "-c", _PAUSE)),
-    "kube-actors/web": Image((sys.executable, "-I", "-S", WEB_PROGRAM)),
+    "kube-actors/web": Image((PYTHON, "-I", "-S", WEB_PROGRAM)),
 }
 
 

@@ -1,11 +1,12 @@
 """What is done for a pod next, and what is reported of it: decided from what is known, purely.
 
 Everything a kubelet knows of a pod beside its object is one ``Observed``. ``decide`` turns it into
-a ``Plan``, ``compute_status`` into the pod's status, ``admit`` refuses what does not fit the node.
-Nothing here waits, keeps a state or knows an event loop, so every rule is tested as a table.
+a ``Plan``, ``compute_status`` into the pod's status, a ``Room`` refuses what does not fit the node.
+Nothing here waits or knows an event loop, so every rule is tested as a table.
 """
 
 from kube_actors.node.lifecycle.actions import (
+    GRACE_S_MIN,
     TERMINAL,
     Action,
     Finish,
@@ -18,34 +19,50 @@ from kube_actors.node.lifecycle.actions import (
     decide,
     grace_period_s,
 )
-from kube_actors.node.lifecycle.admission import Requests, admit, requests_of
+from kube_actors.node.lifecycle.admission import Offer, Room, Share, offer_of, share_of, unsuited
 from kube_actors.node.lifecycle.assessment import Patience, image_of
-from kube_actors.node.lifecycle.observation import Observed, Problem, Rejection, recover_runs
+from kube_actors.node.lifecycle.observation import (
+    Eviction,
+    Observed,
+    Problem,
+    Rejection,
+    recover_runs,
+)
+from kube_actors.node.lifecycle.restarts import Role, definition_of, roles
 from kube_actors.node.lifecycle.status import compute_status
-from kube_actors.node.lifecycle.users import NodeUser, user_refused
+from kube_actors.node.lifecycle.users import NodeUser, unenforced, user_refused
 
 __all__ = [
     "Action",
+    "Eviction",
     "Finish",
+    "GRACE_S_MIN",
     "NodeUser",
     "Observed",
+    "Offer",
     "Patience",
     "Plan",
     "Problem",
     "Pull",
     "Rejection",
-    "Requests",
+    "Role",
+    "Room",
     "RunSandbox",
+    "Share",
     "Start",
     "Stop",
     "StopSandbox",
     "TERMINAL",
-    "admit",
     "compute_status",
     "decide",
+    "definition_of",
     "grace_period_s",
     "image_of",
+    "offer_of",
     "recover_runs",
-    "requests_of",
+    "roles",
+    "share_of",
+    "unenforced",
+    "unsuited",
     "user_refused",
 ]

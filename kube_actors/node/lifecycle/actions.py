@@ -6,26 +6,30 @@ after another, sidecars before the rest); a pod that is deleted, failed, past it
 unknown to the API is brought to an end with its grace period and then finished.
 """
 
-from typing import Any
+from collections.abc import Iterator
 
 from attrs import frozen
 
 from kube_actors.api import Object
 from kube_actors.node.lifecycle.assessment import (
     Assessment,
+    Containers,
     Need,
     Patience,
-    assess,
+    assess_all,
     image_of,
-    is_sidecar,
 )
 from kube_actors.node.lifecycle.observation import Observed
+from kube_actors.node.lifecycle.restarts import Role, is_outdated
 from kube_actors.node.probes import ProbeView
-from kube_actors.node.runtimes import ImageSpec, ProbeKind, SandboxState
+from kube_actors.node.runtimes import ImageSpec, SandboxState
 from kube_actors.node.timestamps import parse_timestamp
 
 DEFAULT_GRACE_S = 30.0
+GRACE_S_MIN = 2.0
+"""What Kubernetes leaves a container, however long its hook and those before it took."""
 TERMINAL = ("Succeeded", "Failed")
+_UNPROBED = ProbeView(False, False)
 
 
 @frozen
@@ -43,20 +47,21 @@ class Pull:
 
 @frozen
 class Start:
-    """Create and start the container's ``attempt`` (0 is the first)."""
+    """Create and start the container's ``attempt`` (0 is the first), in the pod's ``round``."""
 
     name: str
     attempt: int
+    round: int = 0
 
 
 @frozen
 class Stop:
-    """End a run within ``grace_s``; ``probe`` says which failing probe asked for it."""
+    """End a run within ``grace_s``; ``why`` if it is to be started again."""
 
     name: str
     container_id: str
     grace_s: float
-    probe: ProbeKind | None = None
+    why: str = ""
 
 
 @frozen
@@ -84,31 +89,6 @@ class Plan:
     deadline_exceeded: bool = False
 
 
-@frozen
-class Containers:
-    """The pod's containers with what each needs; ``apps`` excludes init ones and sidecars."""
-
-    init: tuple[tuple[dict[str, Any], Assessment], ...]
-    apps: tuple[tuple[dict[str, Any], Assessment], ...]
-
-    @property
-    def every(self) -> tuple[tuple[dict[str, Any], Assessment], ...]:
-        """Init containers and sidecars, then apps, each in the order of the spec."""
-        return self.init + self.apps
-
-
-def assess_all(pod: Object, observed: Observed, patience: Patience, now: float) -> Containers:
-    """Assess every container of the pod at ``now`` (unix seconds), each for itself."""
-    spec = pod["spec"]
-    return Containers(
-        tuple(
-            (c, assess(pod, c, observed, patience, now, init=True))
-            for c in spec.get("initContainers") or ()
-        ),
-        tuple((c, assess(pod, c, observed, patience, now)) for c in spec["containers"]),
-    )
-
-
 def deadline_at(pod: Object, observed: Observed) -> float:
     """When activeDeadlineSeconds runs out (unix seconds, inf without one)."""
     seconds = pod["spec"].get("activeDeadlineSeconds")
@@ -124,7 +104,8 @@ def grace_period_s(pod: Object, observed: Observed) -> float:
     grace = meta.get("deletionGracePeriodSeconds") if meta.get("deletionTimestamp") else None
     if grace is None:
         grace = pod["spec"].get("terminationGracePeriodSeconds")
-    return DEFAULT_GRACE_S if grace is None else float(grace)
+    grace_s = DEFAULT_GRACE_S if grace is None else float(grace)
+    return min(grace_s, observed.eviction.grace_s) if observed.eviction else grace_s
 
 
 def decide(pod: Object, observed: Observed, patience: Patience, now: float) -> Plan:
@@ -134,9 +115,9 @@ def decide(pod: Object, observed: Observed, patience: Patience, now: float) -> P
     phase = (pod.get("status") or {}).get("phase")
     deadline = deadline_at(pod, observed)
     overdue = now >= deadline and phase not in TERMINAL
-    if deleted or phase in TERMINAL or overdue or observed.rejection is not None:
+    if deleted or phase in TERMINAL or overdue or observed.rejection or observed.eviction:
         return _end(pod, containers, observed, now, deleted=deleted, overdue=overdue)
-    if is_over(pod, containers):
+    if is_over(containers):
         return _end(pod, containers, observed, now, deleted=False, overdue=False)
     problem = observed.sandbox_problem
     if observed.sandbox is None and problem is not None and problem.retry_at > now:
@@ -149,64 +130,67 @@ def decide(pod: Object, observed: Observed, patience: Patience, now: float) -> P
     return Plan(tuple(actions), min(wake_at, deadline))
 
 
-def is_over(pod: Object, containers: Containers) -> bool:
+def is_over(containers: Containers) -> bool:
     """Every app container is done for good, or an init container failed for good."""
-    for container, found in containers.init:
-        if not is_sidecar(container) and found.need is Need.DONE and not found.succeeded:
-            return True
-    return all(found.need is Need.DONE for _, found in containers.apps)
+    return init_failed(containers) or all(
+        found.need is Need.DONE for found in containers.of(Role.APP)
+    )
 
 
-def is_initialized(containers: Containers) -> bool:
-    """Init containers succeeded; sidecars are not asked (they never complete)."""
-    return all(found.succeeded for container, found in containers.init if not is_sidecar(container))
+def init_failed(containers: Containers) -> bool:
+    """An init container failed and is not tried again."""
+    return any(
+        found.need is Need.DONE and not found.succeeded for found in containers.of(Role.INIT)
+    )
 
 
 def _advance(
     pod: Object, containers: Containers, observed: Observed, now: float
 ) -> tuple[list[Action], float]:
-    """Start what may start, stop what its probes condemn."""
+    """Start what may start, stop what is to be started anew."""
+    outlived = [found for found in containers.every if found.outlived and found.alive]
+    if outlived:
+        return _stops(outlived, 0.0, observed, now, "ends with all the others"), float("inf")
     actions: list[Action] = []
     wake_at = float("inf")
-    begun = any(found.run is not None and found.name not in observed.stale
-                for _, found in containers.apps)  # fmt: skip
-    for container, found in containers.init:
-        if not is_sidecar(container) and (found.succeeded or begun):
-            continue
-        wake_at = min(wake_at, _container(pod, container, found, observed, now, actions))
-        started = observed.probes.get(found.name, ProbeView(False, False)).started
-        if not begun and not (is_sidecar(container) and found.running and started):
-            return actions, wake_at
-    for container, found in containers.apps:
-        wake_at = min(wake_at, _container(pod, container, found, observed, now, actions))
+    for found in (*_in_turn(containers, observed), *containers.of(Role.EPHEMERAL)):
+        if found.need is Need.START:
+            actions.append(Start(found.name, found.attempt, containers.round))
+        elif found.need is Need.PULL:
+            actions.append(Pull(found.name, image_of(found.container)))
+        elif found.need is Need.WAIT:
+            wake_at = min(wake_at, found.until)
+        elif found.running and (stop := _condemned(pod, found, observed)) is not None:
+            actions.append(stop)
     return actions, wake_at
 
 
-def _container(
-    pod: Object,
-    container: dict[str, Any],
-    found: Assessment,
-    observed: Observed,
-    now: float,
-    actions: list[Action],
-) -> float:
-    """Append what one container needs; return when to look again."""
-    if found.need is Need.START:
-        actions.append(Start(found.name, found.attempt))
-    elif found.need is Need.PULL:
-        actions.append(Pull(found.name, image_of(container)))
-    elif found.need is Need.WAIT:
-        return found.until
-    elif found.running and found.run is not None:
-        failed = observed.probes.get(found.name, ProbeView(False, False)).failed
-        if failed is not None and found.run.id not in observed.stopping:
-            grace = grace_period_s(pod, observed)
-            field = "startupProbe" if failed is ProbeKind.STARTUP else "livenessProbe"
-            own = (container.get(field) or {}).get("terminationGracePeriodSeconds")
-            actions.append(
-                Stop(found.name, found.run.id, grace if own is None else float(own), failed)
-            )
-    return float("inf")
+def _in_turn(containers: Containers, observed: Observed) -> Iterator[Assessment]:
+    """Give those whose turn has come: none behind an init container that is not through."""
+    apps = containers.of(Role.APP)
+    begun = any(f.run is not None and not f.outlived and f.name not in observed.stale for f in apps)
+    for found in containers.of(Role.INIT, Role.SIDECAR):
+        if found.role is Role.INIT and (found.succeeded or begun):
+            continue
+        yield found
+        started = found.running and observed.probes.get(found.name, _UNPROBED).started
+        if not begun and not (found.role is Role.SIDECAR and started):
+            return
+    yield from apps
+
+
+def _condemned(pod: Object, found: Assessment, observed: Observed) -> Stop | None:
+    """Stop a run that fails a probe, or is of a container that has been changed."""
+    run, failed = found.run, observed.probes.get(found.name, _UNPROBED).failed
+    if run is None or run.id in observed.stopping:
+        return None
+    if found.role is not Role.INIT and is_outdated(found.container, run):
+        return Stop(found.name, run.id, grace_period_s(pod, observed), "definition changed")
+    if failed is None:
+        return None
+    own = (found.container.get(f"{failed}Probe") or {}).get("terminationGracePeriodSeconds")
+    grace_s = grace_period_s(pod, observed) if own is None else float(own)
+    return Stop(found.name, run.id, grace_s, f"failed {failed} probe")
 
 
 def _end(
@@ -218,17 +202,15 @@ def _end(
     deleted: bool,
     overdue: bool,
 ) -> Plan:
-    """Stop the app containers, then the sidecars in reverse, then the sandbox."""
-    grace = grace_period_s(pod, observed)
-    sidecars = [found for c, found in reversed(containers.init) if is_sidecar(c)]
-    first = [found for _, found in containers.apps]
-    first += [found for c, found in containers.init if not is_sidecar(c)]
-    for group in (first, sidecars):
+    """Stop the other containers, then each sidecar from the last, within one grace period."""
+    grace_s = grace_period_s(pod, observed)
+    if observed.ending_since is not None:
+        grace_s = max(observed.ending_since + grace_s - now, min(grace_s, GRACE_S_MIN))
+    sidecars = ([found] for found in reversed(containers.of(Role.SIDECAR)))
+    for group in (containers.of(Role.APP, Role.INIT, Role.EPHEMERAL), *sidecars):
         alive = [found for found in group if found.alive]
         if alive:
-            stops = (_stop(found, grace, observed, now) for found in alive)
-            actions = tuple(stop for stop in stops if stop is not None)
-            return Plan(actions, deadline_exceeded=overdue)
+            return Plan(tuple(_stops(alive, grace_s, observed, now)), deadline_exceeded=overdue)
     if deleted:
         return Plan((Finish(),), deadline_exceeded=overdue)
     sandbox = observed.sandbox
@@ -237,11 +219,12 @@ def _end(
     return Plan((), deadline_exceeded=overdue)
 
 
-def _stop(found: Assessment, grace_s: float, observed: Observed, now: float) -> Stop | None:
-    """Ask once; ask again only to shorten the time it was given."""
-    run = found.run
-    assert run is not None
-    killed_at = observed.stopping.get(run.id)
-    if killed_at is not None and now + grace_s > killed_at - 1.0:
-        return None
-    return Stop(found.name, run.id, grace_s)
+def _stops(
+    alive: list[Assessment], grace_s: float, observed: Observed, now: float, why: str = ""
+) -> list[Action]:
+    """Ask each once; ask again only to shorten the time it was given."""
+    return [
+        Stop(found.name, found.run.id, grace_s, why)
+        for found in alive
+        if found.run and now + grace_s <= observed.stopping.get(found.run.id, float("inf")) - 1.0
+    ]

@@ -1,87 +1,158 @@
 """Whether a pod that was bound to the node fits it: the kubelet's own last check. Pure.
 
 The scheduler may have decided on old news, and a pod may name its node itself. A pod that does not
-fit fails at once with the reason (OutOfcpu, OutOfmemory, OutOfpods, NodeAffinity).
+fit fails at once with the reason (OutOfcpu, NodePorts, NodeAffinity …); a resize that does not fit
+waits. The room that is taken is kept as sums, so the thousandth pod costs what the first did.
 """
 
-from collections.abc import Iterable, Mapping
-from typing import Any
+from collections import Counter
+from collections.abc import Mapping
+from functools import lru_cache
 
+import orjson
 from attrs import frozen
 
-from kube_actors.api import Object, parse_quantity
-from kube_actors.node.lifecycle.assessment import is_sidecar
+from kube_actors.api import (
+    HostPort,
+    Object,
+    Taint,
+    host_ports_of,
+    in_units,
+    pod_requests,
+    ports_collide,
+    read_amounts,
+    repelled,
+    resources_by_name,
+    taints_of,
+    tolerations_of,
+)
+from kube_actors.api.selectors import allows, required_terms
 from kube_actors.node.lifecycle.observation import Rejection
 
-RESOURCES = ("cpu", "memory", "ephemeral-storage")
+# Those that Kubernetes calls safe: each is a pod's own, and takes nothing from others.
+_SAFE_SYSCTLS = frozenset(
+    (
+        "kernel.shm_rmid_forced",
+        *(f"net.ipv4.ip_{name}" for name in ("local_port_range", "local_reserved_ports")),
+        "net.ipv4.ip_unprivileged_port_start",
+        "net.ipv4.ping_group_range",
+        *(f"net.ipv4.tcp_{name}" for name in ("syncookies", "fin_timeout", "rmem", "wmem")),
+        *(f"net.ipv4.tcp_keepalive_{name}" for name in ("time", "intvl", "probes")),
+    )
+)
 
 
 @frozen
-class Requests:
-    """What a pod asks for: cpu in thousandths, the rest in bytes."""
+class Offer:
+    """What a Node says of itself; anybody may have changed that, not only its kubelet."""
 
-    cpu: int = 0
-    memory: int = 0
-    ephemeral_storage: int = 0
-
-    def amounts(self) -> tuple[int, int, int]:
-        """Return the amounts in the order of ``RESOURCES``."""
-        return self.cpu, self.memory, self.ephemeral_storage
+    name: str
+    labels: Mapping[str, str]
+    taints: tuple[Taint, ...]
+    allocatable: Mapping[str, int]
 
 
-def requests_of(pod: Object) -> Requests:
-    """Sum the containers and sidecars, or the largest init container if that is more."""
+def offer_of(node: Object) -> Offer:
+    """Read a Node; of its taints only those concern a kubelet that end pods."""
+    meta, allocatable = node["metadata"], (node.get("status") or {}).get("allocatable")
+    taints = tuple(each for each in taints_of(node) if each.effect == "NoExecute")
+    return Offer(
+        meta["name"], meta.get("labels") or {}, taints, in_units(read_amounts(allocatable))
+    )
+
+
+@frozen
+class Share:
+    """What a pod takes of its node; ``resources`` is how its spec said so, by container."""
+
+    requests: Mapping[str, int]
+    ports: tuple[HostPort, ...]
+    resources: Mapping[str, Object]
+
+
+def share_of(spec: Object) -> Share:
+    """Read what a pod asks for; the pods of one template get the same object."""
+    fields = ("name", "resources", "ports", "restartPolicy")
+    asked: Object = {
+        key: [{field: each.get(field) for field in fields} for each in spec.get(key) or ()]
+        for key in ("initContainers", "containers")
+    }
+    return _share(orjson.dumps(asked | {key: spec.get(key) for key in ("resources", "overhead")}))
+
+
+@lru_cache(maxsize=1024)
+def _share(asked: bytes) -> Share:
+    spec = orjson.loads(asked)
+    return Share(
+        {"pods": 1, **in_units(pod_requests(spec))}, host_ports_of(spec), resources_by_name(spec)
+    )
+
+
+def unsuited(pod: Object, offer: Offer) -> Rejection | None:
+    """Return why the pod is not for this node, whoever else is there."""
     spec = pod["spec"]
-    running = [_of_container(c) for c in spec["containers"]]
-    running += [_of_container(c) for c in spec.get("initContainers") or () if is_sidecar(c)]
-    alone = [_of_container(c) for c in spec.get("initContainers") or () if not is_sidecar(c)]
-    overhead = _amounts(spec.get("overhead") or {})
-    sums = [sum(values) for values in zip(*running, strict=True)]
-    tops = [max(values) for values in zip(sums, *alone, strict=True)]
-    return Requests(*(top + extra for top, extra in zip(tops, overhead, strict=True)))
-
-
-def admit(
-    pod: Object,
-    others: Iterable[Requests],
-    allocatable: Mapping[str, str],
-    node_labels: Mapping[str, str],
-) -> Rejection | None:
-    """Return why the node cannot take ``pod`` beside ``others``, or None."""
-    selector = pod["spec"].get("nodeSelector") or {}
-    if any(node_labels.get(key) != value for key, value in selector.items()):
-        return Rejection("NodeAffinity", "Predicate NodeAffinity failed")
-    present = list(others)
-    limit = parse_quantity(allocatable.get("pods", "110")).value()
-    if len(present) + 1 > limit:
-        return _rejection("pods", 1, len(present), limit)
-    wanted = requests_of(pod).amounts()
-    totals = [sum(values) for values in zip(*(r.amounts() for r in present), strict=True)]
-    for name, asked, used in zip(RESOURCES, wanted, totals or (0, 0, 0), strict=True):
-        if not asked or name not in allocatable:
-            continue
-        quantity = parse_quantity(allocatable[name])
-        capacity = quantity.milli() if name == "cpu" else quantity.value()
-        if used + asked > capacity:
-            return _rejection(name, asked, used, capacity)
+    for sysctl in (spec.get("securityContext") or {}).get("sysctls") or ():
+        if sysctl["name"].replace("/", ".") not in _SAFE_SYSCTLS:
+            return Rejection(
+                "SysctlForbidden", f'forbidden sysctl: "{sysctl["name"]}" not allowlisted'
+            )
+    if (spec.get("os") or {}).get("name", "linux") != "linux":
+        return Rejection(
+            "PodOSNotSupported", "Failed to admit pod as the OS field doesn't match node OS"
+        )
+    if not allows(spec.get("nodeSelector") or {}, required_terms(spec), offer.labels, offer.name):
+        return _predicate("NodeAffinity", "didn't match Pod's node affinity/selector")
+    if offer.taints and repelled(tolerations_of(spec), offer.taints):
+        return _predicate("TaintToleration", "had taints that the pod didn't tolerate")
     return None
 
 
-def _of_container(container: dict[str, Any]) -> tuple[int, int, int]:
-    return _amounts((container.get("resources") or {}).get("requests") or {})
+def _predicate(name: str, text: str) -> Rejection:
+    return Rejection(name, f"Predicate {name} failed: node(s) {text}")
 
 
-def _amounts(amounts: Mapping[str, Any]) -> tuple[int, int, int]:
-    return (
-        parse_quantity(amounts.get("cpu", 0)).milli(),
-        parse_quantity(amounts.get("memory", 0)).value(),
-        parse_quantity(amounts.get("ephemeral-storage", 0)).value(),
-    )
+class Room:
+    """What the pods that have not ended take together."""
 
+    __slots__ = ("_ports", "_used")
 
-def _rejection(resource: str, asked: int, used: int, capacity: int) -> Rejection:
-    message = (
-        f"Node didn't have enough resource: {resource}, requested: {asked}, used: {used}, "
-        f"capacity: {capacity}"
-    )
-    return Rejection(f"OutOf{resource}", message)
+    def __init__(self) -> None:
+        self._used: Counter[str] = Counter()
+        self._ports: list[HostPort] = []
+
+    def take(self, share: Share) -> None:
+        """Count a share, whether it fits or not."""
+        self._used.update(share.requests)
+        self._ports += share.ports
+
+    def give_back(self, share: Share) -> None:
+        """Count no more what was taken."""
+        self._used.subtract(share.requests)
+        for port in share.ports:
+            self._ports.remove(port)
+
+    def lacking(self, share: Share, offer: Offer) -> Rejection | None:
+        """Return why one more share does not fit; what the node does not know of is not counted."""
+        for name, asked in share.requests.items():
+            used, capacity = self._used[name], offer.allocatable.get(name)
+            if asked and capacity is not None and used + asked > capacity:
+                numbers = f"requested: {asked}, used: {used}, capacity: {capacity}"
+                return Rejection(
+                    f"OutOf{name}", f"Node didn't have enough resource: {name}, {numbers}"
+                )
+        if any(ports_collide(wanted, taken) for wanted in share.ports for taken in self._ports):
+            return _predicate("NodePorts", "didn't have free ports for the requested pod ports")
+        return None
+
+    def resize(self, held: Share, wanted: Share, offer: Offer) -> Rejection | None:
+        """Exchange one share for the other; or say why never (Infeasible) or not now (Deferred)."""
+        for name, asked in wanted.requests.items():
+            if asked > (capacity := offer.allocatable.get(name, asked)):
+                numbers = f"requested: {asked}, capacity: {capacity}"
+                return Rejection(
+                    "Infeasible", f"Node didn't have enough capacity: {name}, {numbers}"
+                )
+        self.give_back(held)
+        lack = self.lacking(wanted, offer)
+        self.take(held if lack else wanted)
+        return Rejection("Deferred", lack.message) if lack else None

@@ -7,11 +7,19 @@ that what a pod's status says (CrashLoopBackOff, ImagePullBackOff) is always wha
 from enum import StrEnum
 from typing import Any
 
-from attrs import frozen
+from attrs import evolve, frozen
 
-from kube_actors.api import Object
+from kube_actors.api import Object, names
 from kube_actors.node.backoff import BackoffPolicy, retry_at
 from kube_actors.node.lifecycle.observation import Observed
+from kube_actors.node.lifecycle.restarts import (
+    Container,
+    Role,
+    current_round,
+    is_outdated,
+    restarts,
+    roles,
+)
 from kube_actors.node.runtimes import ContainerState, ContainerStatus, ImageSpec, ImageState
 
 ERROR_SHOWN_S = 1.0
@@ -37,16 +45,26 @@ class Need(StrEnum):
 
 @frozen
 class Assessment:
-    """``reason``, ``message``, ``until`` explain a WAIT; DONE is an end without a restart."""
+    """``reason``, ``message``, ``until`` explain a WAIT; DONE is an end without a restart.
 
-    name: str
+    A run is ``outlived`` when the whole pod begins anew.
+    """
+
+    container: Container
+    role: Role
     need: Need
     run: ContainerStatus | None
     previous: ContainerStatus | None
     attempt: int
+    outlived: bool = False
     reason: str = ""
     message: str = ""
     until: float = float("inf")
+
+    @property
+    def name(self) -> str:
+        """The container's name."""
+        return str(self.container["name"])
 
     @property
     def running(self) -> bool:
@@ -64,83 +82,94 @@ class Assessment:
         return self.need is Need.DONE and self.run is not None and self.run.exit_code == 0
 
 
+@frozen
+class Containers:
+    """What each container of a pod needs, in the order of the spec; ``round`` as in ``Origin``."""
+
+    every: tuple[Assessment, ...]
+    round: int
+
+    def of(self, *wanted: Role) -> list[Assessment]:
+        """Return those with one of these roles."""
+        return [found for found in self.every if found.role in wanted]
+
+
 def image_of(container: dict[str, Any]) -> ImageSpec:
     """Return what the runtime must pull for the container."""
     return ImageSpec(container.get("image", ""), bool(container.get("command")))
 
 
-def is_sidecar(container: dict[str, Any]) -> bool:
-    """An init container that keeps running beside the others (restartPolicy Always)."""
-    return container.get("restartPolicy") == "Always"
+def assess_all(pod: Object, observed: Observed, patience: Patience, now: float) -> Containers:
+    """Say what each container needs at ``now`` (unix seconds), not whether its turn has come."""
+    every = roles(pod["spec"])
+    current = current_round(every, observed)
+    return Containers(
+        tuple(_assess(pod, *each, current, observed, patience, now) for each in every), current
+    )
 
 
-def restarts_after(pod: Object, container: dict[str, Any], exit_code: int, init: bool) -> bool:
-    """Apply the restart policy to an end with ``exit_code``."""
-    policy = pod["spec"].get("restartPolicy", "Always")
-    if is_sidecar(container):
-        return True
-    if policy == "Always":
-        return exit_code != 0 if init else True
-    return bool(policy == "OnFailure" and exit_code != 0)
-
-
-def assess(
+def _assess(
     pod: Object,
-    container: dict[str, Any],
+    container: Container,
+    role: Role,
+    current: int,
     observed: Observed,
     patience: Patience,
     now: float,
-    *,
-    init: bool = False,
 ) -> Assessment:
-    """Say what ``container`` needs, not whether its turn has come."""
     name = container["name"]
     runs = observed.runs.get(name) or ()
-    run = runs[-1] if runs else None
-    previous = runs[-2] if len(runs) > 1 else None
-    if run is None:
-        return _to_start(container, observed, patience, now, Assessment(
-            name, Need.START, None, None, 0
-        ))  # fmt: skip
+    if not runs:
+        return _to_start(
+            observed, patience, now, Assessment(container, role, Need.START, None, None, 0)
+        )
+    run, previous = runs[-1], runs[-2] if len(runs) > 1 else None
+    outlived = run.origin.round < current and role is not Role.EPHEMERAL
     if run.state is not ContainerState.EXITED:
-        return Assessment(name, Need.NOTHING, run, previous, run.attempt)
-    rerun = init and name in observed.stale
-    if not rerun and not restarts_after(pod, container, run.exit_code, init):
-        return Assessment(name, Need.DONE, run, previous, run.attempt)
-    found = Assessment(name, Need.START, run, previous, run.attempt + 1)
+        return Assessment(container, role, Need.NOTHING, run, previous, run.attempt, outlived)
+    rerun = outlived or (role is Role.INIT and name in observed.stale)
+    if not rerun and not restarts(pod, container, role, run, stopped=run.id in observed.stopping):
+        return Assessment(container, role, Need.DONE, run, previous, run.attempt)
+    found = Assessment(container, role, Need.START, run, previous, run.attempt + 1, outlived)
     backoff = observed.backoffs.get(f"restart/{name}")
     due = retry_at(backoff, patience.restart, run.finished_at, now)
-    if due > now and backoff is not None:
+    if due > now and backoff is not None and not is_outdated(container, run):
         meta = pod["metadata"]
         who = f"{meta['name']}_{meta['namespace']}({meta['uid']})"
         text = f"back-off {_duration(backoff.delay_s)} restarting failed container={name} pod={who}"
         return _wait(found, "CrashLoopBackOff", text, due)
-    return _to_start(container, observed, patience, now, found)
+    return _to_start(observed, patience, now, found)
 
 
-def _to_start(
-    container: dict[str, Any], observed: Observed, patience: Patience, now: float, found: Assessment
-) -> Assessment:
+def _to_start(observed: Observed, patience: Patience, now: float, found: Assessment) -> Assessment:
     """The container should run: what stands between it and its start?"""
-    name = found.name
+    name, container = found.name, found.container
     problem = observed.problems.get(name)
     if problem is not None and problem.retry_at > now:
         return _wait(found, problem.reason, problem.message, problem.retry_at)
     image = observed.images.get(name)
     text = container.get("image", "")
+    if not names.is_image(text):
+        message = f'Failed to apply default image tag "{text}": invalid reference format'
+        return _wait(found, "InvalidImageName", message, float("inf"))
     if image is None or image.state is ImageState.ABSENT:
         if container.get("imagePullPolicy") == "Never":
             message = f'Container image "{text}" is not present with pull policy of Never'
             return _wait(found, "ErrImageNeverPull", message, float("inf"))
-        return _need(found, Need.PULL)
+        return evolve(found, need=Need.PULL)
     if image.state is ImageState.PRESENT:
-        return found
+        # Pulls are counted from one start to the next.
+        unasked = (
+            container.get("imagePullPolicy") == "Always"
+            and f"image/{name}" not in observed.backoffs
+        )
+        return evolve(found, need=Need.PULL) if unasked else found
     if image.state is ImageState.PULLING:
         return _wait(found, "", "", float("inf"))
     backoff = observed.backoffs.get(f"image/{name}")
     due = retry_at(backoff, patience.image, image.failed_at, now)
     if due <= now:
-        return _need(found, Need.PULL)
+        return evolve(found, need=Need.PULL)
     shown_until = image.failed_at + ERROR_SHOWN_S
     if now < shown_until < due:
         return _wait(found, image.reason, image.message, shown_until)
@@ -149,13 +178,7 @@ def _to_start(
 
 
 def _wait(found: Assessment, reason: str, message: str, until: float) -> Assessment:
-    return Assessment(
-        found.name, Need.WAIT, found.run, found.previous, found.attempt, reason, message, until
-    )
-
-
-def _need(found: Assessment, need: Need) -> Assessment:
-    return Assessment(found.name, need, found.run, found.previous, found.attempt)
+    return evolve(found, need=Need.WAIT, reason=reason, message=message, until=until)
 
 
 def _duration(seconds: float) -> str:

@@ -2,8 +2,9 @@
 
 from typing import Any
 
-from kube_actors.node.lifecycle.assessment import Assessment, Need, is_sidecar
+from kube_actors.node.lifecycle.assessment import Assessment, Need
 from kube_actors.node.lifecycle.observation import Observed
+from kube_actors.node.lifecycle.restarts import Role
 from kube_actors.node.probes import ProbeView
 from kube_actors.node.runtimes import ContainerState, ContainerStatus
 from kube_actors.node.timestamps import format_timestamp
@@ -12,29 +13,23 @@ Entry = dict[str, Any]
 
 
 def container_status(
-    container: dict[str, Any],
-    found: Assessment,
-    observed: Observed,
-    waiting_reason: str,
-    old: dict[str, Entry],
-    *,
-    init: bool,
+    found: Assessment, observed: Observed, waiting_reason: str, old: dict[str, Entry]
 ) -> Entry:
     """``waiting_reason`` is shown while it has no reason of its own (ContainerCreating …).
 
     ``old`` are the entries the API has, by name: where the runtime kept no previous run, the
     last state reported stays.
     """
-    name = found.name
+    name, container = found.name, found.container
     reported = old.get(name) or {}
-    state = _state(found, observed, "PodInitializing" if init else waiting_reason)
+    state = _state(found, observed, waiting_reason)
     run = found.run
     view = observed.probes.get(name, ProbeView(False, False))
     entry: Entry = {
         "name": name,
         "state": state,
         "lastState": _last_state(found, state, reported),
-        "ready": is_ready(container, found, observed, init=init),
+        "ready": is_ready(found, observed),
         "restartCount": run.attempt if run is not None else int(reported.get("restartCount") or 0),
         "image": (run.image if run is not None else "") or container.get("image", ""),
         "imageID": run.image_ref if run is not None else "",
@@ -42,15 +37,19 @@ def container_status(
     }
     if run is not None and run.id:
         entry["containerID"] = run.id
+    if resources := container.get("resources"):
+        entry["resources"] = resources
+        if "requests" in resources:
+            entry["allocatedResources"] = resources["requests"]
     return entry
 
 
-def is_ready(
-    container: dict[str, Any], found: Assessment, observed: Observed, *, init: bool = False
-) -> bool:
+def is_ready(found: Assessment, observed: Observed) -> bool:
     """An app or sidecar is ready when its probes say so, an init container once it succeeded."""
-    if init and not is_sidecar(container):
+    if found.role is Role.INIT:
         return found.succeeded
+    if found.role is Role.EPHEMERAL or found.outlived:
+        return False
     if not found.running or (found.run is not None and found.run.id in observed.hooking):
         return False
     return observed.probes.get(found.name, ProbeView(False, False)).ready
@@ -67,6 +66,8 @@ def _state(found: Assessment, observed: Observed, waiting_reason: str) -> Entry:
         if found.message:
             waiting["message"] = found.message
         return {"waiting": waiting}
+    if found.outlived:
+        return {"waiting": {"reason": "RestartingAllContainers"}}
     if run is not None:
         return {"terminated": _terminated(run)}
     return {"waiting": {"reason": waiting_reason}}

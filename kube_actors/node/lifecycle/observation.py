@@ -10,7 +10,7 @@ from typing import Any
 
 from attrs import field, frozen
 
-from kube_actors.api import Object
+from kube_actors.api import Object, container_statuses
 from kube_actors.node.backoff import Backoff
 from kube_actors.node.probes import ProbeView
 from kube_actors.node.runtimes import ContainerState, ContainerStatus, ImageStatus, SandboxStatus
@@ -30,10 +30,19 @@ class Problem:
 
 @frozen
 class Rejection:
-    """The node refused the pod (OutOfcpu …): it has failed before it began."""
+    """Why the node does not give a pod, or a resize of one, what it asks for (OutOfcpu …)."""
 
     reason: str
     message: str
+
+
+@frozen
+class Eviction:
+    """Why the node ends a pod that it had taken, and how long at most that pod has for it."""
+
+    reason: str
+    message: str
+    grace_s: float
 
 
 @frozen
@@ -43,7 +52,8 @@ class Observed:
     ``stopping`` maps container ids told to stop to when they will be killed; ``hooking`` are ids
     whose postStart hook still runs; ``images`` and ``problems`` are by container name;
     ``backoffs`` by ``restart/<name>`` and ``image/<name>``. ``sandbox_problem``: its address or
-    volumes are missing. ``gone``: no longer in the API.
+    volumes are missing. ``gone``: no longer in the API. ``unresized``: why it has other resources
+    than its spec says. ``ending_since``: when the first container was stopped for good.
     """
 
     accepted_at: float
@@ -61,6 +71,9 @@ class Observed:
     rejection: Rejection | None = None
     sandbox_problem: Problem | None = None
     gone: bool = False
+    eviction: Eviction | None = None
+    unresized: Rejection | None = None
+    ending_since: float | None = None
 
     def newest(self, name: str) -> ContainerStatus | None:
         """Return the container's last run, or None when it never had one."""
@@ -73,17 +86,12 @@ def recover_runs(pod: Object, known: Runs, now: float) -> tuple[Runs, frozenset[
 
     A run that was under way counts as ended with 137 and reason ContainerStatusUnknown.
     """
-    status = pod.get("status") or {}
     recovered: dict[str, Sequence[ContainerStatus]] = dict(known)
     stale: list[str] = []
-    for field_name in ("initContainerStatuses", "containerStatuses"):
-        for entry in status.get(field_name) or ():
-            if entry["name"] in known:
-                continue
-            run = _recover(pod, entry, now)
-            if run is not None:
-                recovered[entry["name"]] = (run,)
-                stale.append(entry["name"])
+    for name, entry in container_statuses(pod).items():
+        if name not in known and (run := _recover(pod, entry, now)) is not None:
+            recovered[name] = (run,)
+            stale.append(name)
     return recovered, frozenset(stale)
 
 

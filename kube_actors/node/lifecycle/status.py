@@ -5,25 +5,32 @@ conditions) stays, and a condition keeps its transition time while its status is
 that has reached Succeeded or Failed never leaves it.
 """
 
+from collections import defaultdict
 from typing import Any
 
-from kube_actors.api import Object
-from kube_actors.node.lifecycle.actions import (
-    TERMINAL,
-    Containers,
-    assess_all,
-    deadline_at,
-    is_initialized,
-    is_over,
+from kube_actors.api import (
+    Object,
+    container_statuses,
+    quality_of_service,
 )
-from kube_actors.node.lifecycle.assessment import Assessment, Need, Patience, is_sidecar
+from kube_actors.node.lifecycle.actions import TERMINAL, deadline_at, init_failed, is_over
+from kube_actors.node.lifecycle.assessment import Assessment, Containers, Patience, assess_all
 from kube_actors.node.lifecycle.container_status import container_status, is_ready
 from kube_actors.node.lifecycle.observation import Observed
-from kube_actors.node.lifecycle.qos import qos_class
+from kube_actors.node.lifecycle.restarts import Role, may_restart_all
 from kube_actors.node.runtimes import SandboxState
 from kube_actors.node.timestamps import format_timestamp
 
 Status = dict[str, Any]
+Verdict = tuple[bool, str, str]
+"""Whether a condition holds, its reason and its message."""
+
+_LISTS = {
+    Role.INIT: "initContainerStatuses",
+    Role.SIDECAR: "initContainerStatuses",
+    Role.APP: "containerStatuses",
+    Role.EPHEMERAL: "ephemeralContainerStatuses",
+}
 
 
 def compute_status(pod: Object, observed: Observed, patience: Patience, now: float) -> Status:
@@ -32,7 +39,7 @@ def compute_status(pod: Object, observed: Observed, patience: Patience, now: flo
     status: Status = dict(old)
     status["observedGeneration"] = pod["metadata"].get("generation", 1)
     status.setdefault("startTime", format_timestamp(observed.accepted_at))
-    status["qosClass"] = old.get("qosClass") or qos_class(pod)
+    status["qosClass"] = old.get("qosClass") or quality_of_service(pod)
     if observed.rejection is not None:
         status["phase"] = "Failed"
         status["reason"] = observed.rejection.reason
@@ -43,9 +50,13 @@ def compute_status(pod: Object, observed: Observed, patience: Patience, now: flo
     if phase == "Failed" and old.get("phase") != "Failed" and now >= deadline_at(pod, observed):
         status["reason"] = "DeadlineExceeded"
         status["message"] = "Pod was active on the node longer than the specified deadline"
+    if observed.eviction is not None and phase == "Failed":
+        status["reason"], status["message"] = observed.eviction.reason, observed.eviction.message
+    if pod["spec"].get("resources"):
+        status["resources"] = pod["spec"]["resources"]
     status["phase"] = phase
     _addresses(status, observed)
-    _containers(status, pod, containers, observed, phase)
+    _containers(status, pod, containers, observed)
     status["conditions"] = _conditions(pod, status, containers, observed, now)
     return status
 
@@ -58,51 +69,29 @@ def _addresses(status: Status, observed: Observed) -> None:
         status["podIPs"] = [{"ip": observed.ip}]
 
 
-def _containers(
-    status: Status, pod: Object, containers: Containers, observed: Observed, phase: str
-) -> None:
-    waiting = "PodInitializing" if containers.init else "ContainerCreating"
-    old = {
-        entry["name"]: entry
-        for key in ("initContainerStatuses", "containerStatuses")
-        for entry in status.get(key) or ()
-    }
-    for key, group, init in (
-        ("initContainerStatuses", containers.init, True),
-        ("containerStatuses", containers.apps, False),
-    ):
-        if group:
-            status[key] = [
-                container_status(container, found, observed, waiting, old, init=init)
-                for container, found in group
-            ]
+def _containers(status: Status, pod: Object, containers: Containers, observed: Observed) -> None:
+    waiting = "PodInitializing" if pod["spec"].get("initContainers") else "ContainerCreating"
+    old, lists = container_statuses(pod), defaultdict(list)
+    for found in containers.every:
+        lists[_LISTS[found.role]].append(container_status(found, observed, waiting, old))
+    status.update(lists)
 
 
 def _phase(pod: Object, containers: Containers, observed: Observed, old: Status, now: float) -> str:
     """Apply Kubernetes' rules (getPhase of its kubelet) to the assessments."""
     if old.get("phase") in TERMINAL:
         return str(old["phase"])
-    alive = any(found.alive for _, found in containers.every)
+    apps, alive = containers.of(Role.APP), any(found.alive for found in containers.every)
     ending = observed.gone or bool(pod["metadata"].get("deletionTimestamp"))
-    overdue = now >= deadline_at(pod, observed)
-    if (ending or overdue) and not alive:
-        ended = [found.run for _, found in containers.apps]
-        well = all(run is not None and run.exit_code == 0 for run in ended)
-        return "Succeeded" if well and not overdue else "Failed"
-    if any(
-        found.need is Need.DONE and not found.succeeded
-        for container, found in containers.init
-        if not is_sidecar(container)
-    ):
+    cut_short = observed.eviction is not None or now >= deadline_at(pod, observed)
+    if (ending or cut_short) and not alive:
+        well = all(found.run is not None and found.run.exit_code == 0 for found in apps)
+        return "Succeeded" if well and not cut_short else "Failed"
+    if init_failed(containers):
         return "Failed"
-    apps = [found for _, found in containers.apps]
-    if not is_initialized(containers) and all(found.run is None for found in apps):
-        return "Pending"
     if any(found.run is None or _is_fresh(found) for found in apps):
         return "Pending"
-    if any(found.alive for found in apps) or not is_over(pod, containers):
-        return "Running"
-    if alive:
+    if alive or not is_over(containers):
         return "Running"
     return "Succeeded" if all(found.succeeded for found in apps) else "Failed"
 
@@ -119,34 +108,40 @@ def _conditions(
     phase = status["phase"]
     sandbox = observed.sandbox
     has_place = sandbox is not None and sandbox.state is SandboxState.READY and bool(observed.ip)
-    waiting_init = [
-        found.name
-        for container, found in containers.init
-        if not (is_sidecar(container) or found.succeeded)
-    ]
-    unready = [
-        found.name
-        for container, found in containers.every
-        if not is_ready(container, found, observed)
-        and (is_sidecar(container) or any(found is app for _, app in containers.apps))
-    ]
+    waiting_init = [found.name for found in containers.of(Role.INIT) if not found.succeeded]
+    unready = [f.name for f in containers.of(Role.SIDECAR, Role.APP) if not is_ready(f, observed)]
     ready = _readiness(phase, unready)
-    wanted: dict[str, tuple[bool, str, str]] = {
+    wanted: dict[str, Verdict] = {
         "PodReadyToStartContainers": (has_place, "", ""),
         "Initialized": _initialized(phase, containers, waiting_init),
         "Ready": _gates(pod, old, ready),
         "ContainersReady": ready,
         "PodScheduled": (True, "", ""),
+        **_occasional(containers, observed),
     }
     generation = status["observedGeneration"]
     result = [_condition(old.get(t), t, *w, generation, now) for t, w in wanted.items()]
-    return result + [entry for t, entry in old.items() if t not in wanted]
+    return result + [entry for t, entry in old.items() if t not in (*wanted, "PodResizePending")]
 
 
-def _initialized(phase: str, containers: Containers, waiting: list[str]) -> tuple[bool, str, str]:
+def _occasional(containers: Containers, observed: Observed) -> dict[str, Verdict]:
+    found: dict[str, Verdict] = {}
+    if observed.unresized is not None:
+        found["PodResizePending"] = True, observed.unresized.reason, observed.unresized.message
+    if observed.eviction is not None:
+        found["DisruptionTarget"] = True, "TerminationByKubelet", observed.eviction.message
+    if any(each.outlived and each.alive for each in containers.every):
+        text = "container exited with restart policy rule"
+        found["AllContainersRestarting"] = True, "RestartAllContainersStarted", text
+    elif any(may_restart_all(each.container) for each in containers.every):
+        found["AllContainersRestarting"] = False, "", ""
+    return found
+
+
+def _initialized(phase: str, containers: Containers, waiting: list[str]) -> Verdict:
     if phase == "Succeeded":
         return True, "PodCompleted", ""
-    begun = any(found.run is not None for _, found in containers.apps)
+    begun = any(found.run is not None for found in containers.of(Role.APP))
     if waiting and not begun:
         names = " ".join(waiting)
         message = f"containers with incomplete status: [{names}]"
@@ -154,7 +149,7 @@ def _initialized(phase: str, containers: Containers, waiting: list[str]) -> tupl
     return True, "", ""
 
 
-def _readiness(phase: str, unready: list[str]) -> tuple[bool, str, str]:
+def _readiness(phase: str, unready: list[str]) -> Verdict:
     if phase == "Succeeded":
         return False, "PodCompleted", ""
     if phase == "Failed":
@@ -165,9 +160,7 @@ def _readiness(phase: str, unready: list[str]) -> tuple[bool, str, str]:
     return True, "", ""
 
 
-def _gates(
-    pod: Object, old: dict[str, dict[str, Any]], ready: tuple[bool, str, str]
-) -> tuple[bool, str, str]:
+def _gates(pod: Object, old: dict[str, dict[str, Any]], ready: Verdict) -> Verdict:
     """Ready also asks the pod's readiness gates, which others report as conditions."""
     if not ready[0]:
         return ready

@@ -1,4 +1,4 @@
-"""As whom a container asks to run, held against the one user that a node of processes has.
+"""As whom and how a container asks to run, held against what a node of processes can do.
 
 The node's directories are its user's alone, so no other user could reach a container's files there:
 who asks for another one is told so and not run as somebody else than they said.
@@ -8,7 +8,7 @@ from typing import Any
 
 from attrs import frozen
 
-from kube_actors.api import Object
+from kube_actors.api import Object, containers_of
 
 
 @frozen
@@ -20,6 +20,16 @@ class NodeUser:
     gids: frozenset[int]
 
 
+_UNENFORCED = (
+    "appArmorProfile",
+    "capabilities",
+    "mountPropagation",
+    "readOnlyRootFilesystem",
+    "seLinuxOptions",
+    "seccompProfile",
+    "sysctls",
+    "volumeDevices",
+)
 _ELSEWHERE = "leave it out, or run the pod on a node of another runtime"
 
 
@@ -43,3 +53,17 @@ def user_refused(pod: Object, container: dict[str, Any], own: NodeUser) -> str:
     if strange:
         return f"supplementalGroups: this node's user is not in {strange[0]}; {_ELSEWHERE}"
     return ""
+
+
+def unenforced(pod: Object) -> list[str]:
+    """Name what a pod asks for and a process does not get; it runs all the same."""
+    spec = pod["spec"]
+    every = containers_of(spec)
+    contexts = [each.get("securityContext") or {} for each in (spec, *every)]
+    mounts = [mount for each in every for mount in each.get("volumeMounts") or ()]
+    places = (*contexts, *mounts, *every)
+    return [
+        key
+        for key in _UNENFORCED
+        if any(each.get(key) not in (None, False, "None") for each in places)
+    ]

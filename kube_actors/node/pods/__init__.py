@@ -5,6 +5,7 @@ of starter, mounter and prober; the queue says whose turn it is. All of them sha
 and none knows the kubelet, which gives them its pods and drives them.
 """
 
+from kube_actors.node.pods.allocator import Allocator
 from kube_actors.node.pods.context import NodeContext
 from kube_actors.node.pods.entry import PodEntry
 from kube_actors.node.pods.events import Events
@@ -14,6 +15,7 @@ from kube_actors.node.pods.queue import PodQueue
 from kube_actors.node.pods.worker import PodWorker
 
 __all__ = [
+    "Allocator",
     "Events",
     "NodeContext",
     "POD_MEANINGS",

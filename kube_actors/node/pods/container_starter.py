@@ -7,17 +7,21 @@ tried again after ``retry_s``.
 import os
 from typing import Any
 
-from kube_actors.api import Object
+from kube_actors.api import Object, containers_of
 from kube_actors.node.backoff import BackoffPolicy, grow
-from kube_actors.node.env import MissingReference, Sources, environment, references
+from kube_actors.node.env import MissingReference, Reference, Sources, environment, references
+from kube_actors.node.images import logins_for
 from kube_actors.node.lifecycle import (
     NodeUser,
     Observed,
     Patience,
     Problem,
     Pull,
+    Role,
     Start,
+    definition_of,
     grace_period_s,
+    roles,
     user_refused,
 )
 from kube_actors.node.pods.context import NodeContext
@@ -25,7 +29,7 @@ from kube_actors.node.pods.entry import PodEntry
 from kube_actors.node.pods.mounter import VolumeMounter, VolumeProblem
 from kube_actors.node.pods.referenced_objects import ReferencedObjects, ReferencesUnavailable
 from kube_actors.node.probes import ProbeFailed, perform
-from kube_actors.node.runtimes import ContainerConfig, RuntimeRefused
+from kube_actors.node.runtimes import ContainerConfig, Origin, RuntimeRefused
 
 HOOK_S_MAX = 600.0
 
@@ -54,13 +58,29 @@ class ContainerStarter:
             groups = frozenset((os.getegid(), *os.getgroups()))
             self._own = NodeUser(os.geteuid(), os.getegid(), groups)
 
-    async def pull(self, entry: PodEntry, action: Pull) -> None:
+    async def pull(self, entry: PodEntry, pod: Object, action: Pull) -> None:
         """Begin to pull; the outcome shows in the runtime's image status."""
+        logins = logins_for(action.image.image, await self._pull_secrets(entry, pod))
         now = self._clock.now()
         self._grow(entry, f"image/{action.name}", self._patience.image)
         text = f'Pulling image "{action.image.image}"'
         self._events.record(entry, "Normal", "Pulling", text, action.name)
-        await self._runtime.pull_image(entry.uid, action.image, now)
+        await self._runtime.pull_image(entry.uid, action.image, now, logins)
+
+    async def _pull_secrets(self, entry: PodEntry, pod: Object) -> list[Object]:
+        named = pod["spec"].get("imagePullSecrets") or ()
+        wanted = [Reference("Secret", each["name"]) for each in named if each.get("name")]
+        try:
+            found = await self._referenced.objects(entry, wanted) if wanted else {}
+        except ReferencesUnavailable:
+            found = {}
+        if missing := ", ".join(each.name for each in wanted if each not in found):
+            text = (
+                f"Unable to retrieve some image pull secrets ({missing}); "
+                "attempting to pull the image may not succeed."
+            )
+            self._events.record(entry, "Warning", "FailedToRetrieveImagePullSecret", text)
+        return list(found.values())
 
     async def start(self, entry: PodEntry, pod: Object, action: Start, ip: str) -> None:
         """Create and start a run of the container."""
@@ -113,10 +133,13 @@ class ContainerStarter:
                 self._config.capacity,
                 self._config.node_ip,
                 ip,
+                self._volumes.env_files(entry, container),
             )
             env = environment(pod, container, sources)
             # A kubelet before this one may have mounted them.
             await self._volumes.find_claimed(entry, pod)
+        role = next(role for each, role in roles(pod["spec"]) if each is container)
+        owners = pod["metadata"].get("ownerReferences") or ()
         return ContainerConfig(
             pod_uid=entry.uid,
             name=action.name,
@@ -133,15 +156,17 @@ class ContainerStarter:
             stdin=bool(container.get("stdin")),
             stdin_once=bool(container.get("stdinOnce")),
             tty=bool(container.get("tty")),
+            origin=Origin(definition_of(container), action.round),
+            init=role is Role.INIT,
+            of_job=role is Role.APP and any(owner["kind"] == "Job" for owner in owners),
+            message_from_log=container.get("terminationMessagePolicy") == "FallbackToLogsOnError",
         )
 
     def hook(self, pod: Object, name: str, which: str) -> dict[str, Any] | None:
-        """Return the container's ``postStart`` or ``preStop`` where there is a real process."""
-        if not self._runtime.uses_files:
-            return None
+        """Return its ``postStart`` or ``preStop``; without a process only one that sleeps."""
         lifecycle = container_of(pod, name).get("lifecycle") or {}
         hook: dict[str, Any] | None = lifecycle.get(which) or None
-        return hook
+        return hook if self._runtime.uses_files or "sleep" in (hook or ()) else None
 
     async def run_hook(
         self,
@@ -186,7 +211,6 @@ class ContainerStarter:
 
 
 def container_of(pod: Object, name: str) -> dict[str, Any]:
-    """Return the pod's container or init container of that name."""
-    spec = pod["spec"]
-    every = (*spec["containers"], *(spec.get("initContainers") or ()))
+    """Return the pod's container of that name, of whatever sort."""
+    every = containers_of(pod["spec"], ephemeral=True)
     return next(container for container in every if container["name"] == name)

@@ -25,6 +25,8 @@ class NodeContext:
     queue: PodQueue
     events: Events
     numbers: PodNumbers
+    troubles: set[str]
+    """The Node's conditions that are not as they should be: MemoryPressure, Ready."""
 
     @property
     def runtime(self) -> ContainerRuntime:

@@ -7,11 +7,11 @@ trouble needs (back-offs, problems) are made when first used.
 import orjson
 from attrs import define, field, frozen
 
-from kube_actors.api import Object
+from kube_actors.api import Object, containers_of
 from kube_actors.client import Record
 from kube_actors.node.backoff import Backoff
 from kube_actors.node.env import Reference
-from kube_actors.node.lifecycle import Problem, Rejection, Requests
+from kube_actors.node.lifecycle import Eviction, Problem, Rejection, Share
 from kube_actors.node.probes import ProbeSpec, ProbeTrack, ProbeView, view
 from kube_actors.node.runtimes import ProbeKind
 
@@ -41,6 +41,7 @@ class PodEntry:
     ``acknowledged`` is the hash of the one last accepted (the API may store it in other words), as
     version ``acknowledged_on`` of the pod: whoever changes the pod after that may have changed it;
     ``timer_at`` is the earliest wake-up set. ``over``: it has ended, and holds nothing any more.
+    ``share`` is what it was given of the node; None until it has been admitted.
     """
 
     uid: str
@@ -48,7 +49,10 @@ class PodEntry:
     name: str
     record: Record
     accepted_at: float
-    requests: Requests = field(factory=Requests)
+    share: Share | None = None
+    unresized: Rejection | None = None
+    eviction: Eviction | None = None
+    ending_since: float | None = None
     ip: str = ""
     rejection: Rejection | None = None
     over: bool = False
@@ -91,14 +95,12 @@ class PodEntry:
     def probe_views(self, pod: Object, running: dict[str, str]) -> dict[str, ProbeView]:
         """Return the view of every container; ``running`` maps names to container ids."""
         views: dict[str, ProbeView] = {}
-        spec = pod["spec"]
-        for container in (*(spec.get("initContainers") or ()), *spec["containers"]):
+        for container in containers_of(pod["spec"], ephemeral=True):
             name = container["name"]
             tracks = {
-                kind: self.probes[name, kind].track
-                for kind in ProbeKind
-                if (name, kind) in self.probes
-                and self.probes[name, kind].container_id == running.get(name)
+                kind: probe.track
+                for (_, kind), probe in self.probes.items()
+                if probe.container_id == running.get(name)
             }
             views[name] = view(container, tracks, name in running)
         return views

@@ -8,6 +8,7 @@ from collections.abc import Mapping
 
 from anyio.abc import TaskGroup
 
+from kube_actors.api import Object, container_statuses
 from kube_actors.client import EventRecorder
 from kube_actors.node.pods.entry import PodEntry
 
@@ -27,6 +28,36 @@ class Events:
         """Record an event about a pod, or about one of its containers; ``kind`` as in ``tell``."""
         self.tell(entry.reference(container), kind, reason, message)
 
+    def announce(self, entry: PodEntry, pod: Object, status: Object) -> None:
+        """Record for which containers a pod's next ``status`` has a new reason to wait."""
+        old = container_statuses(pod)
+        for name, reported in container_statuses({"status": status}).items():
+            waiting, image = _waiting(reported), reported["image"]
+            reason = waiting.get("reason")
+            if reason == _waiting(old.get(name) or {}).get("reason"):
+                continue
+            if reason == "CrashLoopBackOff":
+                who = f"{entry.name}_{entry.namespace}({entry.uid})"
+                self.record(
+                    entry,
+                    "Warning",
+                    "BackOff",
+                    f"Back-off restarting failed container {name} in pod {who}",
+                    name,
+                )
+            elif reason == "ImagePullBackOff":
+                self.record(entry, "Normal", "BackOff", f'Back-off pulling image "{image}"', name)
+            elif reason == "ErrImagePull":
+                text = f'Failed to pull image "{image}": {waiting.get("message", "")}'
+                self.record(entry, "Warning", "Failed", text, name)
+            if reason in (
+                "ImagePullBackOff",
+                "ErrImagePull",
+                "ErrImageNeverPull",
+                "InvalidImageName",
+            ):
+                self.record(entry, "Warning", "Failed", f"Error: {reason}", name)
+
     def tell(self, about: Mapping[str, str], kind: str, reason: str, message: str) -> None:
         """Record an event about any object (an ``involvedObject``); ``kind``: Normal or Warning."""
         if kind != "Warning" and not self._normal:
@@ -35,3 +66,7 @@ class Events:
         if not self._recording:
             self._recording = True
             self._tasks.start_soon(self._recorder.run)
+
+
+def _waiting(reported: Object) -> Object:
+    return (reported.get("state") or {}).get("waiting") or {}

@@ -6,6 +6,7 @@ paths. Disk work runs in a thread.
 
 import shutil
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -13,7 +14,7 @@ import anyio.to_thread
 
 from kube_actors.api import Object, parse_quantity
 from kube_actors.node.config import KubeletConfig
-from kube_actors.node.confinement import inside_of, parts_below, segment
+from kube_actors.node.confinement import inside_of, parts_below, read_start, segment
 from kube_actors.node.env import Sources, expand
 from kube_actors.node.pods.claims import Unclaimed, claim_of, claimed_place
 from kube_actors.node.pods.entry import PodEntry
@@ -31,6 +32,7 @@ from kube_actors.node.volumes import (
     write_volume,
 )
 
+_ENV_FILE_BYTES_MAX = 256 * 1024
 _HOST_PATH_TYPES: dict[str, tuple[Callable[[Path], bool], str]] = {
     "Directory": (Path.is_dir, "directory"),
     "DirectoryOrCreate": (Path.is_dir, "directory"),
@@ -155,6 +157,17 @@ class VolumeMounter:
             read_only = bool(mount.get("readOnly")) or has_files(volume)
             mounts.append(Mount(mount["mountPath"], place, read_only, volume_place))
         return tuple(mounts)
+
+    def env_files(self, entry: PodEntry, container: dict[str, Any]) -> dict[tuple[str, str], bytes]:
+        """Read the files that a container takes variables from, by volume and path."""
+        directory, found = self.pod_directory(entry), {}
+        for variable in container.get("env") or ():
+            if directory and (ref := (variable.get("valueFrom") or {}).get("fileKeyRef")):
+                volume, path = ref["volumeName"], ref["path"]
+                with suppress(OSError):
+                    parts = ("volumes", segment(volume), *parts_below(path))
+                    found[volume, path] = read_start(directory, parts, _ENV_FILE_BYTES_MAX)
+        return found
 
     def managed(
         self, entry: PodEntry, pod: Object, container: dict[str, Any], ip: str

@@ -10,7 +10,8 @@ from typing import Any
 
 from attrs import evolve
 
-from kube_actors.api import Object
+from kube_actors.api import Object, container_statuses, containers_of
+from kube_actors.node.pods.container_starter import container_of
 from kube_actors.node.pods.context import NodeContext
 from kube_actors.node.pods.entry import PodEntry, Probe
 from kube_actors.node.probes import (
@@ -45,8 +46,7 @@ class Prober:
             if run is None or run.id != probe.container_id:
                 del entry.probes[key]
         ending = entry.gone or bool(pod["metadata"].get("deletionTimestamp"))
-        spec = pod["spec"]
-        for container in (*(spec.get("initContainers") or ()), *spec["containers"]):
+        for container in containers_of(pod["spec"]):
             run = running.get(container["name"])
             if run is None:
                 continue
@@ -108,7 +108,7 @@ class Prober:
 
     async def _ask(self, entry: PodEntry, name: str, probe: Probe) -> None:
         success, message = True, ""
-        container = _container(entry.object(), name)
+        container = container_of(entry.object(), name)
         try:
             await perform(
                 probe.spec.action,
@@ -143,16 +143,7 @@ class Prober:
 
 def _was_well(pod: Object, run: ContainerStatus, kind: ProbeKind) -> bool:
     """A run adopted from before the kubelet's restart keeps the verdict it was reported with."""
-    status = pod.get("status") or {}
-    for field in ("containerStatuses", "initContainerStatuses"):
-        for reported in status.get(field) or ():
-            if reported.get("containerID") == run.id:
-                wanted = "ready" if kind is ProbeKind.READINESS else "started"
-                return kind is not ProbeKind.LIVENESS and bool(reported.get(wanted))
-    return False
-
-
-def _container(pod: Object, name: str) -> dict[str, Any]:
-    spec = pod["spec"]
-    every = (*spec["containers"], *(spec.get("initContainers") or ()))
-    return next(container for container in every if container["name"] == name)
+    reported = container_statuses(pod).get(run.name) or {}
+    if reported.get("containerID") != run.id or kind is ProbeKind.LIVENESS:
+        return False
+    return bool(reported.get("ready" if kind is ProbeKind.READINESS else "started"))

@@ -11,12 +11,13 @@ import anyio
 import orjson
 
 from kube_actors.actor import ActorError
-from kube_actors.api import Object, StatusError
+from kube_actors.api import Object, StatusError, containers_of
 from kube_actors.client import NoAddress
 from kube_actors.node.addresses import Addresses
 from kube_actors.node.backoff import BackoffPolicy
-from kube_actors.node.env import MissingReference
+from kube_actors.node.env import MissingReference, Reference
 from kube_actors.node.lifecycle import (
+    GRACE_S_MIN,
     TERMINAL,
     Action,
     Finish,
@@ -33,8 +34,10 @@ from kube_actors.node.lifecycle import (
     decide,
     image_of,
     recover_runs,
+    unenforced,
 )
 from kube_actors.node.name_files import hostname_of
+from kube_actors.node.pods.allocator import Allocator
 from kube_actors.node.pods.container_starter import ContainerStarter
 from kube_actors.node.pods.context import NodeContext
 from kube_actors.node.pods.entry import PodEntry
@@ -46,7 +49,6 @@ from kube_actors.node.pods.status_writer import StatusWriter
 from kube_actors.node.runtimes import (
     ContainerState,
     ContainerStatus,
-    ProbeKind,
     SandboxConfig,
     SandboxState,
 )
@@ -59,7 +61,7 @@ _GONE = (404, 409)
 class PodWorker:
     """One per kubelet; ``entry`` is the pod in every method."""
 
-    def __init__(self, context: NodeContext, addresses: Addresses) -> None:
+    def __init__(self, context: NodeContext, addresses: Addresses, allocator: Allocator) -> None:
         config = context.config
         self._config = config
         self._client = context.client
@@ -71,12 +73,13 @@ class PodWorker:
         self._events = context.events
         self._numbers = context.numbers
         self._addresses = addresses
+        self._allocator = allocator
         self._patience = Patience(
             BackoffPolicy(config.restart_backoff_s, config.restart_backoff_max_s),
             BackoffPolicy(config.image_backoff_s, config.image_backoff_max_s),
         )
         self._statuses = StatusWriter(context.client, context.tasks, context.queue.look)
-        self._referenced = ReferencedObjects(context.client, context.tasks, self._files_changed)
+        self._referenced = ReferencedObjects(context.client, context.tasks, self.files_changed)
         self._prober = Prober(context)
         self._volumes = VolumeMounter(config, self._referenced)
         self._starter = ContainerStarter(context, self._patience, self._volumes, self._referenced)
@@ -99,7 +102,8 @@ class PodWorker:
         """Watch again what a pod mounts that was running before this kubelet."""
         self._volumes.adopt(entry, pod)
 
-    def _files_changed(self, uid: str) -> None:
+    def files_changed(self, uid: str) -> None:
+        """Write a pod's volumes anew: what they are made of has changed."""
         entry = self._pods.get(uid)
         if entry is not None and not self._queue.closed:
             self._tasks.start_soon(self._refresh_volumes, entry)
@@ -124,8 +128,11 @@ class PodWorker:
 
     async def _advance(self, entry: PodEntry) -> bool:
         """Decide once and act; whether anything was done."""
+        if not await self._allocator.settle(entry):
+            self._queue.look_at(entry, self._clock.now() + self._config.retry_s)
+            return False
         now = self._clock.now()
-        pod = entry.object()
+        pod = self._allocator.allocated(entry, entry.object())
         observed = self._observe(entry, pod, now)
         plan = decide(pod, observed, self._patience, now)
         if not plan.actions or isinstance(plan.actions[0], Finish):
@@ -145,7 +152,6 @@ class PodWorker:
             and several[-1].id not in (entry.hooking or ())
         }
         self._prober.follow(entry, pod, running, now)
-        spec = pod["spec"]
         return Observed(
             accepted_at=entry.accepted_at,
             host_ip=self._config.node_ip,
@@ -155,7 +161,7 @@ class PodWorker:
             stale=stale,
             images={
                 container["name"]: self._runtime.image(entry.uid, image_of(container))
-                for container in (*(spec.get("initContainers") or ()), *spec["containers"])
+                for container in containers_of(pod["spec"], ephemeral=True)
             },
             probes=entry.probe_views(pod, {name: run.id for name, run in running.items()}),
             problems=entry.problems or {},
@@ -165,6 +171,9 @@ class PodWorker:
             rejection=entry.rejection,
             sandbox_problem=entry.sandbox_problem,
             gone=entry.gone,
+            eviction=entry.eviction,
+            unresized=entry.unresized,
+            ending_since=entry.ending_since,
         )
 
     def _report(self, entry: PodEntry, pod: Object, observed: Observed, now: float) -> None:
@@ -173,10 +182,11 @@ class PodWorker:
             return
         old = pod.get("status") or {}
         if old.get("phase") in TERMINAL and observed.sandbox is None:
-            entry.over = True
+            self._allocator.release(entry)
             return
         status = compute_status(pod, observed, self._patience, now)
-        entry.over = status["phase"] in TERMINAL
+        if status["phase"] in TERMINAL:
+            self._allocator.release(entry)
         wanted = orjson.dumps(status)
         version = int(pod["metadata"]["resourceVersion"])
         accepted = hash(wanted) == entry.acknowledged and version == entry.acknowledged_on
@@ -186,35 +196,8 @@ class PodWorker:
             if status["phase"] == "Running" and not entry.has_run:
                 entry.has_run = True
                 self._numbers.started(now - entry.accepted_at)
-            self._announce(entry, pod, status)
+            self._events.announce(entry, pod, status)
             self._statuses.submit(entry, wanted, version)
-
-    def _announce(self, entry: PodEntry, pod: Object, status: dict[str, Any]) -> None:
-        """Record events for containers that have begun to back off."""
-        old = {
-            reported["name"]: (reported.get("state") or {}).get("waiting") or {}
-            for field in ("initContainerStatuses", "containerStatuses")
-            for reported in (pod.get("status") or {}).get(field) or ()
-        }
-        for field in ("initContainerStatuses", "containerStatuses"):
-            for reported in status.get(field) or ():
-                waiting = (reported.get("state") or {}).get("waiting") or {}
-                name, reason = reported["name"], waiting.get("reason")
-                if reason == (old.get(name) or {}).get("reason"):
-                    continue
-                if reason == "CrashLoopBackOff":
-                    who = f"{entry.name}_{entry.namespace}({entry.uid})"
-                    text = f"Back-off restarting failed container {name} in pod {who}"
-                    self._events.record(entry, "Warning", "BackOff", text, name)
-                elif reason == "ImagePullBackOff":
-                    text = f'Back-off pulling image "{reported.get("image", "")}"'
-                    self._events.record(entry, "Normal", "BackOff", text, name)
-                    self._events.record(entry, "Warning", "Failed", f"Error: {reason}", name)
-                elif reason == "ErrImagePull":
-                    image = reported.get("image", "")
-                    text = f'Failed to pull image "{image}": {waiting.get("message", "")}'
-                    self._events.record(entry, "Warning", "Failed", text, name)
-                    self._events.record(entry, "Warning", "Failed", f"Error: {reason}", name)
 
     async def _act(self, entry: PodEntry, pod: Object, observed: Observed, plan: Plan) -> bool:
         done = False
@@ -230,7 +213,7 @@ class PodWorker:
             case RunSandbox():
                 await self._run_sandbox(entry, pod)
             case Pull():
-                await self._starter.pull(entry, action)
+                await self._starter.pull(entry, pod, action)
             case Start():
                 await self._starter.start(entry, pod, action, observed.ip)
                 await self._forget_old_runs(entry, action.name)
@@ -247,6 +230,8 @@ class PodWorker:
         """Address, volumes, sandbox; what is missing is tried again later."""
         reason = "FailedCreatePodSandBox"
         try:
+            if "runtimeClassName" in pod["spec"]:
+                await self._check_handler(entry, pod["spec"]["runtimeClassName"])
             if pod["spec"].get("hostNetwork"):
                 entry.ip = self._config.node_ip
             else:
@@ -282,11 +267,22 @@ class PodWorker:
         if self._runtime.uses_files:
             for warning in resolver_of(pod, self._config).warnings:
                 self._events.record(entry, "Warning", *warning)
+            if fields := unenforced(pod):
+                text = f"a node of processes does not enforce {', '.join(fields)}"
+                self._events.record(entry, "Warning", "NotEnforced", text)
         if (text := self._runtime.shortcoming()) != self._shortcoming:
             self._shortcoming = text
             name = self._config.node_name
             about = {"kind": "Node", "apiVersion": "v1", "name": name, "uid": name}
             self._events.tell(about, "Warning", "NotIsolated", text)
+
+    async def _check_handler(self, entry: PodEntry, name: str) -> None:
+        wanted = Reference("RuntimeClass", name)
+        found = (await self._referenced.objects(entry, (wanted,))).get(wanted)
+        if found is None:
+            raise MissingReference(f'RuntimeClass "{name}" not found')
+        if not self._runtime.handles(found["handler"]):
+            raise MissingReference(f'no runtime for "{found["handler"]}" is configured')
 
     def _sandbox_failed(self, entry: PodEntry, reason: str, message: str) -> None:
         retry_at = self._clock.now() + self._config.retry_s
@@ -308,10 +304,10 @@ class PodWorker:
         again = action.container_id in entry.stopping
         entry.stopping[action.container_id] = now + action.grace_s
         name = action.name
-        if action.probe is not None:
-            kind = "liveness" if action.probe is ProbeKind.LIVENESS else "startup"
-            text = f"Container {name} failed {kind} probe, will be restarted"
+        if action.why:
+            text = f"Container {name} {action.why}, will be restarted"
         else:
+            entry.ending_since = entry.ending_since or now
             text = f"Stopping container {name}"
         if not again:
             self._events.record(entry, "Normal", "Killing", text, name)
@@ -329,8 +325,7 @@ class PodWorker:
         with anyio.move_on_after(action.grace_s):
             await self._starter.run_hook(entry, pod, action.name, action.container_id, hook,
                                          "preStop")  # fmt: skip
-        # Kubernetes leaves a container two seconds, however long its hook took.
-        left = max(action.grace_s - (clock.now() - began), 2.0)
+        left = max(action.grace_s - (clock.now() - began), GRACE_S_MIN)
         await self._runtime.stop_container(action.container_id, left, clock.now())
         self._queue.nudge()
 
@@ -376,6 +371,7 @@ class PodWorker:
     def _forget(self, entry: PodEntry) -> None:
         """The pod is over here: nothing of it remains."""
         self._statuses.withdraw(entry)
+        self._allocator.release(entry)
         self._referenced.unmount(entry)
         if self._pods.get(entry.uid) is entry:
             del self._pods[entry.uid]

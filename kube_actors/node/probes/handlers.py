@@ -1,4 +1,4 @@
-"""Asking a container's probe: http, tcp or exec. Hooks (postStart, preStop) use the same actions.
+"""Asking a container's probe: http, tcp, gRPC or exec. Hooks use the same actions.
 
 The answer is a success or a text that says why not, in the words that events use.
 """
@@ -29,13 +29,18 @@ async def perform(
     runtime: ContainerRuntime,
     timeout_s: float,
 ) -> None:
-    """Carry out one ``httpGet``, ``tcpSocket``, ``exec`` or ``sleep``. Raises ProbeFailed."""
+    """Carry out one ``httpGet``, ``tcpSocket``, ``grpc``, ``exec`` or ``sleep``.
+
+    Raises ProbeFailed.
+    """
     if action.get("httpGet") is not None:
         await _timed(_http(action["httpGet"], container, pod_ip), timeout_s)
     elif action.get("tcpSocket") is not None:
         target = action["tcpSocket"]
         host, port = target.get("host") or pod_ip, port_of(container, target["port"])
         await _timed(_tcp(host, port), timeout_s)
+    elif action.get("grpc") is not None:
+        await _grpc(action["grpc"], pod_ip, timeout_s)
     elif action.get("exec") is not None:
         await _exec(action["exec"].get("command") or (), container_id, runtime, timeout_s)
     elif action.get("sleep") is not None:
@@ -70,6 +75,16 @@ async def _exec(
         raise ProbeFailed(f"command timed out after {timeout_s:g}s")
     if result.exit_code != 0:
         raise ProbeFailed(result.output.strip() or f"command exited with {result.exit_code}")
+
+
+async def _grpc(target: dict[str, Any], pod_ip: str, timeout_s: float) -> None:
+    try:
+        from kube_actors.grpc import Endpoint, health
+    except ImportError:
+        raise ProbeFailed("gRPC probes need an extra: pip install 'kube-actors[grpc]'") from None
+    endpoint = Endpoint(pod_ip, target["port"])
+    if trouble := await health.check(endpoint, target.get("service", ""), timeout_s):
+        raise ProbeFailed(trouble)
 
 
 async def _tcp(host: str, port: int) -> None:

@@ -132,11 +132,25 @@ class Mount:
 
 
 @frozen
+class Origin:
+    """What a run was started from, kept with it for whichever kubelet finds it.
+
+    ``definition`` stands for all that cannot change without a new run; "" is not known. ``round``
+    counts how often all containers of the pod were begun anew.
+    """
+
+    definition: str = ""
+    round: int = 0
+
+
+@frozen
 class ContainerConfig:
     """``attempt`` counts from 0 and is the restart count; ``env`` is ordered, later wins.
 
     ``managed`` are the kubelet's own files (/etc/hosts …), for runtimes that can put them there.
     ``stdin`` stays open for who attaches, until the first is done with it if ``stdin_once``.
+    ``init`` containers and those ``of_job`` are meant to end. With ``message_from_log``
+    a run that fails without a termination message has the end of its log as one.
     """
 
     pod_uid: str
@@ -153,6 +167,10 @@ class ContainerConfig:
     stdin: bool = False
     stdin_once: bool = False
     tty: bool = False
+    origin: Origin = Origin()
+    init: bool = False
+    of_job: bool = False
+    message_from_log: bool = False
 
 
 @frozen
@@ -172,6 +190,7 @@ class ContainerStatus:
     exit_code: int = 0
     reason: str = ""
     message: str = ""
+    origin: Origin = Origin()
 
 
 @frozen
@@ -255,6 +274,9 @@ class ContainerRuntime(Protocol):
         It may be known only once a sandbox has been run.
         """
 
+    def handles(self, handler: str) -> bool:
+        """Say whether it runs pods whose RuntimeClass names this handler."""
+
     def next_due(self) -> float:
         """When ``advance`` must be called next (unix seconds, inf if it drives itself)."""
 
@@ -276,8 +298,13 @@ class ContainerRuntime(Protocol):
     def sandbox(self, pod_uid: str) -> SandboxStatus | None:
         """Return the pod's sandbox, None before it is run and once it is removed."""
 
-    async def pull_image(self, pod_uid: str, image: ImageSpec, now: float) -> None:
-        """Begin to pull for a pod; a failure shows in ``image``, nothing is raised."""
+    async def pull_image(
+        self, pod_uid: str, image: ImageSpec, now: float, logins: Sequence[str] = ()
+    ) -> None:
+        """Begin to pull for a pod; a failure shows in ``image``, nothing is raised.
+
+        ``logins`` are ``user:password`` for its registry, the best first.
+        """
 
     def image(self, pod_uid: str, image: ImageSpec) -> ImageStatus:
         """Return whether the pod could use the image now, and why not when its pull FAILED."""

@@ -9,8 +9,8 @@ from collections.abc import Mapping
 
 import attrs
 
-from kube_actors.api import Object, Taint, shared_labels, taints_of
-from kube_actors.scheduler.pods import NO_VOLUMES, HostPort, PodInfo, amounts
+from kube_actors.api import HostPort, Object, Taint, shared_labels, taints_of
+from kube_actors.scheduler.pods import NO_VOLUMES, PodInfo, amounts
 
 
 @attrs.frozen

@@ -12,7 +12,7 @@ from kube_actors.scheduler.pods.company import (
     Scope,
     SpreadConstraint,
 )
-from kube_actors.scheduler.pods.needs import HostPort, Needs
+from kube_actors.scheduler.pods.needs import Needs
 from kube_actors.scheduler.pods.pod import PodInfo, project_pod
 from kube_actors.scheduler.pods.quantities import Amounts, amounts
 from kube_actors.scheduler.pods.volumes import NO_VOLUMES, Disk, PodVolumes
@@ -21,7 +21,6 @@ __all__ = [
     "Amounts",
     "Company",
     "Disk",
-    "HostPort",
     "NO_VOLUMES",
     "Namespaces",
     "Needs",

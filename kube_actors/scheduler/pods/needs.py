@@ -10,15 +10,20 @@ from functools import lru_cache
 import attrs
 import orjson
 
-from kube_actors.api import Object, Toleration, tolerations_of
+from kube_actors.api import (
+    HostPort,
+    Object,
+    Toleration,
+    host_ports_of,
+    in_units,
+    pod_requests,
+    tolerations_of,
+)
 from kube_actors.api.selectors import NAME_FIELD, NodeTerm, Operator, node_term, required_terms
-from kube_actors.scheduler.pods.quantities import Amounts, requests_of
+from kube_actors.scheduler.pods.quantities import Amounts
 
 DEFAULT_CPU_MILLI = 100
 DEFAULT_MEMORY_BYTES = 200 * 1024 * 1024
-
-HostPort = tuple[str, str, int]
-"""Address, protocol and port; 0.0.0.0 is every address."""
 
 
 @attrs.frozen
@@ -68,7 +73,7 @@ def _container(container: Object) -> Object:
 @lru_cache(maxsize=4096)
 def _needs(asked: bytes) -> Needs:
     spec = orjson.loads(asked)
-    requests = requests_of(spec)
+    requests = in_units(pod_requests(spec))
     preferred = ((spec["affinity"] or {}).get("nodeAffinity") or {}).get(
         "preferredDuringSchedulingIgnoredDuringExecution"
     )
@@ -78,22 +83,13 @@ def _needs(asked: bytes) -> Needs:
         requests,
         cpu=requests.get("cpu") or DEFAULT_CPU_MILLI,
         memory=requests.get("memory") or DEFAULT_MEMORY_BYTES,
-        host_ports=_host_ports(spec),
+        host_ports=host_ports_of(spec),
         tolerations=tolerations_of(spec),
         node_selector=spec["nodeSelector"] or {},
         required_terms=required,
         preferred_terms=tuple(node_term(t["preference"], t["weight"]) for t in preferred or ()),
         names=_named(required),
         images=tuple(c["image"] or "" for c in (*spec["initContainers"], *spec["containers"])),
-    )
-
-
-def _host_ports(spec: Object) -> tuple[HostPort, ...]:
-    sidecars = [c for c in spec["initContainers"] if c["restartPolicy"] == "Always"]
-    return tuple(
-        (port.get("hostIP") or "0.0.0.0", port.get("protocol") or "TCP", port["hostPort"])
-        for container in (*sidecars, *spec["containers"])
-        for port in container["ports"]
     )
 
 

@@ -7,7 +7,7 @@ import sys
 
 import attrs
 
-from kube_actors.api import Object
+from kube_actors.api import Object, allocated_spec
 from kube_actors.scheduler.pods.company import Company, company_of
 from kube_actors.scheduler.pods.needs import Needs, needs_of
 from kube_actors.scheduler.pods.volumes import NO_VOLUMES, PodVolumes, volumes_of
@@ -65,6 +65,11 @@ def _preempted(status: Object) -> bool:
     )
 
 
+def _never_resized(status: Object) -> bool:
+    """What a pod asks for counts from when it asks, unless its node says that it never can be."""
+    return any(c.get("reason") == "Infeasible" for c in status.get("conditions") or ())
+
+
 def project_pod(pod: Object) -> PodInfo:
     """Keep of a core/v1 Pod what scheduling needs."""
     metadata, spec, status = pod["metadata"], pod.get("spec") or {}, pod.get("status") or {}
@@ -74,7 +79,7 @@ def project_pod(pod: Object) -> PodInfo:
         node_name=sys.intern(spec.get("nodeName") or ""),
         scheduler_name=sys.intern(spec.get("schedulerName") or "default-scheduler"),
         priority=spec.get("priority") or 0,
-        needs=needs_of(spec),
+        needs=needs_of(allocated_spec(pod) if _never_resized(status) else spec),
         company=company_of(pod),
         gates=tuple(g["name"] for g in spec.get("schedulingGates") or ()),
         phase=sys.intern(status.get("phase") or "Pending"),

@@ -59,7 +59,9 @@ CASES: list[tuple[str, str, Any, list[str]]] = [
         {"matchExpressions": [{"key": "app", "operator": "Near"}]},
         [
             'spec.selector.matchExpressions[0].operator: Invalid value: "Near": not a valid '
-            "selector operator"
+            "selector operator",
+            'spec.selector: Invalid value: {"matchExpressions":[{"key":"app","operator":"Near"}]}: '
+            "invalid label selector",
         ],
     ),
     (

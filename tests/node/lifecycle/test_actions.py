@@ -32,8 +32,8 @@ def actions(pod: Object, observed: Observed) -> tuple[Action, ...]:
     return decide(pod, observed, PATIENCE, NOW).actions
 
 
-def kill(name: str = "web", grace_s: float = 30.0, probe: ProbeKind | None = None) -> Stop:
-    return Stop(name, f"test://{name}-0", grace_s, probe)
+def kill(name: str = "web", grace_s: float = 30.0, probe: ProbeKind | str = "") -> Stop:
+    return Stop(name, f"test://{name}-0", grace_s, probe and f"failed {probe} probe")
 
 
 TABLE: dict[str, tuple[Object, Observed, tuple[Action, ...]]] = {

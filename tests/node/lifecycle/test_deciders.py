@@ -6,11 +6,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from kube_actors.api import Taint
 from kube_actors.node.backoff import Backoff, BackoffPolicy, grow, retry_at
 from kube_actors.node.env import expand
-from kube_actors.node.lifecycle import admit, requests_of
-from kube_actors.node.lifecycle.admission import Requests
-from kube_actors.node.lifecycle.qos import qos_class
+from kube_actors.node.lifecycle import Offer, Rejection, Room, share_of, unsuited
 from kube_actors.node.probes import ProbeTrack, ProbeView, is_settled, probe_of, record, view
 from kube_actors.node.registration import slot_after
 from kube_actors.node.runtimes import ProbeKind
@@ -121,54 +120,39 @@ def asking(cpu: str = "1", memory: str = "1Gi") -> dict[str, Any]:
 
 def test_a_pod_asks_for_its_containers_or_its_largest_init_container() -> None:
     pod = a_pod(init=(asking("3", "1Mi"),), containers=[asking(), asking("500m", "1Gi")])
-    assert requests_of(pod) == Requests(3000, 2 * 2**30, 0)
+    assert share_of(pod["spec"]).requests == {"pods": 1, "cpu": 3000, "memory": 2 * 2**30}
 
 
 def test_a_pod_that_does_not_fit_is_rejected_with_the_numbers() -> None:
-    room = {"cpu": "2", "memory": "8Gi", "pods": "2"}
-    pod = a_pod(containers=[asking("1500m")])
-    assert admit(pod, [Requests(500)], room, {}) is None
-    rejection = admit(pod, [Requests(600)], room, {})
-    assert rejection is not None
-    assert rejection.reason == "OutOfcpu"
-    assert "requested: 1500, used: 600, capacity: 2000" in rejection.message
-    full = admit(a_pod(), [Requests(), Requests()], room, {})
-    assert full is not None
-    assert full.reason == "OutOfpods"
-
-
-def test_a_pod_for_other_nodes_is_rejected() -> None:
-    pod = a_pod(nodeSelector={"disk": "ssd"})
-    rejection = admit(pod, [], {}, {"disk": "hdd"})
-    assert rejection is not None
-    assert rejection.reason == "NodeAffinity"
-    assert admit(pod, [], {}, {"disk": "ssd"}) is None
+    offer, room = Offer("n1", {}, (), {"cpu": 2000, "pods": 2}), Room()
+    small, fitting, large = (
+        share_of({"containers": [asking(n)]}) for n in ("600m", "1400m", "1500m")
+    )
+    room.take(small)
+    assert room.lacking(fitting, offer) is None
+    text = "Node didn't have enough resource: cpu, requested: 1500, used: 600, capacity: 2000"
+    assert room.lacking(large, offer) == Rejection("OutOfcpu", text)
+    room.take(small)
+    assert room.lacking(small, offer).reason == "OutOfpods"
+    room.give_back(small)
+    assert room.lacking(small, offer) is None
 
 
 @pytest.mark.parametrize(
-    ("resources", "expected"),
+    ("spec", "reason"),
     [
-        ({}, "BestEffort"),
-        ({"requests": {"cpu": "1"}}, "Burstable"),
-        ({"limits": {"cpu": "1", "memory": "1Gi"}}, "Guaranteed"),
-        (
-            {
-                "requests": {"cpu": "1000m", "memory": "1Gi"},
-                "limits": {"cpu": "1", "memory": "1024Mi"},
-            },
-            "Guaranteed",
-        ),
-        (
-            {
-                "requests": {"cpu": "500m", "memory": "1Gi"},
-                "limits": {"cpu": "1", "memory": "1Gi"},
-            },
-            "Burstable",
-        ),
+        ({"nodeSelector": {"disk": "ssd"}}, None),
+        ({"nodeSelector": {"disk": "hdd"}}, "NodeAffinity"),
+        ({"tolerations": []}, "TaintToleration"),
+        ({"os": {"name": "windows"}}, "PodOSNotSupported"),
+        ({"securityContext": {"sysctls": [{"name": "kernel/shm_rmid_forced"}]}}, None),
+        ({"securityContext": {"sysctls": [{"name": "kernel.msgmax"}]}}, "SysctlForbidden"),
     ],
 )
-def test_quality_of_service(resources: dict[str, Any], expected: str) -> None:
-    assert qos_class(a_pod(containers=[{"name": "c", "resources": resources}])) == expected
+def test_a_pod_for_other_nodes_is_rejected(spec: dict[str, Any], reason: str | None) -> None:
+    offer = Offer("n1", {"disk": "ssd"}, (Taint("a", "", "NoExecute"),), {})
+    rejection = unsuited(a_pod(**{"tolerations": [{"key": "a"}], **spec}), offer)
+    assert (rejection and rejection.reason) == reason
 
 
 @given(st.floats(1e9, 2e9), st.floats(0.5, 60), st.text(min_size=1, max_size=20))

@@ -7,7 +7,7 @@ from attrs import evolve
 from kube_actors.node.env import expand_all
 from kube_actors.node.images import Image
 from kube_actors.node.runtimes.process.group import ProcessGroup, Stdin
-from kube_actors.node.runtimes.process.log_files import LogFile
+from kube_actors.node.runtimes.process.log_files import LogFile, last_words
 from kube_actors.node.runtimes.process.place import Place
 from kube_actors.node.runtimes.process.session import AttachedSession
 from kube_actors.node.runtimes.protocol import (
@@ -95,6 +95,10 @@ class ProcessContainer:
 
     def ended(self, exit_code: int, now: float, reason: str = "", message: str = "") -> None:
         """Note the end; the message is what the program left in its termination log."""
+        self.log.end()
+        message = message or self.place.termination_message()
+        if not message and exit_code and self.config.message_from_log:
+            message = last_words(self.log)
         self.status = evolve(
             self.status,
             state=ContainerState.EXITED,
@@ -102,10 +106,9 @@ class ProcessContainer:
             finished_at=now,
             exit_code=exit_code,
             reason=reason or ("Completed" if exit_code == 0 else "Error"),
-            message=message or self.place.termination_message(),
+            message=message,
         )
         self.pid_file.unlink(missing_ok=True)
-        self.log.end()
         for session in self.attached:
             session.ended(exit_code)
 

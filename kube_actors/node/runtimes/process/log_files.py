@@ -164,6 +164,16 @@ async def read_log(log: LogFile, query: LogQuery) -> AsyncGenerator[bytes, None]
         kept.extend(line for line in fresh if render.selects(line))
 
 
+def last_words(log: LogFile) -> str:
+    """Return the end of a log as a termination message: 80 lines or 2,048 bytes, what is less."""
+    try:
+        offset = max(0, log.path.stat().st_size - CHUNK_BYTES)
+        lines = _read_lines(log.path, offset)[1][bool(offset) :]
+    except OSError:
+        return ""
+    return b"".join(map(_Renderer(LogQuery()).render, lines[-80:]))[-2048:].decode(errors="replace")
+
+
 def _chunks(lines: deque[bytes], render: _Renderer) -> Iterator[bytes]:
     pending = bytearray()
     for line in lines:

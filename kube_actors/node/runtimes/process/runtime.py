@@ -11,7 +11,6 @@ import hashlib
 import os
 import shutil
 import signal
-import sys
 from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
 from contextlib import asynccontextmanager
 from functools import partial
@@ -21,11 +20,11 @@ import anyio
 from attrs import evolve
 
 from kube_actors.boundary import make_private_directory
-from kube_actors.node.images import Catalogue, Image
+from kube_actors.node.images import PYTHON, Catalogue, Image
 from kube_actors.node.runtimes.process.container import START_FAILED, ProcessContainer
 from kube_actors.node.runtimes.process.exec import ProcessExec
-from kube_actors.node.runtimes.process.group import kill_marked, start_ticks
-from kube_actors.node.runtimes.process.keeper import kill_group
+from kube_actors.node.runtimes.process.group import kill_marked
+from kube_actors.node.runtimes.process.leftovers import clear_leftovers
 from kube_actors.node.runtimes.process.log_files import read_log
 from kube_actors.node.runtimes.process.place import Isolation
 from kube_actors.node.runtimes.process.sessions import attach, beside, talk
@@ -69,6 +68,7 @@ class ProcessRuntime:
     def __init__(
         self, root_dir: Path, *, images: Images | None = None, isolation: str = "auto"
     ) -> None:
+        root_dir = root_dir.absolute()
         self.root_dir: Path | None = root_dir
         self._isolation = Isolation(isolation, root_dir)
         self.catalogue = Catalogue().with_images(images or {})
@@ -112,6 +112,10 @@ class ProcessRuntime:
             f"containers have no namespaces of their own here ({refused}): their volumes lie below "
             "$KUBE_ACTORS_ROOT, not at their paths, and readOnly is not enforced"
         )
+
+    def handles(self, handler: str) -> bool:
+        """Only its own name: who asks for a sandbox of another make must not get a process."""
+        return handler == self.name
 
     def next_due(self) -> float:
         """Never: the ends of processes are not known in advance."""
@@ -206,7 +210,9 @@ class ProcessRuntime:
             self._isolation.forget(found[0])
             shutil.rmtree(found[0].directory, ignore_errors=True)
 
-    async def pull_image(self, pod_uid: str, image: ImageSpec, now: float) -> None:
+    async def pull_image(
+        self, pod_uid: str, image: ImageSpec, now: float, logins: Sequence[str] = ()
+    ) -> None:
         """Nothing is pulled: what the catalogue lacks has FAILED, and the message says why."""
         if self.image(pod_uid, image).state is not ImageState.PRESENT:
             text = (
@@ -230,7 +236,7 @@ class ProcessRuntime:
         ref = f"process://{config.image}"
         status = ContainerStatus(
             container_id, config.pod_uid, config.name, config.attempt,
-            ContainerState.CREATED, config.image, ref, created_at=now,
+            ContainerState.CREATED, config.image, ref, created_at=now, origin=config.origin,
         )  # fmt: skip
         image = self.catalogue.find(config.image) or Image()
         try:
@@ -361,7 +367,7 @@ class ProcessRuntime:
     def _base_env(self, sandbox: SandboxConfig) -> Mapping[str, str]:
         path = os.environ.get("PATH", os.defpath)
         return {
-            "PATH": f"{Path(sys.executable).parent}:{path}",
+            "PATH": f"{Path(PYTHON).parent}:{path}",
             "HOSTNAME": sandbox.name,
             "KUBE_ACTORS_NODE_DIR": str(self.root_dir),
             "KUBE_ACTORS_POD_DIR": str(sandbox.directory),
@@ -374,17 +380,3 @@ class ProcessRuntime:
     def _changed(self, pod_uid: str) -> None:
         if self._listener is not None:
             self._listener(pod_uid)
-
-
-def clear_leftovers(root_dir: Path) -> None:
-    """Kill what a former owner of the directory left running, then empty its pods.
-
-    A pid file counts only while the process started when the file says: numbers are reused.
-    """
-    pods = root_dir / "pods"
-    for pid_file in sorted(pods.glob("*/containers/*/*.pid")):
-        words = pid_file.read_text().split()
-        if len(words) == 2 and words[1] == str(start_ticks(int(words[0]))):
-            kill_group(int(words[0]))
-    shutil.rmtree(pods, ignore_errors=True)
-    make_private_directory(pods)

@@ -35,12 +35,20 @@ from kube_actors.node.runtimes.protocol import (
     ScriptedProbe,
 )
 from kube_actors.node.runtimes.session import Session, SessionConfig
-from kube_actors.node.runtimes.simulated.script import Script, Stage, annotated
+from kube_actors.node.runtimes.simulated.log import log_lines
+from kube_actors.node.runtimes.simulated.script import (
+    BRIEFLY,
+    FOR_EVER,
+    Script,
+    Stage,
+    annotated,
+    of_init_container,
+)
 from kube_actors.node.runtimes.simulated.session import SimulatedSession, scripted
-from kube_actors.node.timestamps import format_log_timestamp
 
 _INF = float("inf")
 KILLED = 137
+_ABSENT = ImageStatus(ImageState.ABSENT)
 
 
 @define(slots=True)
@@ -56,6 +64,7 @@ class _Pod:
     status: SandboxStatus
     annotations: tuple[tuple[str, str], ...]
     containers: list[_Container]
+    pulls: dict[str, ImageStatus] | None = None
 
 
 class SimulatedRuntime:
@@ -113,6 +122,10 @@ class SimulatedRuntime:
         """Nothing: a script can do all that it says."""
         return ""
 
+    def handles(self, handler: str) -> bool:
+        """Any: nothing runs."""
+        return True
+
     def next_due(self) -> float:
         """When the first of all scripted changes happens (unix seconds, inf: none)."""
         return self._heap[0][0] if self._heap else _INF
@@ -140,8 +153,10 @@ class SimulatedRuntime:
         return [container.status for container in pod.containers] if pod is not None else ()
 
     def image(self, pod_uid: str, image: ImageSpec) -> ImageStatus:
-        """Images are shared by the node's pods: pulled once, present for all."""
-        return self._images.get(image.image, ImageStatus(ImageState.ABSENT))
+        """A pull and its failure are the pod's own; what was pulled is there for all."""
+        pod = self._pods.get(pod_uid)
+        own = pod.pulls.get(image.image) if pod is not None and pod.pulls else None
+        return own or self._images.get(image.image, _ABSENT)
 
     def scripted_probe(
         self, container_id: str, kind: ProbeKind, now: float
@@ -168,14 +183,9 @@ class SimulatedRuntime:
         written = 0
         while container_id in self._containers:
             status = self._containers[container_id].status
-            lines = [(status.started_at, f"simulated {status.image} started")]
-            if status.state is ContainerState.EXITED:
-                lines.append((status.finished_at, f"exited with {status.exit_code}"))
-            lines = lines[-query.tail_lines or len(lines) :] if query.tail_lines > 0 else lines
-            for at, text in lines[written:]:
-                if status.started_at and at >= query.since and query.tail_lines != 0:
-                    stamp = f"{format_log_timestamp(at)} " if query.timestamps else ""
-                    yield f"{stamp}{text}\n".encode()
+            lines = log_lines(status, query)
+            for line in lines[written:]:
+                yield line
             written = len(lines)
             if not query.follow or status.state is ContainerState.EXITED:
                 return
@@ -215,23 +225,28 @@ class SimulatedRuntime:
             for container in pod.containers:
                 self._forget(container)
 
-    async def pull_image(self, pod_uid: str, image: ImageSpec, now: float) -> None:
-        """Pull by the script of image and pod; the outcome is news to every pod of the node."""
-        pod = self._pods.get(pod_uid)
-        script = annotated(self._for_image(image.image), pod.annotations if pod else ())
-        self._images[image.image] = ImageStatus(ImageState.PULLING)
+    async def pull_image(
+        self, pod_uid: str, image: ImageSpec, now: float, logins: Sequence[str] = ()
+    ) -> None:
+        """Pull by the script of image and pod."""
+        pod, name = self._pods[pod_uid], image.image
+        script = annotated(self._for_image(name), pod.annotations)
+        pulls = pod.pulls = pod.pulls or {}
+        pulls[name] = ImageStatus(ImageState.PULLING)
+        denied = bool(script.login) and script.login not in logins
 
         def pulled(at: float) -> None:
-            if self._fails(script.pull):
-                text = f'failed to pull and unpack image "{image.image}": simulated failure'
-                status = ImageStatus(
-                    ImageState.FAILED, reason="ErrImagePull", message=text, failed_at=at
-                )
+            if denied or self._fails(script.pull):
+                why = "pull access denied" if denied else "simulated failure"
+                text = f'failed to pull and unpack image "{name}": {why}'
+                pulls[name] = ImageStatus(ImageState.FAILED, "", "ErrImagePull", text, at)
             else:
-                status = ImageStatus(ImageState.PRESENT, ref=f"simulated://{image.image}")
-            self._images[image.image] = status
-            for uid in list(self._pods):
-                self._changed(uid)
+                # What takes a login is not lent to pods that have none.
+                pulls.pop(name, None)
+                kept = pulls if script.login else self._images
+                kept[name] = ImageStatus(ImageState.PRESENT, f"simulated://{name}")
+                pod.pulls = pod.pulls or None
+            self._changed(pod_uid)
 
         self._after(self._duration_s(script.pull), now, pulled)
 
@@ -251,8 +266,13 @@ class SimulatedRuntime:
             config.image,
             f"simulated://{config.image}",
             created_at=now,
+            origin=config.origin,
         )
-        container = _Container(status, annotated(self._for_image(config.image), pod.annotations))
+        said = of_init_container(pod.annotations) if config.init else pod.annotations
+        script = annotated(self._for_image(config.image), said)
+        if script.run is None and (config.init or config.of_job):
+            script = evolve(script, run=BRIEFLY)
+        container = _Container(status, script)
         pod.containers.append(container)
         self._containers[container_id] = container
         return container_id
@@ -274,9 +294,10 @@ class SimulatedRuntime:
             container.status = evolve(container.status, state=ContainerState.RUNNING, started_at=at)
             never = self._fails(script.ready)
             container.ready_at = _INF if never else at + self._duration_s(script.ready)
-            run_s = self._duration_s(script.run)
+            run = script.run or FOR_EVER
+            run_s = self._duration_s(run)
             if run_s != _INF:
-                code = 1 if self._fails(script.run) else script.exit_code
+                code = 1 if self._fails(run) else script.exit_code
                 self._after(run_s, at, lambda end: self._exit(container, code, end))
             self._changed(container.status.pod_uid)
 

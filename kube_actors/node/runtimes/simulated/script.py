@@ -3,8 +3,8 @@
 A script comes from the runtime's default, from the image's name, or from the pod's annotations
 ``simulate.kube-actors.dev/<field>`` (``run-s: "5"``, ``exit-code: "1"``, ``ready-s: "2"``,
 ``start-s``, ``pull-s``, ``stop-s``, ``sandbox-s``, ``pull-failure: "true"``,
-``unhealthy-after-s``, ``exec-output: "text"``, ``exec-exit-code``), which
-win. Pure but for the randomness it is given.
+``unhealthy-after-s``, ``exec-output: "text"``, ``exec-exit-code``; for init containers
+``init-run-s`` and ``init-exit-code``), which win. Pure but for the randomness it is given.
 """
 
 import random
@@ -33,10 +33,15 @@ class Stage:
         return self.failure_rate > 0.0 and rng.random() < self.failure_rate
 
 
+BRIEFLY, FOR_EVER = Stage(0.1), Stage(float("inf"))
+
+
 @frozen
 class Script:
-    """``run.delay_s`` inf: it runs until it is stopped, else it exits with ``exit_code``.
+    """After ``run`` it exits with ``exit_code``; inf: it runs until it is stopped.
 
+    Without ``run`` init containers and those of Jobs end at once (``BRIEFLY``), and others never.
+    An image with a ``login`` (``user:password``) is pulled only for pods that have that secret.
     A failing ``run`` ends with 1. ``ready`` is when startup and readiness probes begin to succeed
     after the start; a failing one never does. ``unhealthy_after_s``: when liveness fails.
     ``exec_output`` and ``exec_exit_code`` answer every command that somebody runs in it.
@@ -46,13 +51,14 @@ class Script:
     pull: Stage = Stage()
     start: Stage = Stage()
     ready: Stage = Stage()
-    run: Stage = field(default=Stage(delay_s=float("inf")))
+    run: Stage | None = None
     stop: Stage = Stage()
     exit_code: int = 0
     stop_exit_code: int = 0
     unhealthy_after_s: float = float("inf")
     exec_output: str = ""
     exec_exit_code: int = 0
+    login: str = field(default="", repr=False)
 
 
 _STAGES = {
@@ -83,7 +89,7 @@ def annotated(script: Script, annotations: Iterable[tuple[str, str]]) -> Script:
         except ValueError:
             continue
         if name in _STAGES:
-            stage: Stage = getattr(script, _STAGES[name])
+            stage: Stage = getattr(script, _STAGES[name]) or Stage()
             change: dict[str, Any] = {_STAGES[name]: evolve(stage, delay_s=value)}
             script = evolve(script, **change)
         elif name == "exit-code":
@@ -93,3 +99,9 @@ def annotated(script: Script, annotations: Iterable[tuple[str, str]]) -> Script:
         elif name == "unhealthy-after-s":
             script = evolve(script, unhealthy_after_s=value)
     return script
+
+
+def of_init_container(annotations: Iterable[tuple[str, str]]) -> Iterable[tuple[str, str]]:
+    """Return those that count for init containers, whose ends have names of their own."""
+    ends = (f"{ANNOTATION_PREFIX}run-s", f"{ANNOTATION_PREFIX}exit-code")
+    return ((key.replace("/init-", "/"), text) for key, text in annotations if key not in ends)

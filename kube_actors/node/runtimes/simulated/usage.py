@@ -7,7 +7,7 @@ what it requests.
 
 from typing import Any
 
-from kube_actors.api import MalformedQuantity, parse_quantity
+from kube_actors.api import MalformedQuantity, containers_of, parse_quantity
 from kube_actors.node.runtimes.simulated.script import ANNOTATION_PREFIX
 
 SCRIPTED, REQUESTED = "scripted", "requested"
@@ -23,7 +23,7 @@ def simulated_usage(pod: dict[str, Any]) -> tuple[str, dict[str, tuple[float, in
     }
     spec = pod["spec"]
     usage = {}
-    for container in (*spec["containers"], *(spec.get("initContainers") or ())):
+    for container in containers_of(spec, ephemeral=True):
         requests = (container.get("resources") or {}).get("requests") or {}
         cores, size = (_amount({**requests, **said}.get(name, 0)) for name in ("cpu", "memory"))
         usage[container["name"]] = (cores, int(size))

@@ -1,13 +1,14 @@
 """gRPC over HTTP/2 on anyio byte streams: framing without IO, then a server and a channel.
 
 ``h2`` speaks HTTP/2; what gRPC adds is here. It runs on asyncio and trio, on virtual time over
-in-memory streams, and every wait can be cancelled. It knows nothing of protobuf: messages are
-bytes. Wire format: https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md
+in-memory streams, and every wait can be cancelled. Messages are bytes; only ``health`` knows
+protobuf. Wire format: https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md
 """
 
-from kube_actors.etcd.grpc.call import Call
-from kube_actors.etcd.grpc.channel import Channel, Dial, Endpoint, Spawn, dial_tcp
-from kube_actors.etcd.grpc.server import (
+from kube_actors.grpc import health
+from kube_actors.grpc.call import Call
+from kube_actors.grpc.channel import Channel, Dial, Endpoint, Spawn, dial_tcp
+from kube_actors.grpc.server import (
     Answers,
     Certificate,
     GrpcServer,
@@ -17,7 +18,7 @@ from kube_actors.etcd.grpc.server import (
     Unary,
     common_name,
 )
-from kube_actors.etcd.grpc.status import Code, GrpcError, Headers
+from kube_actors.grpc.status import Code, GrpcError, Headers
 
 __all__ = [
     "Answers",
@@ -37,4 +38,5 @@ __all__ = [
     "Unary",
     "common_name",
     "dial_tcp",
+    "health",
 ]

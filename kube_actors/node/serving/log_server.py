@@ -11,6 +11,7 @@ import anyio
 from anyio.abc import TaskGroup
 
 from kube_actors.actor import Actor, Blob, Delivery, MetricsText, ReadMetrics
+from kube_actors.api import container_statuses, containers_of
 from kube_actors.client import (
     KubeletRefused,
     LogChunk,
@@ -22,14 +23,14 @@ from kube_actors.client import (
 )
 from kube_actors.node.pods import PodEntry
 from kube_actors.node.runtimes import ContainerRuntime, ContainerState, LogQuery
-from kube_actors.node.session_server import SessionServer, not_found
-from kube_actors.node.usage import UsageMeter
+from kube_actors.node.serving.session_server import SessionServer, not_found
+from kube_actors.node.serving.usage import UsageMeter
 
 STREAMS_MAX = 256
 
 
 class LogServer:
-    """The kubelet's mailbox; at most ``STREAMS_MAX`` logs are read at a time."""
+    """At most ``STREAMS_MAX`` logs are read at a time."""
 
     def __init__(
         self,
@@ -38,36 +39,35 @@ class LogServer:
         pods: Mapping[str, PodEntry],
         tasks: TaskGroup,
         metrics: Callable[[], MetricsText],
+        usage: UsageMeter,
     ) -> None:
         self._actor = actor
         self._runtime = runtime
         self._pods = pods
         self._tasks = tasks
-        self._usage = UsageMeter(runtime, pods, actor.clock)
+        self._usage = usage
         self._metrics = metrics
         self._sessions = SessionServer(runtime, self._find_running)
         self._streams = 0
 
-    async def run(self) -> None:
-        """Answer until cancelled; anything else is refused as BadRequest."""
-        while True:
-            delivery = await self._actor.receive()
-            if isinstance(delivery.message, ReadMetrics):
-                delivery.reply(self._metrics())
-            elif isinstance(delivery.message, ReadUsage):
-                self._tasks.start_soon(self._tell_usage, delivery)
-            elif isinstance(delivery.message, OpenSession):
-                self._tasks.start_soon(self._sessions.serve, delivery, delivery.message)
-            elif isinstance(delivery.message, SessionInput | SessionSize):
-                self._sessions.take(delivery)
-            elif not isinstance(delivery.message, ReadLog):
-                name = type(delivery.message).__name__
-                delivery.fail(KubeletRefused("BadRequest", f"a kubelet does not take {name}"))
-            elif self._streams >= STREAMS_MAX:
-                delivery.fail(KubeletRefused("Internal", "too many logs are being read"))
-            else:
-                self._streams += 1
-                self._tasks.start_soon(self._serve, delivery, delivery.message)
+    def answer(self, delivery: Delivery) -> None:
+        """Begin to answer; what a kubelet is not asked is refused as BadRequest."""
+        if isinstance(delivery.message, ReadMetrics):
+            delivery.reply(self._metrics())
+        elif isinstance(delivery.message, ReadUsage):
+            self._tasks.start_soon(self._tell_usage, delivery)
+        elif isinstance(delivery.message, OpenSession):
+            self._tasks.start_soon(self._sessions.serve, delivery, delivery.message)
+        elif isinstance(delivery.message, SessionInput | SessionSize):
+            self._sessions.take(delivery)
+        elif not isinstance(delivery.message, ReadLog):
+            name = type(delivery.message).__name__
+            delivery.fail(KubeletRefused("BadRequest", f"a kubelet does not take {name}"))
+        elif self._streams >= STREAMS_MAX:
+            delivery.fail(KubeletRefused("Internal", "too many logs are being read"))
+        else:
+            self._streams += 1
+            self._tasks.start_soon(self._serve, delivery, delivery.message)
 
     async def _tell_usage(self, delivery: Delivery) -> None:
         delivery.reply(await self._usage.read())
@@ -142,7 +142,7 @@ class LogServer:
     def _container(self, entry: PodEntry, request: ReadLog) -> str:
         spec = entry.object()["spec"]
         apps = [container["name"] for container in spec["containers"]]
-        names = [*apps, *(container["name"] for container in spec.get("initContainers") or ())]
+        names = [container["name"] for container in containers_of(spec, ephemeral=True)]
         if request.container:
             if request.container not in names:
                 text = f"container {request.container} is not valid for pod {request.pod}"
@@ -158,10 +158,5 @@ class LogServer:
 
 
 def _waiting_reason(pod: dict[str, Any], name: str) -> str:
-    status = pod.get("status") or {}
-    for field in ("containerStatuses", "initContainerStatuses"):
-        for reported in status.get(field) or ():
-            if reported["name"] == name:
-                waiting = (reported.get("state") or {}).get("waiting") or {}
-                return str(waiting.get("reason") or "ContainerCreating")
-    return "ContainerCreating"
+    state = (container_statuses(pod).get(name) or {}).get("state") or {}
+    return str((state.get("waiting") or {}).get("reason") or "ContainerCreating")

@@ -16,11 +16,11 @@ from h2.exceptions import H2Error
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from kube_actors.etcd.grpc.framing import framed
-from kube_actors.etcd.grpc.link import Link, LinkBroken
+from kube_actors.grpc.framing import framed
+from kube_actors.grpc.link import Link, LinkBroken
 from kube_actors.simulation import backend_options
-from tests.etcd.grpc.echo import Echo
 from tests.etcd.wires import pipe, wired
+from tests.grpc.echo import Echo
 
 HEADERS = [
     (b":method", b"POST"),

@@ -5,7 +5,7 @@ from typing import Any
 
 import anyio
 
-from kube_actors.etcd.grpc import Answers, Code, GrpcError, GrpcServer, Peer, Streaming, Unary
+from kube_actors.grpc import Answers, Code, GrpcError, GrpcServer, Peer, Streaming, Unary
 
 
 class Text:

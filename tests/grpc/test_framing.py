@@ -4,9 +4,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kube_actors.etcd.grpc.framing import MessageReader, format_timeout, framed, parse_timeout
-from kube_actors.etcd.grpc.link import CHUNK_BYTES, Link
-from kube_actors.etcd.grpc.status import (
+from kube_actors.grpc.framing import MessageReader, format_timeout, framed, parse_timeout
+from kube_actors.grpc.link import CHUNK_BYTES, Link
+from kube_actors.grpc.status import (
     Code,
     GrpcError,
     quote_text,

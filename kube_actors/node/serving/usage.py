@@ -19,12 +19,14 @@ from kube_actors.node.runtimes import (
     ContainerStatus,
     simulated_usage,
 )
+from kube_actors.node.runtimes.simulated import ANNOTATION_PREFIX
 
 WINDOW_S_MIN = 1.0
 """A shorter one would show the kernel's ticks of 10 ms."""
 WINDOW_S = 10.0
 """Looks that are nearer to each other than this are not kept."""
 WINDOW_S_MAX = 60.0
+_SAYS_MEMORY = f"{ANNOTATION_PREFIX}memory".encode()
 
 
 @frozen
@@ -54,6 +56,24 @@ class UsageMeter:
         if look.at - self._looks[-1].at >= WINDOW_S:
             self._looks.append(look)
         return NodeUsage(look.at, tuple(self._measured(since, look)))
+
+    def memory(self) -> dict[str, int]:
+        """Return the bytes of each pod that runs by its uid, at once; none if they cannot be many.
+
+        Simulated pods that say nothing use what they request, which the node had for them.
+        """
+        if self._runtime.uses_files:
+            stats = self._look().stats if self._pods else {}
+            return {
+                uid: sum(stats[r.id].memory_bytes for r in self._running(uid) if r.id in stats)
+                for uid in self._pods
+            }
+        if not any(_SAYS_MEMORY in bytes(entry.record.blob) for entry in self._pods.values()):
+            return {}
+        return {
+            pod.pod_uid: sum(each.memory_bytes for each in pod.containers)
+            for pod in self._made_up()
+        }
 
     def _since(self) -> _Look:
         """Return the newest look that is old enough, the oldest if none is, else one of now."""

@@ -17,10 +17,10 @@ from anyio.streams.tls import TLSAttribute
 from attrs import field, frozen
 
 from kube_actors.actor.tcp import listening as tcp_listening
-from kube_actors.etcd.grpc.call import Call
-from kube_actors.etcd.grpc.connection import GONE, Connection
-from kube_actors.etcd.grpc.framing import parse_timeout
-from kube_actors.etcd.grpc.status import Code, GrpcError, Headers
+from kube_actors.grpc.call import Call
+from kube_actors.grpc.connection import GONE, Connection
+from kube_actors.grpc.framing import parse_timeout
+from kube_actors.grpc.status import Code, GrpcError, Headers
 
 MESSAGE_BYTES_MAX = 2 << 20
 CONNECTIONS_MAX = 4096

@@ -6,8 +6,8 @@ import anyio
 from anyio.abc import ByteStream
 from h2.errors import ErrorCodes
 
-from kube_actors.etcd.grpc.call import Call
-from kube_actors.etcd.grpc.link import (
+from kube_actors.grpc.call import Call
+from kube_actors.grpc.link import (
     Arrived,
     Began,
     Ended,
@@ -19,8 +19,8 @@ from kube_actors.etcd.grpc.link import (
     Trailed,
     WasReset,
 )
-from kube_actors.etcd.grpc.signal import Signal
-from kube_actors.etcd.grpc.status import Code, GrpcError, read_trailers
+from kube_actors.grpc.signal import Signal
+from kube_actors.grpc.status import Code, GrpcError, read_trailers
 
 READ_BYTES = 65536
 CLIENT_PING_S = 10.0

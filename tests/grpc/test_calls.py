@@ -3,9 +3,9 @@
 import anyio
 import pytest
 
-from kube_actors.etcd.grpc import Channel, Code, Endpoint, GrpcError
-from tests.etcd.grpc.echo import Echo
+from kube_actors.grpc import Channel, Code, Endpoint, GrpcError
 from tests.etcd.wires import HERE, PipeEnd, wired
+from tests.grpc.echo import Echo
 
 pytestmark = pytest.mark.anyio
 

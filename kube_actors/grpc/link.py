@@ -29,7 +29,7 @@ from h2.settings import SettingCodes, Settings
 from hpack.exceptions import HPACKError
 from hyperframe.exceptions import HyperframeError
 
-from kube_actors.etcd.grpc.status import Headers
+from kube_actors.grpc.status import Headers
 
 STREAM_WINDOW = 1 << 20
 CONNECTION_WINDOW = 16 << 20

@@ -3,7 +3,7 @@
 from math import ceil
 from struct import Struct
 
-from kube_actors.etcd.grpc.status import Code, GrpcError
+from kube_actors.grpc.status import Code, GrpcError
 
 _PREFIX = Struct(">BL")
 _UNITS_S = {b"H": 3600.0, b"M": 60.0, b"S": 1.0, b"m": 1e-3, b"u": 1e-6, b"n": 1e-9}

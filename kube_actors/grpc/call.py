@@ -4,10 +4,10 @@ from collections import deque
 from collections.abc import Callable
 from typing import Any, Protocol
 
-from kube_actors.etcd.grpc.framing import MessageReader, framed
-from kube_actors.etcd.grpc.link import Link
-from kube_actors.etcd.grpc.signal import Signal
-from kube_actors.etcd.grpc.status import Code, GrpcError, Headers, trailers_of
+from kube_actors.grpc.framing import MessageReader, framed
+from kube_actors.grpc.link import Link
+from kube_actors.grpc.signal import Signal
+from kube_actors.grpc.status import Code, GrpcError, Headers, trailers_of
 
 BACKLOG_BYTES = 256 << 10
 """How much a sender may be ahead of the peer's window."""

@@ -15,10 +15,10 @@ from anyio.abc import ByteStream
 from anyio.streams.tls import TLSStream
 from attrs import frozen
 
-from kube_actors.etcd.grpc.call import Call
-from kube_actors.etcd.grpc.connection import Connection
-from kube_actors.etcd.grpc.framing import format_timeout
-from kube_actors.etcd.grpc.status import Code, GrpcError, Headers
+from kube_actors.grpc.call import Call
+from kube_actors.grpc.connection import Connection
+from kube_actors.grpc.framing import format_timeout
+from kube_actors.grpc.status import Code, GrpcError, Headers
 
 MESSAGE_BYTES_MAX = 1 << 31
 DIAL_TIMEOUT_S = 3.0

@@ -1,0 +1,89 @@
+"""Whether a container that has ended runs again, alone or with all the others. Pure.
+
+Its own rules come first, then its own policy, then the pod's (Kubernetes' "Pod Lifecycle").
+"""
+
+from enum import Enum, auto
+from typing import Any
+
+from kube_actors.api import Object, is_sidecar
+from kube_actors.node.lifecycle.observation import Observed
+from kube_actors.node.runtimes import ContainerState, ContainerStatus
+
+Container = dict[str, Any]
+_ALL = "RestartAllContainers"
+
+
+class Role(Enum):
+    """What a container is to its pod; a sidecar is an init container that stays."""
+
+    INIT = auto()
+    SIDECAR = auto()
+    APP = auto()
+    EPHEMERAL = auto()
+
+
+def roles(spec: Object) -> list[tuple[Container, Role]]:
+    """Return all containers in the order in which they start."""
+    found = [
+        (c, Role.SIDECAR if is_sidecar(c) else Role.INIT) for c in spec.get("initContainers") or ()
+    ]
+    found += [(each, Role.APP) for each in spec["containers"]]
+    return found + [(each, Role.EPHEMERAL) for each in spec.get("ephemeralContainers") or ()]
+
+
+def definition_of(container: Container) -> str:
+    """Say what of a container may change, and only by a new run: its image, and some amounts."""
+    definition: str = container.get("image", "")
+    for policy in container.get("resizePolicy") or ():
+        if policy["restartPolicy"] == "RestartContainer":
+            for side in ("requests", "limits"):
+                amounts = (container.get("resources") or {}).get(side) or {}
+                definition += f" {amounts.get(policy['resourceName'])}"
+    return definition
+
+
+def is_outdated(container: Container, run: ContainerStatus) -> bool:
+    """Say whether the container was changed since this run of it began."""
+    return run.origin.definition not in ("", definition_of(container))
+
+
+def restarts(
+    pod: Object, container: Container, role: Role, run: ContainerStatus, *, stopped: bool
+) -> bool:
+    """Say whether an ended run is followed by another; a ``stopped`` one has not succeeded."""
+    if role is Role.EPHEMERAL:
+        return False
+    if _action(container, run.exit_code) or (stopped and is_outdated(container, run)):
+        return True
+    policy = container.get("restartPolicy") or pod["spec"].get("restartPolicy", "Always")
+    if policy == "Always" and role is not Role.INIT:
+        return True
+    return bool(policy != "Never" and (run.exit_code != 0 or stopped))
+
+
+def may_restart_all(container: Container) -> bool:
+    """Say whether any end of this container has the whole pod begin anew."""
+    return any(rule["action"] == _ALL for rule in container.get("restartPolicyRules") or ())
+
+
+def current_round(containers: list[tuple[Container, Role]], observed: Observed) -> int:
+    """Count how often the pod was to begin anew: runs of earlier rounds are replaced."""
+    found = 0
+    for container, role in containers:
+        run = observed.newest(container["name"])
+        if run is None:
+            continue
+        # A sidecar is stopped because the pod is done, and must not bring it back by that.
+        dismissed = role is Role.SIDECAR and run.id in observed.stopping
+        ended = run.state is ContainerState.EXITED and not dismissed
+        found = max(found, run.origin.round + (ended and _action(container, run.exit_code) == _ALL))
+    return found
+
+
+def _action(container: Container, exit_code: int) -> str:
+    for rule in container.get("restartPolicyRules") or ():
+        codes = rule["exitCodes"]
+        if (exit_code in codes.get("values", ())) == (codes["operator"] == "In"):
+            return str(rule["action"])
+    return ""

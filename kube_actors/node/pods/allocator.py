@@ -1,0 +1,119 @@
+"""Gives pods their share of the node, changes it when they are resized, and takes it back.
+
+Nobody is refused by what was read of the Node a while ago: a label, a taint or a resource may have
+been given to it since, and the scheduler has seen that. It is read anew first.
+"""
+
+from kube_actors.actor import ActorError
+from kube_actors.api import (
+    Object,
+    StatusError,
+    Taint,
+    allocated_spec,
+    quality_of_service,
+    repelled,
+    resources_by_name,
+    tolerations_of,
+    with_resources,
+)
+from kube_actors.node.lifecycle import (
+    TERMINAL,
+    Offer,
+    Rejection,
+    Room,
+    Share,
+    offer_of,
+    share_of,
+    unsuited,
+)
+from kube_actors.node.pods.context import NodeContext
+from kube_actors.node.pods.entry import PodEntry
+
+_PRESSURE = Taint("node.kubernetes.io/memory-pressure", "", "NoSchedule")
+
+
+class Allocator:
+    """One per kubelet, which keeps ``offer`` up to date."""
+
+    def __init__(self, context: NodeContext) -> None:
+        self._context = context
+        self._room = Room()
+        self._deferred: dict[str, None] = {}
+        self.offer = Offer(context.config.node_name, {}, (), {})
+
+    def accept(self, entry: PodEntry, pod: Object) -> None:
+        """Count a pod that runs already, and admit a new one if nothing speaks against it."""
+        status = pod.get("status") or {}
+        begun = status.get("containerStatuses") or self._context.runtime.sandbox(entry.uid)
+        if status.get("phase") in TERMINAL:
+            entry.over = True
+        elif begun or "deletionTimestamp" in pod["metadata"]:
+            self._give(entry, share_of(allocated_spec(pod)))
+        else:
+            self._admit(entry, pod)
+
+    async def settle(self, entry: PodEntry) -> bool:
+        """Admit or reject a pod for good; False if the Node cannot be read now."""
+        if entry.share or entry.rejection or entry.over or entry.gone:
+            return True
+        try:
+            self.offer = offer_of(await self._context.client.get("nodes", self.offer.name))
+        except (StatusError, ActorError):
+            return False
+        entry.rejection = refused = self._admit(entry, entry.object())
+        if refused is not None:
+            self._context.events.record(entry, "Warning", refused.reason, refused.message)
+        return True
+
+    def _admit(self, entry: PodEntry, pod: Object) -> Rejection | None:
+        share = share_of(pod["spec"])
+        refused = (
+            self._unwell(pod) or unsuited(pod, self.offer) or self._room.lacking(share, self.offer)
+        )
+        if refused is None:
+            self._give(entry, share)
+        return refused
+
+    def _unwell(self, pod: Object) -> Rejection | None:
+        troubles = self._context.troubles
+        if "Ready" in troubles:
+            return Rejection("NodeShutdown", "Pod was rejected as the node is shutting down.")
+        spares = "MemoryPressure" in troubles and quality_of_service(pod) == "BestEffort"
+        if spares and repelled(tolerations_of(pod["spec"]), (_PRESSURE,)):
+            return Rejection("Evicted", "The node had condition: [MemoryPressure]. ")
+        return None
+
+    def _give(self, entry: PodEntry, share: Share) -> None:
+        entry.share = share
+        self._room.take(share)
+
+    def allocated(self, entry: PodEntry, pod: Object) -> Object:
+        """Resize the pod if it asks for that and there is room; return it with what it has."""
+        held, before, spec = entry.share, entry.unresized, pod["spec"]
+        entry.unresized = None
+        if held is None or held.resources == resources_by_name(spec):
+            return pod
+        if not entry.over:
+            wanted, record = share_of(spec), self._context.events.record
+            entry.unresized = refused = self._room.resize(held, wanted, self.offer)
+            if refused is None:
+                entry.share = wanted
+                record(entry, "Normal", "ResizeCompleted", "Pod resize completed")
+                self._room_was_made()
+                return pod
+            self._deferred[entry.uid] = None
+            if before is None or before.reason != refused.reason:
+                record(entry, "Warning", f"Resize{refused.reason}", refused.message)
+        return {**pod, "spec": with_resources(spec, held.resources)}
+
+    def release(self, entry: PodEntry) -> None:
+        """The pod has ended or is gone: as for the scheduler, it holds no room any more."""
+        if not entry.over and entry.share is not None:
+            self._room.give_back(entry.share)
+            self._room_was_made()
+        entry.over = True
+
+    def _room_was_made(self) -> None:
+        for uid in self._deferred:
+            self._context.queue.look(uid)
+        self._deferred.clear()

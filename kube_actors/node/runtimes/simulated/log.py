@@ -1,0 +1,18 @@
+"""What a program that is not there has said: that it began, and how it ended."""
+
+from kube_actors.node.runtimes.protocol import ContainerStatus, LogQuery
+from kube_actors.node.timestamps import format_log_timestamp
+
+
+def log_lines(run: ContainerStatus, query: LogQuery) -> list[bytes]:
+    """Return the lines so far that the query asks for."""
+    said = (
+        (run.started_at, f"simulated {run.image} started"),
+        (run.finished_at, f"exited with {run.exit_code}"),
+    )
+    lines = [
+        (f"{format_log_timestamp(at)} {text}\n" if query.timestamps else f"{text}\n").encode()
+        for at, text in said
+        if at and at >= query.since
+    ]
+    return lines[max(0, len(lines) - query.tail_lines) :] if query.tail_lines >= 0 else lines
