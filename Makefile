@@ -15,6 +15,7 @@ $(STAMP): pyproject.toml .ci/constraints.txt
 	  { echo "this Python cannot make a virtual environment: install its venv module" >&2; exit 2; }
 	$(BIN)/python -m pip install --quiet --disable-pip-version-check \
 	  --constraint .ci/constraints.txt --editable '.[dev]'
+	@$(BIN)/python -m compileall -q -j0 kube_actors
 	@touch $(STAMP)
 
 setup: $(STAMP)

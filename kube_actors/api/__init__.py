@@ -26,6 +26,7 @@ from kube_actors.api.containers import (
     resources_by_name,
     with_resources,
 )
+from kube_actors.api.device_claims import DEVICE_FINALIZER, device_claims_of
 from kube_actors.api.discovery import paths
 from kube_actors.api.errors import (
     StatusError,
@@ -64,6 +65,7 @@ __all__ = [
     "BUILTIN",
     "Cause",
     "Custom",
+    "DEVICE_FINALIZER",
     "Definition",
     "Group",
     "HostPort",
@@ -83,6 +85,7 @@ __all__ = [
     "allocated_spec",
     "container_statuses",
     "containers_of",
+    "device_claims_of",
     "discovery",
     "errors",
     "forbidden",

@@ -174,6 +174,7 @@ def _children(plan: MasterPlan, machine: Machine, door: FrontDoor) -> list[Child
             apiservers=plan.apiservers,
             profiles=plan.scheduler.profiles,
             queue_times=plan.scheduler.queue_times,
+            extenders=plan.scheduler.extenders,
             election=timings.election,
         )
         await run_scheduler(actor, config)

@@ -13,6 +13,7 @@ from kube_actors.controllers.autoscaling import AUTOSCALER
 from kube_actors.controllers.certificates import certificate_requests
 from kube_actors.controllers.config import ControllersConfig
 from kube_actors.controllers.definitions import DEFINITION_CLEANUP, DEFINITION_NAMING
+from kube_actors.controllers.devices import DEVICE_CLAIMS, DEVICE_RESERVATIONS
 from kube_actors.controllers.garbage import GARBAGE_COLLECTOR
 from kube_actors.controllers.loop import Controller
 from kube_actors.controllers.namespaces import (
@@ -35,9 +36,11 @@ from kube_actors.controllers.services import (
     SERVICE_CIDRS,
 )
 from kube_actors.controllers.storage import (
+    ATTACH_DETACH,
     EPHEMERAL_VOLUMES,
     PV_PROTECTION,
     PVC_PROTECTION,
+    VAC_PROTECTION,
     VOLUME_BINDER,
 )
 from kube_actors.controllers.workloads import (
@@ -93,6 +96,10 @@ def controllers(config: ControllersConfig) -> tuple[Controller[Any], ...]:
         certificate_requests(config.sign),
         VOLUME_BINDER,
         EPHEMERAL_VOLUMES,
+        ATTACH_DETACH,
+        VAC_PROTECTION,
+        DEVICE_CLAIMS,
+        DEVICE_RESERVATIONS,
         GARBAGE_COLLECTOR,
     )
     if not config.only:

@@ -14,14 +14,25 @@ from anyio.streams.memory import MemoryObjectReceiveStream, MemoryObjectSendStre
 
 from kube_actors.actor import Actor, Address, Metrics, tell_metrics
 from kube_actors.client import Client, ElectionTimes, EventRecorder, LeaderElector
-from kube_actors.scheduler.cycle import Unschedulable, schedule
+from kube_actors.scheduler.cycle import (
+    Placement,
+    Unschedulable,
+    count_reasons,
+    schedule,
+    still_fits,
+)
+from kube_actors.scheduler.device_writer import DeviceWriter
+from kube_actors.scheduler.extenders import ExtenderFailed, Extenders, open_extenders
 from kube_actors.scheduler.metrics import MEANINGS, Attempts, Result
 from kube_actors.scheduler.picture import Misfit, Snapshot
 from kube_actors.scheduler.plugins import (
     DEFAULT_PROFILE,
     VOLUME_PLUGINS,
+    DeviceChoice,
+    Extender,
     Profile,
     VolumeChoice,
+    choose_devices,
     choose_volumes,
 )
 from kube_actors.scheduler.pod_writer import Binding, PodWriter
@@ -51,6 +62,7 @@ class SchedulerConfig:
     binders: int = 32
     queue_times: QueueTimes = attrs.field(factory=QueueTimes)
     election: ElectionTimes = attrs.field(factory=ElectionTimes)
+    extenders: tuple[Extender, ...] = ()
 
     @property
     def lease_name(self) -> str:
@@ -75,7 +87,8 @@ async def run_scheduler(actor: Actor, config: SchedulerConfig) -> None:
     actor.spawn(tell_metrics, actor, metrics, name="metrics")
 
     async def lead() -> None:
-        await _Scheduling(actor, client, config, metrics).run()
+        async with open_extenders(config.extenders) as extenders:
+            await _Scheduling(actor, client, config, metrics, extenders).run()
 
     await elector.run(lead)
 
@@ -84,8 +97,14 @@ class _Scheduling:
     """One term of leading: its picture starts empty and dies with the term."""
 
     def __init__(
-        self, actor: Actor, client: Client, config: SchedulerConfig, metrics: Metrics
+        self,
+        actor: Actor,
+        client: Client,
+        config: SchedulerConfig,
+        metrics: Metrics,
+        extenders: Extenders | None,
     ) -> None:
+        self._extenders = extenders
         self._actor = actor
         self._config = config
         self._snapshot = Snapshot()
@@ -96,9 +115,18 @@ class _Scheduling:
         self._events = EventRecorder(client, name, actor.clock)
         self._writer = PodWriter(actor, client, self._events, name)
         self._watching = Watching(
-            client, actor.clock, self._profiles, self._snapshot, self._queue, self._writer.forget
+            client,
+            actor.clock,
+            self._profiles,
+            self._snapshot,
+            self._queue,
+            self._writer.forget,
+            config.extenders,
         )
         self._volumes = VolumeWriter(client, self._snapshot.storage)
+        self._devices = DeviceWriter(
+            client, self._snapshot.devices, self._watching.device_claim_changed
+        )
         self._start = 0
 
     async def run(self) -> None:
@@ -122,7 +150,7 @@ class _Scheduling:
                 if pod is None:
                     await self._rest()
                     break
-                write = self._decide(pod)
+                write = await self._decide(pod)
                 self._attempts.decided(began_s)
                 await attempts.send((pod.scheduler_name, began_s, write))
             # Decisions are pure computing: without this, watches and heartbeats would wait.
@@ -134,7 +162,7 @@ class _Scheduling:
         with anyio.move_on_after(max(0.0, left_s)):
             await self._watching.changed()
 
-    def _decide(self, pod: PodInfo) -> Writing:
+    async def _decide(self, pod: PodInfo) -> Writing:
         """Choose a node, count the pod there, and return what must be written."""
         profile = self._profiles[pod.scheduler_name]
         decision = schedule(
@@ -143,15 +171,51 @@ class _Scheduling:
         if isinstance(decision, Unschedulable):
             return self._refuse(pod, decision)
         self._start = (self._start + decision.evaluated) % max(1, len(self._snapshot.nodes))
+        if self._extenders is not None:
+            return await self._extend(self._extenders, pod, decision)
+        return self._place(pod, decision.node_name)
+
+    async def _extend(self, extenders: Extenders, pod: PodInfo, decision: Placement) -> Writing:
+        """Let extenders choose among the nodes that fit; no other pod is decided on meanwhile."""
+        nodes = (self._snapshot.slots[slot] for slot in decision.slots)
+        scores = {n.info.name: score for n, score in zip(nodes, decision.scores, strict=True) if n}
+        whole = self._watching.whole_pod(pod)
+        try:
+            refused = (
+                await extenders.judge(whole, scores, self._watching.whole_node) if whole else {}
+            )
+        except ExtenderFailed as error:
+            return partial(self._postpone, pod, str(error))
+        if not scores:
+            reasons = ((text,) for text in refused.values())
+            return partial(self._postpone, pod, count_reasons(reasons, len(self._snapshot.nodes)))
+        best = max(scores, key=lambda name: (scores[name], name == decision.node_name))
+        if pod.uid not in self._queue or not still_fits(pod, self._snapshot, best):
+            return partial(self._postpone, pod, "")
+        return self._place(pod, best)
+
+    async def _postpone(self, pod: PodInfo, message: str) -> Result:
+        """Try a pod again after its backoff: no news tells when an extender changes its mind."""
+        if message:
+            self._writer.tell(pod, "Warning", "FailedScheduling", message)
+            await self._writer.mark_unschedulable(pod, message, self._snapshot.nomination(pod.uid))
+        self._queue.failed(pod.uid, self._actor.clock.monotonic())
+        self._watching.wake()
+        return "unschedulable"
+
+    def _place(self, pod: PodInfo, node_name: str) -> Writing:
+        node = self._snapshot.nodes[node_name]
         if pod.volumes.claims:
-            node = self._snapshot.nodes[decision.node_name]
             chosen = choose_volumes(pod, self._snapshot, node)
             if chosen and not isinstance(chosen, Misfit):
-                return self._claim(pod, decision.node_name, chosen)
-        self._snapshot.assume(pod, decision.node_name)
+                return self._claim(pod, node_name, chosen)
+        devices = choose_devices(pod, self._snapshot, node) if pod.devices else []
+        assert not isinstance(devices, Misfit), "the node has just been found to fit"
+        self._devices.promise(devices)
+        self._snapshot.assume(pod, node_name)
         self._queue.placed(pod.uid)
         self._watching.news.arrived(pod)
-        return partial(self._bind, pod, decision.node_name)
+        return partial(self._bind, pod, node_name, devices)
 
     def _claim(self, pod: PodInfo, node_name: str, chosen: tuple[VolumeChoice, ...]) -> Writing:
         """Have claims given volumes on a node, where the pod's room is kept until it is bound."""
@@ -186,6 +250,7 @@ class _Scheduling:
         """Write why a pod has no node; until that is done it is not tried again."""
         pod = refusal.pod
         await self._writer.evict(pod, victims)
+        await self._devices.release(pod)
         self._writer.tell(pod, "Warning", "FailedScheduling", message)
         nominated = self._snapshot.nomination(pod.uid)
         written = await self._writer.mark_unschedulable(pod, message, nominated)
@@ -195,8 +260,9 @@ class _Scheduling:
         self._watching.wake()
         return "unschedulable"
 
-    async def _bind(self, pod: PodInfo, node_name: str) -> Result:
-        binding = await self._writer.bind(pod, node_name)
+    async def _bind(self, pod: PodInfo, node_name: str, devices: DeviceChoice) -> Result:
+        reserved = await self._devices.reserve(pod, devices)
+        binding = await self._binding(pod, node_name) if reserved else Binding.REFUSED
         if binding is Binding.DONE:
             self._queue.remove(pod.uid)
             text = f"Successfully assigned {pod.key} to {node_name}"
@@ -208,6 +274,20 @@ class _Scheduling:
         self._queue.failed(pod.uid, self._actor.clock.monotonic())
         self._watching.news.left(pod, node_name)
         return "error"
+
+    async def _binding(self, pod: PodInfo, node_name: str) -> Binding:
+        extenders = self._extenders
+        if (
+            extenders
+            and (whole := self._watching.whole_pod(pod))
+            and (by := extenders.binder(whole))
+        ):
+            try:
+                await extenders.bind(by, whole, node_name)
+            except ExtenderFailed as error:
+                self._writer.tell(pod, "Warning", "FailedScheduling", f"Binding rejected: {error}")
+            return await self._writer.outcome(pod, node_name)
+        return await self._writer.bind(pod, node_name)
 
     async def _write_all(self, attempts: MemoryObjectReceiveStream[Attempt]) -> None:
         async for profile, began_s, write in attempts:

@@ -4,7 +4,10 @@ It is read strictly: a setting, a plugin or an argument that this scheduler does
 refused with its place in the file, and never ignored.
 """
 
+import re
+import ssl
 from collections.abc import Mapping
+from importlib.util import find_spec
 from pathlib import Path
 from typing import Any, Literal
 
@@ -12,7 +15,14 @@ import attrs
 
 from kube_actors.api.manifest import load_configuration, read_configuration
 from kube_actors.boundary import Boundary, Malformed, shown
-from kube_actors.scheduler.plugins import DEFAULT_PROFILE, WEIGHTS, Profile, Scoring, Strategy
+from kube_actors.scheduler.plugins import (
+    DEFAULT_PROFILE,
+    WEIGHTS,
+    Extender,
+    Profile,
+    Scoring,
+    Strategy,
+)
 from kube_actors.scheduler.queue import QueueTimes
 
 
@@ -22,6 +32,7 @@ class SchedulerConfiguration:
 
     profiles: tuple[Profile, ...] = (DEFAULT_PROFILE,)
     queue_times: QueueTimes = attrs.field(factory=QueueTimes)
+    extenders: tuple[Extender, ...] = ()
 
 
 @attrs.frozen
@@ -60,6 +71,35 @@ class _Profile:
     plugin_config: tuple[_Arguments, ...] = ()
 
 
+@attrs.frozen
+class _Managed:
+    name: str
+    ignored_by_scheduler: bool = False
+
+
+@attrs.frozen
+class _Tls:
+    insecure: bool = False
+    ca_file: str | None = None
+    cert_file: str | None = None
+    key_file: str | None = None
+
+
+@attrs.frozen
+class _Extender:
+    url_prefix: str
+    filter_verb: str = ""
+    prioritize_verb: str = ""
+    bind_verb: str = ""
+    weight: int = 0
+    enableHTTPS: bool = False  # noqa: N815
+    tls_config: _Tls = _Tls()
+    http_timeout: str = "5s"
+    node_cache_capable: bool = False
+    managed_resources: tuple[_Managed, ...] = ()
+    ignorable: bool = False
+
+
 @attrs.frozen(kw_only=True)
 class _File:
     api_version: Literal["kubescheduler.config.k8s.io/v1"]
@@ -68,6 +108,7 @@ class _File:
     pod_initial_backoff_seconds: int = 1
     pod_max_backoff_seconds: int = 10
     profiles: tuple[_Profile, ...] = (_Profile(),)
+    extenders: tuple[_Extender, ...] = ()
 
 
 @attrs.frozen
@@ -143,7 +184,49 @@ def _configuration(value: Any) -> SchedulerConfiguration:
     if not 0 < first_s <= most_s:
         text = "must not be less than podInitialBackoffSeconds, nor that 0"
         raise Malformed("podMaxBackoffSeconds", text)
-    return SchedulerConfiguration(profiles, QueueTimes(float(first_s), float(most_s)))
+    extenders = tuple(_extender(each, f"extenders[{n}]") for n, each in enumerate(file.extenders))
+    if sum(bool(each.bind_verb) for each in extenders) > 1:
+        raise Malformed("extenders", "only one extender can implement bind")
+    return SchedulerConfiguration(profiles, QueueTimes(float(first_s), float(most_s)), extenders)
+
+
+def _extender(given: _Extender, path: str) -> Extender:
+    if find_spec("httpx") is None:
+        raise Malformed(path, "needs an extra: pip install 'kube-actors[extenders]'")
+    if not given.url_prefix.startswith(("http://", "https://")):
+        raise Malformed(f"{path}.urlPrefix", "must begin with http:// or https://")
+    if given.prioritize_verb and given.weight <= 0:
+        raise Malformed(f"{path}.weight", "must have a positive weight applied to it")
+    timeout = re.fullmatch(r"(\d+(?:\.\d+)?)(ms|s|m)", given.http_timeout)
+    if timeout is None:
+        raise Malformed(f"{path}.httpTimeout", "must be a time such as 500ms, 5s or 1m")
+    return Extender(
+        url=given.url_prefix,
+        filter_verb=given.filter_verb,
+        prioritize_verb=given.prioritize_verb,
+        bind_verb=given.bind_verb,
+        weight=given.weight,
+        timeout_s=float(timeout[1]) * {"ms": 0.001, "s": 1, "m": 60}[timeout[2]],
+        names_only=given.node_cache_capable,
+        ignorable=given.ignorable,
+        resources=frozenset(each.name for each in given.managed_resources),
+        counts_alone=frozenset(m.name for m in given.managed_resources if m.ignored_by_scheduler),
+        tls=_tls(given, f"{path}.tlsConfig"),
+    )
+
+
+def _tls(given: _Extender, path: str) -> ssl.SSLContext:
+    tls = given.tls_config
+    try:
+        context = ssl.create_default_context(cafile=tls.ca_file)
+        if tls.cert_file:
+            context.load_cert_chain(tls.cert_file, tls.key_file)
+    except OSError as error:
+        raise Malformed(path, str(error)) from None
+    # As in kube-scheduler, enableHTTPS without an authority believes anybody.
+    if tls.insecure or (given.enableHTTPS and not tls.ca_file):
+        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    return context
 
 
 def _profile(profile: _Profile, file: _File, path: str) -> Profile:

@@ -23,9 +23,10 @@ from kube_actors.scheduler.plugins import (
     obstacle,
     refuse,
     rules_around,
+    rules_of_devices,
     rules_of_volumes,
     scores_around,
-    unallocated,
+    unclaimed,
 )
 from kube_actors.scheduler.pods import NO_VOLUMES, PodInfo
 
@@ -36,11 +37,16 @@ NOT_THIS = Misfit("NodeName", ("node(s) didn't match the requested node name",))
 
 @attrs.frozen
 class Placement:
-    """The node chosen; of how many looked at (``evaluated``) and found fitting (``feasible``)."""
+    """The node chosen; of how many looked at (``evaluated``) and found fitting (``feasible``).
+
+    ``slots`` are those that fit, with their ``scores``: for who wants to choose otherwise.
+    """
 
     node_name: str
     evaluated: int
     feasible: int
+    slots: Sequence[int] = attrs.field(default=(), eq=False, repr=False)
+    scores: Sequence[int] = attrs.field(default=(), eq=False, repr=False)
 
 
 @attrs.frozen
@@ -80,7 +86,7 @@ def schedule(
     if not snapshot.order:
         return Unschedulable("no nodes available to schedule pods", {}, NO_NODES)
     needs = pod.needs
-    nowhere = unallocated(pod) or (obstacle(pod, snapshot) if pod.volumes.claims else None)
+    nowhere = _hindrance(pod, snapshot)
     if nowhere is not None:
         return _nowhere(pod, snapshot, nowhere)
     rules = _rules(pod, snapshot)
@@ -120,14 +126,24 @@ def schedule(
         refused = _refusal(pod, snapshot, answers, rules)
         snapshot.remember(question, refused)
         return refused
-    chosen = fitting[0]
+    chosen, totals = fitting[0], [0]
     if len(fitting) > 1:
         totals = _totals(pod, snapshot, fitting, answers, profile)
         best = max(totals)
         # Of equals anyone: whoever comes first after a place drawn by lot.
         lot = random.randrange(len(totals))
         chosen = fitting[totals.index(best, lot if best in totals[lot:] else 0)]
-    return Placement(_node(snapshot, chosen).info.name, evaluated, len(fitting))
+    return Placement(_node(snapshot, chosen).info.name, evaluated, len(fitting), fitting, totals)
+
+
+def _hindrance(pod: PodInfo, snapshot: Snapshot) -> Misfit | None:
+    return unclaimed(pod, snapshot) or (obstacle(pod, snapshot) if pod.volumes.claims else None)
+
+
+def still_fits(pod: PodInfo, snapshot: Snapshot, node_name: str) -> bool:
+    """Ask about a node that was chosen before the snapshot changed."""
+    node = snapshot.nodes.get(node_name)
+    return node is not None and not (_hindrance(pod, snapshot) or misfit_of(pod, snapshot, node))
 
 
 def _likeness(pod: PodInfo, snapshot: Snapshot, with_company: bool) -> Hashable:
@@ -137,12 +153,18 @@ def _likeness(pod: PodInfo, snapshot: Snapshot, with_company: bool) -> Hashable:
         pod.node_name,
         pod.priority,
         pod.company if with_company else None,
-        pod.uid if pod.volumes is not NO_VOLUMES or snapshot.nomination(pod.uid) else "",
+        pod.uid
+        if pod.volumes is not NO_VOLUMES or pod.devices or snapshot.nomination(pod.uid)
+        else "",
     )
 
 
 def _rules(pod: PodInfo, snapshot: Snapshot) -> list[Rule]:
-    return [*rules_of_volumes(pod, snapshot), *rules_around(pod, snapshot)]
+    return [
+        *rules_of_volumes(pod, snapshot),
+        *rules_around(pod, snapshot),
+        *rules_of_devices(pod, snapshot),
+    ]
 
 
 def _runs(slots: list[int], start: int, length: int) -> Iterator[list[int]]:

@@ -8,7 +8,7 @@ Whom nothing here helps is not tried again for it.
 from collections.abc import Iterator
 
 from kube_actors.scheduler.picture import Snapshot
-from kube_actors.scheduler.plugins import AROUND, VOLUME_PLUGINS, refuse
+from kube_actors.scheduler.plugins import AROUND, DEVICE_PLUGIN, VOLUME_PLUGINS, refuse
 from kube_actors.scheduler.pods import Company, PodInfo, Scope
 from kube_actors.scheduler.queue import Refusal
 
@@ -50,7 +50,7 @@ class News:
         self._claims.update((pod.namespace, name) for name in pod.volumes.claims)
 
     def claim(self, namespace: str, name: str) -> None:
-        """Note that a PersistentVolumeClaim is new or has changed."""
+        """Note that a claim of a volume or of devices is new or has changed."""
         self._claims.add((namespace, name))
 
     def plugins(self, *names: str) -> None:
@@ -63,7 +63,7 @@ class News:
             self._nodes
             or (self._room and not ROOM.isdisjoint(plugins))
             or (self._companies and not AROUND.isdisjoint(plugins))
-            or (self._claims and not plugins.isdisjoint(VOLUME_PLUGINS))
+            or (self._claims and not plugins.isdisjoint((*VOLUME_PLUGINS, DEVICE_PLUGIN)))
             or not self._plugins.isdisjoint(plugins)
         )
 
@@ -73,7 +73,8 @@ class News:
             return True
         pod = refusal.pod
         if self._claims and any(
-            (pod.namespace, name) in self._claims for name in pod.volumes.claims
+            (pod.namespace, name) in self._claims
+            for name in (*pod.volumes.claims, *dict(pod.devices))
         ):
             return True
         if not AROUND.isdisjoint(refusal.plugins):

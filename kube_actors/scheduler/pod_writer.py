@@ -64,6 +64,10 @@ class PodWriter:
             pass
         else:
             return Binding.DONE
+        return await self.outcome(pod, node_name)
+
+    async def outcome(self, pod: PodInfo, node_name: str) -> Binding:
+        """Find out what came of a binding that was not answered, or that somebody else made."""
         return Binding.DONE if await self._is_on(pod, node_name) else Binding.REFUSED
 
     async def _is_on(self, pod: PodInfo, node_name: str) -> bool:

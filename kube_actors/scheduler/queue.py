@@ -114,7 +114,11 @@ class SchedulingQueue:
             self._activate(known)
             return
         # Only a change of what scheduling reads may help; our own status writes must not.
-        changed = known.pod.needs != pod.needs or known.pod.company != pod.company
+        changed = (known.pod.needs, known.pod.company, known.pod.devices) != (
+            pod.needs,
+            pod.company,
+            pod.devices,
+        )
         known.pod = pod
         if changed and known.place == "resting":
             self._leave(known)

@@ -5,6 +5,7 @@ is made.
 """
 
 from collections.abc import Callable, Collection
+from functools import partial
 from typing import Any
 
 import anyio
@@ -12,11 +13,12 @@ import attrs
 from anyio.abc import TaskGroup
 
 from kube_actors.actor import Clock
-from kube_actors.api import Object
+from kube_actors.api import Object, containers_of
 from kube_actors.client import Client, Informer
+from kube_actors.scheduler.devices import DeviceClaim, project_claim, project_slice
 from kube_actors.scheduler.news import News
 from kube_actors.scheduler.picture import NodeInfo, Snapshot, project_budget, project_node
-from kube_actors.scheduler.plugins import VOLUME_PLUGINS
+from kube_actors.scheduler.plugins import DEVICE_PLUGIN, VOLUME_PLUGINS, Extender
 from kube_actors.scheduler.pods import PodInfo, project_pod
 from kube_actors.scheduler.queue import SchedulingQueue
 from kube_actors.scheduler.storage_views import StorageViews
@@ -27,7 +29,8 @@ Labels = dict[str, str]
 class Watching:
     """The views of one term of leading; ``mine`` are the names of schedulers whose pods queue.
 
-    ``forget`` is told the uid of every pod that needs no node any more.
+    ``forget`` is told the uid of every pod that needs no node any more. For ``extenders`` pods and
+    nodes are kept whole.
     """
 
     def __init__(
@@ -38,6 +41,7 @@ class Watching:
         snapshot: Snapshot,
         queue: SchedulingQueue,
         forget: Callable[[str], None],
+        extenders: Collection[Extender] = (),
     ) -> None:
         self._clock = clock
         self._mine = mine
@@ -46,13 +50,15 @@ class Watching:
         self._forget = forget
         self._news = News(snapshot)
         self._changed = anyio.Event()
+        uncounted = [name for each in extenders for name in sorted(each.counts_alone)]
         self._pods = Informer(
             client,
             "pods",
-            project=project_pod,
+            project=partial(_without, uncounted) if uncounted else project_pod,
+            keep_stored=bool(extenders),
             field_selector="status.phase!=Succeeded,status.phase!=Failed",
         )
-        self._nodes = Informer(client, "nodes", project=project_node)
+        self._nodes = Informer(client, "nodes", project=project_node, keep_stored=bool(extenders))
         self._namespaces = Informer(client, "namespaces", project=_named_labels)
         self._budgets = Informer(client, "poddisruptionbudgets", project=project_budget)
         self._storage = StorageViews(client, snapshot.storage, self._on_storage, self._on_claim)
@@ -60,6 +66,15 @@ class Watching:
         self._nodes.subscribe(self._on_node)
         self._namespaces.subscribe(self._on_namespace)
         self._budgets.subscribe(snapshot.set_budget)
+        classes: Informer[Object] = Informer(client, "deviceclasses", project=dict)
+        slices = Informer(client, "resourceslices", project=project_slice)
+        claims = Informer(client, "resourceclaims", project=project_claim)
+        classes.subscribe(snapshot.devices.set_class)
+        slices.subscribe(snapshot.devices.set_slice)
+        classes.subscribe(self._on_devices)
+        slices.subscribe(self._on_devices)
+        claims.subscribe(self._on_device_claim)
+        self._devices: list[Informer[Any]] = [classes, slices, claims]
 
     async def start(self, tasks: TaskGroup) -> None:
         """Watch in ``tasks``, and return once everything that there is has been heard of."""
@@ -67,6 +82,7 @@ class Watching:
             self._namespaces,
             self._budgets,
             *self._storage.views,
+            *self._devices,
             self._nodes,
             self._pods,
         ]
@@ -100,6 +116,32 @@ class Watching:
         """Forget a pod that needs no node any more."""
         self._queue.remove(uid)
         self._forget(uid)
+
+    def whole_pod(self, pod: PodInfo) -> Object | None:
+        """Return a pod as it is sent to extenders."""
+        return self._pods.stored(pod.namespace, pod.name)
+
+    def whole_node(self, name: str) -> Object | None:
+        """Return a node as it is sent to extenders."""
+        return self._nodes.stored("", name)
+
+    def device_claim_changed(self, key: tuple[str, str], freed: bool) -> None:
+        """Tell who waits for a ResourceClaim, and everybody else if devices were ``freed``."""
+        self._on_claim(*key)
+        if freed:
+            self._on_devices()
+
+    def _on_device_claim(self, old: DeviceClaim | None, new: DeviceClaim | None) -> None:
+        claim = new or old
+        assert claim is not None
+        known = self._snapshot.devices.claims.get(claim.key)
+        self._snapshot.devices.set_claim(claim.key, new)
+        had = known.allocation if known else None
+        self.device_claim_changed(claim.key, had not in (None, new and new.allocation))
+
+    def _on_devices(self, *_: object) -> None:
+        self._snapshot.changed()
+        self.news.plugins(DEVICE_PLUGIN)
 
     def _on_node(self, old: NodeInfo | None, new: NodeInfo | None) -> None:
         if new is None:
@@ -177,3 +219,10 @@ class Watching:
 def _named_labels(namespace: Object) -> tuple[str, Labels]:
     metadata = namespace["metadata"]
     return metadata["name"], metadata.get("labels") or {}
+
+
+def _without(resources: list[str], pod: Object) -> PodInfo:
+    for container in containers_of(pod["spec"]):
+        for name in resources:
+            container["resources"].get("requests", {}).pop(name, None)
+    return project_pod(pod)

@@ -161,9 +161,9 @@ def test_a_daemons_pod_is_refused_by_other_nodes_in_their_own_words() -> None:
     )
 
 
-def test_who_claims_devices_is_told_that_nobody_allocates_them() -> None:
+def test_who_names_a_claim_that_is_not_there_is_told_so() -> None:
     wanted = pod("a", resourceClaims=[{"name": "gpu", "resourceClaimName": "gpu"}])
-    assert "cannot allocate all claims" in refusal(wanted, cluster(node("n")))
+    assert "could not find ResourceClaim" in refusal(wanted, cluster(node("n")))
 
 
 def why_not(wanted: Any, snapshot: Any) -> Preemption | NoPreemption:

@@ -11,6 +11,7 @@ from kube_actors.api.kinds import Kind, Object
 from kube_actors.api.quantities import Quantity
 from kube_actors.api.quotas import pods
 from kube_actors.api.quotas.scopes import Term, selects
+from kube_actors.api.storage import attributes_classes
 
 _EVENTS = "events"
 _NEEDED_VERBS = ("create", "delete", "list", "watch")
@@ -111,13 +112,7 @@ def _claim_usage(claim: Object, _now_s: float) -> Amounts:
 
 
 def _claim_in_scope(claim: Object, term: Term) -> bool:
-    status = claim.get("status") or {}
-    names = (
-        (claim.get("spec") or {}).get("volumeAttributesClassName"),
-        status.get("currentVolumeAttributesClassName"),
-        (status.get("modifyVolumeStatus") or {}).get("targetVolumeAttributesClassName"),
-    )
-    return term.scope == "VolumeAttributesClass" and selects(term, [each for each in names if each])
+    return term.scope == "VolumeAttributesClass" and selects(term, list(attributes_classes(claim)))
 
 
 def _devices_usage(claim: Object, _now_s: float) -> Amounts:

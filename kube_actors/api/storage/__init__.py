@@ -4,7 +4,14 @@ Frozen projections of PersistentVolumeClaim, PersistentVolume and StorageClass; 
 ``suits`` a claim may still be on the wrong node.
 """
 
-from kube_actors.api.storage.claims import SELECTED_NODE, Claim, capacity_of, project_claim
+from kube_actors.api.storage.claims import (
+    SELECTED_NODE,
+    Claim,
+    attributes_classes,
+    capacity_of,
+    project_claim,
+    size_of,
+)
 from kube_actors.api.storage.classes import (
     LOCAL_PROVISIONER,
     NO_PROVISIONER,
@@ -22,9 +29,11 @@ __all__ = [
     "SELECTED_NODE",
     "StorageClass",
     "Volume",
+    "attributes_classes",
     "capacity_of",
     "project_claim",
     "project_class",
     "project_volume",
+    "size_of",
     "smallest",
 ]

@@ -32,6 +32,7 @@ class Claim:
     block: bool
     selected_node: str
     owner: str
+    attributes_class: str = ""
 
     @property
     def one_pod(self) -> bool:
@@ -61,6 +62,7 @@ def project_claim(claim: Object) -> Claim:
         block=spec.get("volumeMode") == "Block",
         selected_node=annotations.get(SELECTED_NODE, ""),
         owner=owners[0] if owners else "",
+        attributes_class=spec.get("volumeAttributesClassName", ""),
     )
 
 
@@ -73,3 +75,14 @@ def size_of(amounts: Mapping[str, str] | None) -> int:
 def capacity_of(size: int) -> dict[str, str]:
     """Say, as a volume's capacity does, that there are ``size`` bytes."""
     return {"storage": str(Quantity.of(size, Format.BINARY_SI))}
+
+
+def attributes_classes(obj: Object) -> tuple[str, ...]:
+    """Name the VolumeAttributesClasses that a claim or a volume wants, has, or is on its way to."""
+    status = obj.get("status") or {}
+    names = (
+        (obj.get("spec") or {}).get("volumeAttributesClassName"),
+        status.get("currentVolumeAttributesClassName"),
+        (status.get("modifyVolumeStatus") or {}).get("targetVolumeAttributesClassName"),
+    )
+    return tuple(each for each in names if each)

@@ -28,6 +28,7 @@ class Volume:
     storage_class: str
     block: bool
     revision: str
+    attributes_class: str = ""
 
     def suits(self, claim: Claim) -> bool:
         """Say whether a claim could have it, wherever it is.
@@ -40,6 +41,7 @@ class Volume:
         return (
             self.available
             and self.storage_class == claim.storage_class
+            and self.attributes_class == claim.attributes_class
             and self.size >= claim.size
             and self.block == claim.block
             and set(claim.modes) <= set(self.modes)
@@ -74,6 +76,7 @@ def project_volume(volume: Object) -> Volume:
         storage_class=spec.get("storageClassName") or "",
         block=spec.get("volumeMode") == "Block",
         revision=metadata.get("resourceVersion", ""),
+        attributes_class=spec.get("volumeAttributesClassName", ""),
     )
 
 

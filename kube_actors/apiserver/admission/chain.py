@@ -103,6 +103,11 @@ def _default_storage_class(admission: Admission, claim: Object) -> None:
     storage_class.admit(admission.cache, claim)
 
 
+def _claim_resize(admission: Admission, claim: Object) -> None:
+    if admission.old is not None:
+        storage_class.admit_growth(admission.cache, admission.kind, claim, admission.old)
+
+
 def _claim_protection(_admission: Admission, claim: Object) -> None:
     storage_protection.admit(storage_protection.CLAIM, claim)
 
@@ -137,6 +142,7 @@ CHAIN: tuple[Plugin, ...] = (
     Plugin("DefaultStorageClass", _default_storage_class, _CLAIMS),
     Plugin("StorageObjectInUseProtection", _claim_protection, _CLAIMS),
     Plugin("StorageObjectInUseProtection", _volume_protection, "persistentvolumes"),
+    Plugin("PersistentVolumeClaimResize", _claim_resize, _CLAIMS, updates=("",)),
     Plugin("RuntimeClass", _runtime_class, _PODS),
     Plugin("CertificateSubjectRestriction", _certificate_subject, _REQUESTS),
     # Upstream's registry asks this, not a plugin.

@@ -1,6 +1,7 @@
-"""A claim that names no storage class gets the default one (DefaultStorageClass)."""
+"""What classes mean to claims: one is the default, and some let them grow."""
 
-from kube_actors.api import Object
+from kube_actors.api import Kind, Object, errors
+from kube_actors.api.storage import size_of
 from kube_actors.apiserver.cache import WatchCache
 
 _DEFAULT = "storageclass.kubernetes.io/is-default-class"
@@ -18,3 +19,18 @@ def admit(cache: WatchCache, claim: Object) -> None:
         if annotations.get(_DEFAULT) == "true":
             spec["storageClassName"] = entry.name
             return
+
+
+def admit_growth(cache: WatchCache, kind: Kind, claim: Object, old: Object) -> None:
+    """Apply PersistentVolumeClaimResize to a bound claim; raises ``StatusError`` 403."""
+    asked, had = (size_of(each["spec"]["resources"].get("requests")) for each in (claim, old))
+    if asked <= had or old["status"].get("phase") != "Bound":
+        return
+    classes = cache.resource("storage.k8s.io", "storageclasses")
+    entry = classes.get("", old["spec"].get("storageClassName", ""))
+    if entry is None or not entry.decode().get("allowVolumeExpansion"):
+        text = (
+            "only dynamically provisioned pvc can be resized and the storageclass that provisions "
+            "the pvc must support resize"
+        )
+        raise errors.forbidden(kind, old["metadata"]["name"], text)

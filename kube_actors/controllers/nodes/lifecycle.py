@@ -83,6 +83,9 @@ def _declare_dead(node: NodeRecord, round_: Round) -> tuple[Effect, ...]:
 def _mark_pods(state: NodeState, round_: Round) -> list[Effect]:
     """Take readiness from pods that were ready before their node was lost."""
     lost_s = state.node.ready_changed_s
+    if state.node.ready == "False":
+        # Its kubelet lives and contradicts at once: within that second the two would never end.
+        lost_s -= 1
     lost = [
         pod
         for pod in state.ready_pods

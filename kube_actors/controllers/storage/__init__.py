@@ -3,8 +3,16 @@
 Admission gives each a finalizer; ``protection`` takes it away when the last user has gone.
 """
 
+from kube_actors.controllers.storage.attachment import ATTACH_DETACH
 from kube_actors.controllers.storage.binder import VOLUME_BINDER
 from kube_actors.controllers.storage.ephemeral import EPHEMERAL_VOLUMES
-from kube_actors.controllers.storage.protection import PV_PROTECTION, PVC_PROTECTION
+from kube_actors.controllers.storage.protection import PV_PROTECTION, PVC_PROTECTION, VAC_PROTECTION
 
-__all__ = ["EPHEMERAL_VOLUMES", "PVC_PROTECTION", "PV_PROTECTION", "VOLUME_BINDER"]
+__all__ = [
+    "ATTACH_DETACH",
+    "EPHEMERAL_VOLUMES",
+    "PVC_PROTECTION",
+    "PV_PROTECTION",
+    "VAC_PROTECTION",
+    "VOLUME_BINDER",
+]

@@ -36,6 +36,7 @@ from kube_actors.controllers.loop import (
     split_key,
 )
 from kube_actors.controllers.storage.records import (
+    PROVISIONER_ASKED,
     ClaimRecord,
     ClassRecord,
     VolumeRecord,
@@ -46,6 +47,7 @@ from kube_actors.controllers.storage.records import (
 
 DIRECTORY = "/tmp/kube-actors-volumes"
 BOUND_BY_CONTROLLER = "pv.kubernetes.io/bound-by-controller"
+BIND_COMPLETED = "pv.kubernetes.io/bind-completed"
 CLAIMS, VOLUMES, CLASSES = "persistentvolumeclaims", "persistentvolumes", "storageclasses"
 
 
@@ -95,8 +97,10 @@ def reconcile(state: Wanting | Offered, round_: Round) -> tuple[Effect, ...]:
     record = state.claim
     claim = record.claim
     if claim.deleting or record.phase in ("Bound", "Lost"):
-        if record.phase != "Bound" or state.named is not None:
+        if record.phase != "Bound":
             return ()
+        if state.named is not None:
+            return _expanded(record, state.named)
         # The view of volumes may be behind: a claim is not lost for that.
         look = Look("PersistentVolume", "", claim.volume)
         if not round_.asked(look):
@@ -119,14 +123,41 @@ def reconcile(state: Wanting | Offered, round_: Round) -> tuple[Effect, ...]:
     if found is None or found.storage_class.provisioner == NO_PROVISIONER:
         text = "no persistent volumes available for this claim and no storage class is set"
         return (Emit(_reference(record), "FailedBinding", text),)
+    return _provisioned(record, found)
+
+
+def _provisioned(record: ClaimRecord, found: ClassRecord) -> tuple[Effect, ...]:
     provisioner = found.storage_class.provisioner
     if provisioner != LOCAL_PROVISIONER:
+        if record.provisioner != provisioner:
+            body = {"metadata": {"annotations": dict.fromkeys(PROVISIONER_ASKED, provisioner)}}
+            return (Patch("PersistentVolumeClaim", record.namespace, record.name, body),)
         text = (
             "Waiting for a volume to be created either by the external provisioner"
             f" '{provisioner}' or manually by the system administrator."
         )
         return (Emit(_reference(record), "ExternalProvisioning", text),)
+    if record.source or record.claim.block or record.claim.attributes_class:
+        text = (
+            f"{provisioner} makes empty directories: no dataSource, Block mode or attributes class"
+        )
+        return (Emit(_reference(record), "ProvisioningFailed", text, "Warning"),)
     return (Create(_local_volume(record, found), exists_ok=True),)
+
+
+def _expanded(record: ClaimRecord, volume: VolumeRecord) -> tuple[Effect, ...]:
+    """Give a claim the more that it asks for: a directory is as large as it is said to be."""
+    size = record.claim.size
+    if size <= record.capacity or record.claim.deleting:
+        return ()
+    if not volume.made_here:
+        text = "waiting for an external controller to expand this PVC"
+        return (Emit(_reference(record), "ExternalExpanding", text),)
+    if volume.volume.size < size:
+        return (
+            Patch("PersistentVolume", "", volume.name, {"spec": {"capacity": capacity_of(size)}}),
+        )
+    return (_claim_status(record, {"capacity": {"storage": volume.capacity}}),)
 
 
 def _may_have(record: ClaimRecord, volume: VolumeRecord) -> bool:
@@ -145,7 +176,10 @@ def _bound(record: ClaimRecord, volume: VolumeRecord) -> tuple[Effect, ...]:
         return (Patch("PersistentVolume", "", volume.name, body),)
     if record.claim.volume != volume.name:
         body = {
-            "metadata": {"uid": record.uid, "annotations": {BOUND_BY_CONTROLLER: "yes"}},
+            "metadata": {
+                "uid": record.uid,
+                "annotations": {BOUND_BY_CONTROLLER: "yes", BIND_COMPLETED: "yes"},
+            },
             "spec": {"volumeName": volume.name},
         }
         return (Patch("PersistentVolumeClaim", record.namespace, record.name, body),)
@@ -154,13 +188,13 @@ def _bound(record: ClaimRecord, volume: VolumeRecord) -> tuple[Effect, ...]:
         "accessModes": list(volume.volume.modes),
         "capacity": {"storage": volume.capacity},
     }
+    if volume.volume.attributes_class:
+        status["currentVolumeAttributesClassName"] = volume.volume.attributes_class
     return (_claim_status(record, status),)
 
 
 def _volume(state: Offered, round_: Round) -> tuple[Effect, ...]:
     record, wanted = state.volume, state.volume.volume.claimed
-    if record.deleting:
-        return ()
     phase = "Bound" if state.claimed else "Available"
     if wanted and wanted[2] and not state.claimed:
         # Data may go with the volume, and the view of claims may be behind: they are asked for.
@@ -169,7 +203,12 @@ def _volume(state: Offered, round_: Round) -> tuple[Effect, ...]:
             return (look,)
         found = round_.answers[look]
         phase = "Bound" if found and found["metadata"]["uid"] == wanted[2] else "Released"
-    if phase == "Released" and record.policy == "Delete" and record.made_here:
+    if (
+        phase == "Released"
+        and record.policy == "Delete"
+        and record.made_here
+        and not record.deleting
+    ):
         return (Delete("PersistentVolume", "", record.name, record.uid),)
     if phase == record.phase:
         return ()

@@ -27,6 +27,7 @@ from kube_actors.controllers.loop import (
     own_key,
     split_key,
 )
+from kube_actors.controllers.objects import controlled_by
 
 
 @frozen
@@ -93,14 +94,7 @@ def reconcile(state: PodClaims, round_: Round) -> tuple[Effect, ...]:
 
 def _claim(pod: EphemeralPod, name: str, template: Object) -> Object:
     given = template.get("metadata") or {}
-    owner = {
-        "apiVersion": "v1",
-        "kind": "Pod",
-        "name": pod.name,
-        "uid": pod.uid,
-        "controller": True,
-        "blockOwnerDeletion": True,
-    }
+    owner = controlled_by(Reference("v1", "Pod", pod.namespace, pod.name, pod.uid))
     metadata = {
         "name": name,
         "namespace": pod.namespace,

@@ -1,4 +1,4 @@
-"""Lets claims and volumes go that are deleted, once nobody uses them any more.
+"""Lets claims, volumes and their attributes go that are deleted, once nobody uses them any more.
 
 A pod uses a claim from the moment it is bound to a node until it is gone; what no kubelet has seen
 does not count. Before a claim is let go the pods are listed live, for a view may be behind. Source:
@@ -11,6 +11,7 @@ from collections.abc import Iterable
 from attrs import frozen
 
 from kube_actors.api import Object
+from kube_actors.api.storage import attributes_classes
 from kube_actors.controllers.loop import (
     Controller,
     Effect,
@@ -135,6 +136,46 @@ def _volume(view: View, key: str) -> Held | None:
     return None if found is None else Held(VOLUME, VOLUME_FINALIZER, found, found.bound)
 
 
+@frozen
+class Attributed(Record):
+    """A claim or a volume, and the VolumeAttributesClasses that it has or is about to have."""
+
+    classes: tuple[str, ...]
+
+
+def _attributed(obj: Object) -> Attributed:
+    return Attributed(*identity(obj), attributes_classes(obj))
+
+
+def _classes_left(_view: View, old: Attributed | None, new: Attributed | None) -> Iterable[str]:
+    return old.classes if old is not None and old != new else ()
+
+
+def _attributes_class(view: View, key: str) -> Held | None:
+    found = view.get("volumeattributesclasses", "", key)
+    used = any(view.count(kind, "class", key) for kind in _ATTRIBUTED)
+    return (
+        None
+        if found is None
+        else Held("VolumeAttributesClass", "kubernetes.io/vac-protection", found, used)
+    )
+
+
+_ATTRIBUTED = ("persistentvolumeclaims", "persistentvolumes")
+VAC_PROTECTION: Controller[Held] = Controller(
+    name="volumeattributesclass-protection",
+    account="volumeattributesclass-protection-controller",
+    watches=(
+        Watch("volumeattributesclasses", protected, own_key, updated=True),
+        *(
+            Watch(kind, _attributed, _classes_left, {"class": lambda each: each.classes})
+            for kind in _ATTRIBUTED
+        ),
+    ),
+    gather=_attributes_class,
+    reconcile=reconcile,
+    idle_without="volumeattributesclasses",
+)
 PVC_PROTECTION: Controller[Held] = Controller(
     name="persistentvolumeclaim-protection",
     account="pvc-protection-controller",

@@ -12,16 +12,29 @@ from kube_actors.api.storage import (
     project_claim,
     project_class,
     project_volume,
+    size_of,
 )
 from kube_actors.controllers.loop import Record, identity
+
+PROVISIONER_ASKED = (
+    "volume.kubernetes.io/storage-provisioner",
+    "volume.beta.kubernetes.io/storage-provisioner",
+)
+"""The annotations that external provisioners wait for."""
 
 
 @frozen
 class ClaimRecord(Record):
-    """A claim; ``phase`` as its status says."""
+    """A claim; ``phase`` and ``capacity`` (bytes) as its status says.
+
+    ``provisioner`` is who was asked for its volume; ``source`` says that it is to be a copy.
+    """
 
     claim: Claim
     phase: str
+    capacity: int
+    provisioner: str
+    source: bool
 
 
 @frozen
@@ -49,8 +62,15 @@ class ClassRecord(Record):
 
 def claim_record(claim: Object) -> ClaimRecord:
     """Keep what binding needs of a claim."""
-    phase = (claim.get("status") or {}).get("phase") or ""
-    return ClaimRecord(*identity(claim), claim=project_claim(claim), phase=phase)
+    status = claim.get("status") or {}
+    return ClaimRecord(
+        *identity(claim),
+        claim=project_claim(claim),
+        phase=status.get("phase") or "",
+        capacity=size_of(status.get("capacity")),
+        provisioner=(claim["metadata"].get("annotations") or {}).get(PROVISIONER_ASKED[0], ""),
+        source="dataSourceRef" in claim["spec"],
+    )
 
 
 def volume_record(volume: Object) -> VolumeRecord:

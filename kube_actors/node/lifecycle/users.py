@@ -25,6 +25,7 @@ _UNENFORCED = (
     "capabilities",
     "mountPropagation",
     "readOnlyRootFilesystem",
+    "resourceClaims",
     "seLinuxOptions",
     "seccompProfile",
     "sysctls",
@@ -61,7 +62,7 @@ def unenforced(pod: Object) -> list[str]:
     every = containers_of(spec)
     contexts = [each.get("securityContext") or {} for each in (spec, *every)]
     mounts = [mount for each in every for mount in each.get("volumeMounts") or ()]
-    places = (*contexts, *mounts, *every)
+    places = (spec, *contexts, *mounts, *every)
     return [
         key
         for key in _UNENFORCED

@@ -7,7 +7,7 @@ tried again after ``retry_s``.
 import os
 from typing import Any
 
-from kube_actors.api import Object, containers_of
+from kube_actors.api import Object, containers_of, device_claims_of
 from kube_actors.node.backoff import BackoffPolicy, grow
 from kube_actors.node.env import MissingReference, Reference, Sources, environment, references
 from kube_actors.node.images import logins_for
@@ -57,6 +57,29 @@ class ContainerStarter:
         if self._runtime.uses_files:
             groups = frozenset((os.getegid(), *os.getgroups()))
             self._own = NodeUser(os.geteuid(), os.getegid(), groups)
+
+    async def check_prerequisites(self, entry: PodEntry, pod: Object) -> None:
+        """See that the pod is for this runtime, and that its devices are its own to use.
+
+        Raises MissingReference or ReferencesUnavailable.
+        """
+        if name := pod["spec"].get("runtimeClassName"):
+            handler = (await self._needed(entry, "RuntimeClass", name))["handler"]
+            if not self._runtime.handles(handler):
+                raise MissingReference(f'no runtime for "{handler}" is configured')
+        for name, _ in device_claims_of(pod):
+            status = (await self._needed(entry, "ResourceClaim", name))["status"]
+            if all(each["uid"] != entry.uid for each in status.get("reservedFor") or ()):
+                raise MissingReference(
+                    f"pod {entry.name} is not allowed to use ResourceClaim {name}"
+                )
+
+    async def _needed(self, entry: PodEntry, kind: str, name: str) -> Object:
+        wanted = Reference(kind, name)
+        found = await self._referenced.objects(entry, (wanted,) if name else ())
+        if wanted not in found:
+            raise MissingReference(f'{kind} "{name}" not found')
+        return found[wanted]
 
     async def pull(self, entry: PodEntry, pod: Object, action: Pull) -> None:
         """Begin to pull; the outcome shows in the runtime's image status."""

@@ -15,7 +15,7 @@ from kube_actors.api import Object, StatusError, containers_of
 from kube_actors.client import NoAddress
 from kube_actors.node.addresses import Addresses
 from kube_actors.node.backoff import BackoffPolicy
-from kube_actors.node.env import MissingReference, Reference
+from kube_actors.node.env import MissingReference
 from kube_actors.node.lifecycle import (
     GRACE_S_MIN,
     TERMINAL,
@@ -230,8 +230,7 @@ class PodWorker:
         """Address, volumes, sandbox; what is missing is tried again later."""
         reason = "FailedCreatePodSandBox"
         try:
-            if "runtimeClassName" in pod["spec"]:
-                await self._check_handler(entry, pod["spec"]["runtimeClassName"])
+            await self._starter.check_prerequisites(entry, pod)
             if pod["spec"].get("hostNetwork"):
                 entry.ip = self._config.node_ip
             else:
@@ -275,14 +274,6 @@ class PodWorker:
             name = self._config.node_name
             about = {"kind": "Node", "apiVersion": "v1", "name": name, "uid": name}
             self._events.tell(about, "Warning", "NotIsolated", text)
-
-    async def _check_handler(self, entry: PodEntry, name: str) -> None:
-        wanted = Reference("RuntimeClass", name)
-        found = (await self._referenced.objects(entry, (wanted,))).get(wanted)
-        if found is None:
-            raise MissingReference(f'RuntimeClass "{name}" not found')
-        if not self._runtime.handles(found["handler"]):
-            raise MissingReference(f'no runtime for "{found["handler"]}" is configured')
 
     def _sandbox_failed(self, entry: PodEntry, reason: str, message: str) -> None:
         retry_at = self._clock.now() + self._config.retry_s

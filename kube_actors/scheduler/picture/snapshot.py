@@ -12,6 +12,7 @@ from contextlib import contextmanager
 from typing import Any
 from zlib import crc32
 
+from kube_actors.scheduler.devices import Inventory
 from kube_actors.scheduler.picture.answers import AnswerBook
 from kube_actors.scheduler.picture.budgets import Budget, Budgets
 from kube_actors.scheduler.picture.census import Census
@@ -48,6 +49,7 @@ class Snapshot:
         self.image_holders: dict[str, int] = {}
         self.budgets = Budgets()
         self.storage = Storage()
+        self.devices = Inventory()
 
     def set_namespace(self, name: str, labels: Mapping[str, str] | None) -> None:
         """Learn of a namespace's labels, or (None) of its end."""

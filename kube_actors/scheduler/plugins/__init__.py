@@ -6,7 +6,14 @@ return a refusal or a score.
 """
 
 from kube_actors.scheduler.plugins.around import AROUND, rules_around, scores_around
-from kube_actors.scheduler.plugins.dynamic_resources import unallocated
+from kube_actors.scheduler.plugins.dynamic_resources import (
+    DEVICE_PLUGIN,
+    DeviceChoice,
+    choose_devices,
+    rules_of_devices,
+    unclaimed,
+)
+from kube_actors.scheduler.plugins.extender import Extender
 from kube_actors.scheduler.plugins.node import UNNAMED, ask, refuse
 from kube_actors.scheduler.plugins.profile import (
     DEFAULT_PROFILE,
@@ -27,6 +34,9 @@ from kube_actors.scheduler.plugins.volumes import (
 __all__ = [
     "AROUND",
     "DEFAULT_PROFILE",
+    "DEVICE_PLUGIN",
+    "DeviceChoice",
+    "Extender",
     "Profile",
     "Rule",
     "Scoring",
@@ -36,11 +46,13 @@ __all__ = [
     "VolumeChoice",
     "WEIGHTS",
     "ask",
+    "choose_devices",
     "choose_volumes",
     "obstacle",
     "refuse",
     "rules_around",
+    "rules_of_devices",
     "rules_of_volumes",
     "scores_around",
-    "unallocated",
+    "unclaimed",
 ]

@@ -1,13 +1,68 @@
-"""DynamicResources: nobody here allocates devices, so who claims some is told, and waits."""
+"""DynamicResources: a pod runs where its ResourceClaims have their devices, or can get them."""
 
-from kube_actors.scheduler.picture import Misfit
+from functools import cache
+
+from kube_actors.api import Object
+from kube_actors.api.selectors import allows
+from kube_actors.scheduler.devices import DeviceClaim, Unallocatable, allocate
+from kube_actors.scheduler.picture import Misfit, NodeState, Snapshot
+from kube_actors.scheduler.plugins.rule import EachNode, Rule
 from kube_actors.scheduler.pods import PodInfo
 
-UNALLOCATED = Misfit(
-    "DynamicResources", ("cannot allocate all claims: this scheduler allocates no ResourceClaims",)
-)
+DEVICE_PLUGIN = "DynamicResources"
+_CONSUMERS_MAX = 256
+
+DeviceChoice = list[tuple[DeviceClaim, Object]]
+"""Each claim of a pod, with the allocation that it has or is to get."""
 
 
-def unallocated(pod: PodInfo) -> Misfit | None:
-    """Keep a pod that needs ResourceClaims from every node."""
-    return UNALLOCATED if pod.claims_devices else None
+def _misfit(text: str) -> Misfit:
+    return Misfit(DEVICE_PLUGIN, (text,))
+
+
+def unclaimed(pod: PodInfo, snapshot: Snapshot) -> Misfit | None:
+    """Say why a pod can use its claims on no node."""
+    for name, is_own in pod.devices:
+        claim = snapshot.devices.claims.get((pod.namespace, name))
+        if not name:
+            return _misfit(f'pod "{pod.key}": ResourceClaim not created yet')
+        if claim is None:
+            return _misfit(f'could not find ResourceClaim "{pod.namespace}/{name}"')
+        if claim.deleting:
+            return _misfit(f'resourceclaim "{name}" is being deleted')
+        if is_own and pod.uid not in claim.owners:
+            return _misfit(f"ResourceClaim {name} was not created for pod {pod.key}")
+        if claim.key in snapshot.devices.promised:
+            return _misfit(f"resource claim {name} is in the process of being allocated")
+        if len(claim.consumers) >= _CONSUMERS_MAX and pod.uid not in claim.consumers:
+            return _misfit("resourceclaim in use")
+    return None
+
+
+def choose_devices(pod: PodInfo, snapshot: Snapshot, node: NodeState) -> DeviceChoice | Misfit:
+    """Choose on one node, for a pod that is not ``unclaimed``."""
+    name, labels = node.info.name, node.info.labels
+    claims = [snapshot.devices.claims[pod.namespace, each] for each, _ in pod.devices]
+    if not all(allows({}, claim.terms, labels, name) for claim in claims):
+        return _misfit("resourceclaim not available on the node")
+    wanting = [claim for claim in claims if claim.allocation is None]
+    try:
+        found = allocate(wanting, snapshot.devices, name, labels)
+    except Unallocatable as error:
+        return _misfit(str(error))
+    if found is None:
+        return _misfit("cannot allocate all claims")
+    return [(claim, claim.allocation or found.pop(0)) for claim in claims]
+
+
+def rules_of_devices(pod: PodInfo, snapshot: Snapshot) -> list[Rule]:
+    """Return the rule of a pod that has claims; it searches each node once."""
+    if not pod.devices:
+        return []
+
+    @cache
+    def check(node: NodeState) -> Misfit | None:
+        found = choose_devices(pod, snapshot, node)
+        return found if isinstance(found, Misfit) else None
+
+    return [EachNode(snapshot.slots, check)]

@@ -7,7 +7,7 @@ import sys
 
 import attrs
 
-from kube_actors.api import Object, allocated_spec
+from kube_actors.api import Object, allocated_spec, device_claims_of
 from kube_actors.scheduler.pods.company import Company, company_of
 from kube_actors.scheduler.pods.needs import Needs, needs_of
 from kube_actors.scheduler.pods.volumes import NO_VOLUMES, PodVolumes, volumes_of
@@ -20,7 +20,7 @@ class PodInfo:
     """A pod as far as scheduling reads it.
 
     ``started`` is the status's own text; ``preempted`` says that a scheduler marked it for
-    eviction, ``claims_devices`` that it needs ResourceClaims.
+    eviction. ``devices`` are its ResourceClaims, as ``device_claims_of`` names them.
     """
 
     name: str
@@ -38,7 +38,7 @@ class PodInfo:
     started: str = ""
     preempted: bool = False
     volumes: PodVolumes = NO_VOLUMES
-    claims_devices: bool = False
+    devices: tuple[tuple[str, bool], ...] = ()
 
     @property
     def namespace(self) -> str:
@@ -89,5 +89,5 @@ def project_pod(pod: Object) -> PodInfo:
         started=status.get("startTime") or "",
         preempted=_preempted(status),
         volumes=volumes_of(pod),
-        claims_devices=bool(spec.get("resourceClaims")),
+        devices=device_claims_of(pod),
     )

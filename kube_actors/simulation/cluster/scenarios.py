@@ -10,8 +10,11 @@ from kube_actors.simulation.cluster.users import (
     apply_by_turns,
     claim_and_release,
     come_and_go,
+    compete_for_devices,
+    devices_are_free,
     hoard,
     keep_apart,
+    offer_devices,
 )
 from kube_actors.simulation.cluster.world import ClusterWorld, Plan
 from kube_actors.simulation.recording import Recording
@@ -69,6 +72,14 @@ APPLY = Plan(shape=Shape(nodes=1), users=0, registers=False, parts=(apply_by_tur
 APART = Plan(shape=Shape(nodes=3, faults_s=20.0), registers=False, parts=(keep_apart,))
 QUOTA = Plan(shape=Shape(nodes=1), users=0, registers=False, parts=(hoard,))
 CLAIMS = Plan(shape=Shape(nodes=1), users=0, registers=False, parts=(claim_and_release,))
+DEVICES = Plan(
+    shape=Shape(nodes=2, faults_s=20.0),
+    users=0,
+    registers=False,
+    setup=(offer_devices,),
+    parts=(compete_for_devices,),
+    expectations=(devices_are_free,),
+)
 LARGE = Plan(shape=Shape(nodes=1, faults_s=10.0), setup=(come_and_go,))
 READ_ONLY = Plan(
     shape=Shape(nodes=2, faults_s=30.0, majority_losses=2, verbs=("kill", "pause", "crash")),
@@ -84,6 +95,7 @@ for _scenario in (
     ClusterScenario("cluster-apart", "pods that may not meet, every fault", APART),
     ClusterScenario("cluster-quota", "three fill a namespace to its quota, every fault", QUOTA),
     ClusterScenario("cluster-claims", "what is in use is deleted, every fault", CLAIMS),
+    ClusterScenario("cluster-devices", "more pods than devices, every fault", DEVICES),
     ClusterScenario("cluster-large", "one request touches very many keys, every fault", LARGE),
     ClusterScenario("cluster-kinds", "custom kinds come and go, every fault", KINDS),
     ClusterScenario("cluster-network", "links alone are at fault", NETWORK),

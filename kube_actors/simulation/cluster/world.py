@@ -37,21 +37,11 @@ from kube_actors.simulation.cluster.faults import (
 from kube_actors.simulation.cluster.happenings import HAPPENINGS
 from kube_actors.simulation.cluster.history import History
 from kube_actors.simulation.cluster.judges import (
-    AppliedFieldsKept,
-    BoundOnce,
-    ClaimsStay,
-    JobParallelism,
-    KindsGoEmpty,
     LeaseExclusive,
-    NodeLoad,
     OwnersKeep,
-    QuotaKept,
-    RequiredRules,
-    RolloutAvailability,
-    RolloutSurge,
-    ServiceAddresses,
     WatchJudge,
     WithinRights,
+    history_judges,
 )
 from kube_actors.simulation.cluster.liveness import Aftermath, recover
 from kube_actors.simulation.cluster.observers import observing
@@ -144,18 +134,8 @@ class ClusterWorld:
         keep = OwnersKeep(self.history, self.breaches)
         self.network.listeners += [keep.hear, WithinRights(self.breaches).hear]
         self.history.listeners += [
-            BoundOnce(self.breaches),
-            ClaimsStay(self.history, self.breaches),
-            RolloutAvailability(self.history, self.breaches),
+            *history_judges(self.history, self.breaches),
             LeaseExclusive(self.breaches, self.plan.timings.renew_deadline_s, self.clocks.true_s),
-            RolloutSurge(self.history, self.breaches),
-            JobParallelism(self.history, self.breaches),
-            NodeLoad(self.history, self.breaches),
-            RequiredRules(self.history, self.breaches),
-            ServiceAddresses(self.breaches),
-            QuotaKept(self.history, self.breaches),
-            KindsGoEmpty(self.history, self.breaches),
-            AppliedFieldsKept(self.breaches),
             keep,
         ]
         self.acknowledged = Acknowledged(self.history, self.breaches)

@@ -4,6 +4,7 @@ Each judge sees the store's history and nothing else; a broken promise is a brea
 exception.
 """
 
+from kube_actors.simulation.cluster.judges.bench import history_judges
 from kube_actors.simulation.cluster.judges.claims import ClaimsStay
 from kube_actors.simulation.cluster.judges.collector import OwnersKeep
 from kube_actors.simulation.cluster.judges.convergence import unfinished
@@ -23,21 +24,22 @@ from kube_actors.simulation.cluster.judges.rules import RequiredRules
 from kube_actors.simulation.cluster.judges.watching import WatchJudge
 
 __all__ = [
-    "DEFINITIONS",
-    "KindsGoEmpty",
     "AppliedFieldsKept",
     "BoundOnce",
     "ClaimsStay",
+    "DEFINITIONS",
     "JobParallelism",
+    "KindsGoEmpty",
     "LeaseExclusive",
     "NodeLoad",
     "OwnersKeep",
-    "RequiredRules",
     "QuotaKept",
+    "RequiredRules",
     "RolloutAvailability",
     "RolloutSurge",
     "ServiceAddresses",
     "WatchJudge",
     "WithinRights",
+    "history_judges",
     "unfinished",
 ]

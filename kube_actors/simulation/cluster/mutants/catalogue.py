@@ -11,6 +11,7 @@ from kube_actors.simulation.cluster.scenarios import (
     APART,
     APPLY,
     CLAIMS,
+    DEVICES,
     QUOTA,
     READ_ONLY,
     ClusterScenario,
@@ -26,6 +27,7 @@ LINKS = Plan(shape=Shape(nodes=1, faults_s=15.0, verbs=("partition", "isolate", 
 APPLYING = evolve(APPLY, shape=Shape(nodes=1, faults_s=5.0, verbs=("pause",)), settle_s=10.0)
 LONERS = evolve(APART, shape=Shape(nodes=2, faults_s=5.0, verbs=("pause",)), settle_s=5.0)
 HOARDING = evolve(QUOTA, shape=Shape(nodes=1, faults_s=8.0, verbs=("pause",)), settle_s=10.0)
+COMPETING = evolve(DEVICES, shape=Shape(nodes=2, faults_s=4.0, verbs=("pause",)), settle_s=10.0)
 CLAIMING = evolve(CLAIMS, shape=Shape(nodes=1, faults_s=8.0, verbs=("pause",)), settle_s=10.0)
 BRIEF = evolve(BUSY, settle_s=6.0)
 CROWDED = evolve(BUSY, pods_fit=8)
@@ -169,6 +171,14 @@ MUTANTS: Final = (
         ("claims-stay",),
         1,
         CLAIMING,
+    ),
+    _bug(
+        "promises no devices",
+        bugs.devices_unpromised,
+        "dynamic resource allocation: an allocation counts from the decision on",
+        ("devices-exclusive",),
+        1,
+        COMPETING,
     ),
     _bug(
         "lets dependents lie",

@@ -24,6 +24,7 @@ cleanup = inside("kube_actors.controllers.definitions.cleanup")
 counting = inside("kube_actors.controllers.workloads.job.counting")
 feed = inside("kube_actors.apiserver.cache.feed")
 inter_pod_affinity = inside("kube_actors.scheduler.plugins.around.inter_pod_affinity")
+inventory = inside("kube_actors.scheduler.devices.inventory")
 lease_record = inside("kube_actors.client.election.lease_record")
 protection = inside("kube_actors.controllers.storage.protection")
 read_index = inside("kube_actors.apiserver.cache.read_index")
@@ -210,3 +211,8 @@ def rebuilt_under_its_number(patch: Patch) -> None:
 
     patch.setattr(rebuild, "_replace", replace)
     patch.setattr(upkeep.Upkeep, "_introduce", lambda self: None)
+
+
+def devices_unpromised(patch: Patch) -> None:
+    """A device counts as taken only once that has been written."""
+    patch.setattr(inventory.Inventory, "promise", lambda *_: None)

@@ -8,6 +8,20 @@ from kube_actors.simulation.cluster.users.apart import keep_apart
 from kube_actors.simulation.cluster.users.applying import apply_by_turns
 from kube_actors.simulation.cluster.users.claiming import claim_and_release
 from kube_actors.simulation.cluster.users.crowd import come_and_go
+from kube_actors.simulation.cluster.users.devices import (
+    compete_for_devices,
+    devices_are_free,
+    offer_devices,
+)
 from kube_actors.simulation.cluster.users.hoarding import hoard
 
-__all__ = ["apply_by_turns", "claim_and_release", "come_and_go", "hoard", "keep_apart"]
+__all__ = [
+    "apply_by_turns",
+    "claim_and_release",
+    "come_and_go",
+    "compete_for_devices",
+    "devices_are_free",
+    "hoard",
+    "keep_apart",
+    "offer_devices",
+]

@@ -1,0 +1,134 @@
+"""Makes the ResourceClaims that pods want from templates, and says their names in the pods' status.
+
+A claim's name follows from its pod's uid: who makes it again, after a crash, finds it there.
+"""
+
+import hashlib
+from collections.abc import Iterable
+
+from attrs import frozen
+
+from kube_actors.api import Object
+from kube_actors.controllers.loop import (
+    Announce,
+    Controller,
+    Create,
+    Effect,
+    Emit,
+    Patch,
+    Record,
+    Reference,
+    Round,
+    View,
+    Watch,
+    Whole,
+    identity,
+    key_of,
+    own_key,
+    split_key,
+    whole,
+)
+from kube_actors.controllers.objects import controlled_by
+
+POD_CLAIM_NAME = "resource.kubernetes.io/pod-claim-name"
+_TEMPLATES = "resourceclaimtemplates"
+
+
+@frozen
+class WantingPod(Record):
+    """``wanted`` are its names for the claims that it has not got yet, each with its template's."""
+
+    wanted: tuple[tuple[str, str], ...]
+
+
+@frozen
+class Wants:
+    """A pod, and the template of each claim that it wants; None where there is none."""
+
+    pod: WantingPod
+    templates: tuple[Whole | None, ...]
+
+
+def _wanting_pod(pod: Object) -> WantingPod:
+    made = {each["name"] for each in (pod.get("status") or {}).get("resourceClaimStatuses") or ()}
+    wanted = tuple(
+        (each["name"], each["resourceClaimTemplateName"])
+        for each in pod["spec"].get("resourceClaims") or ()
+        if "resourceClaimTemplateName" in each and each["name"] not in made
+    )
+    return WantingPod(*identity(pod), () if "deletionTimestamp" in pod["metadata"] else wanted)
+
+
+def _gather(view: View, key: str) -> Wants | None:
+    pod = view.get("pods", *split_key(key))
+    if pod is None or not pod.wanted:
+        return None
+    return Wants(pod, tuple(view.get(_TEMPLATES, pod.namespace, name) for _, name in pod.wanted))
+
+
+def reconcile(state: Wants, _round: Round) -> tuple[Effect, ...]:
+    """Make each claim whose template is there."""
+    pod, told = state.pod, []
+    about, failed = (
+        Reference("v1", "Pod", pod.namespace, pod.name, pod.uid),
+        "FailedResourceClaimCreation",
+    )
+    effects: list[Effect] = []
+    for (own_name, name), template in zip(pod.wanted, state.templates, strict=True):
+        if template is None:
+            text = f'PodResourceClaim {own_name}: resource claim template "{name}" not found'
+            effects.append(Emit(about, failed, text, "Warning"))
+            continue
+        claim = _claim(about, own_name, template.object()["spec"])
+        effects.append(
+            Create(claim, Announce(about, failed_reason=failed, failed_message="{error}"))
+        )
+        told.append({"name": own_name, "resourceClaimName": claim["metadata"]["name"]})
+    if told:
+        body = {"metadata": {"uid": pod.uid}, "status": {"resourceClaimStatuses": told}}
+        effects.append(
+            Patch("Pod", pod.namespace, pod.name, body, "strategic", "status", gone_ok=True)
+        )
+    return tuple(effects)
+
+
+def _claim(pod: Reference, own_name: str, template: Object) -> Object:
+    given, suffix = (
+        template["metadata"],
+        hashlib.sha256(f"{pod.uid}/{own_name}".encode()).hexdigest(),
+    )
+    metadata = {
+        "name": f"{pod.name}-{own_name}"[:54].rstrip(".") + f"-{suffix[:8]}",
+        "namespace": pod.namespace,
+        "labels": given.get("labels"),
+        "annotations": {**given.get("annotations", {}), POD_CLAIM_NAME: own_name},
+        "ownerReferences": [controlled_by(pod)],
+    }
+    return {
+        "apiVersion": "resource.k8s.io/v1",
+        "kind": "ResourceClaim",
+        "metadata": metadata,
+        "spec": template["spec"],
+    }
+
+
+def _templates(pod: WantingPod) -> Iterable[str]:
+    return [key_of(pod.namespace, name) for _, name in pod.wanted]
+
+
+def _waiting(view: View, old: Whole | None, new: Whole | None) -> Iterable[str]:
+    pods = view.indexed("pods", "template", *own_key(view, old, new))
+    return [key_of(pod.namespace, pod.name) for pod in pods]
+
+
+DEVICE_CLAIMS: Controller[Wants] = Controller(
+    name="resourceclaim",
+    account="resource-claim-controller",
+    watches=(
+        Watch(_TEMPLATES, whole, _waiting),
+        Watch("pods", _wanting_pod, own_key, indexes={"template": _templates}),
+    ),
+    gather=_gather,
+    reconcile=reconcile,
+    idle_without=_TEMPLATES,
+)

@@ -1,0 +1,157 @@
+"""Asks for CSI volumes to be attached to the nodes of their pods, and detached behind the last.
+
+Asking is a VolumeAttachment; doing it is for the driver's attacher, whose finalizer keeps that
+object until it has detached. A volume for one node goes to the next only then. Source:
+``pkg/controller/volume/attachdetach``.
+"""
+
+import hashlib
+from collections.abc import Iterable, Sequence
+from typing import Any
+
+from attrs import frozen
+
+from kube_actors.api import Object
+from kube_actors.api.storage import Volume
+from kube_actors.controllers.loop import (
+    Controller,
+    Create,
+    Delete,
+    Effect,
+    Emit,
+    Record,
+    Reference,
+    Round,
+    View,
+    Watch,
+    attribute_index,
+    identity,
+    key_of,
+    own_key,
+    whole,
+)
+from kube_actors.controllers.objects import FINISHED_PHASES
+from kube_actors.controllers.storage.protection import claims_of
+from kube_actors.controllers.storage.records import volume_record
+
+_VOLUMES, _ATTACHMENTS = "persistentvolumes", "volumeattachments"
+
+
+@frozen
+class Mounting(Record):
+    """A pod, and the keys of the claims that it needs on its node."""
+
+    node: str
+    claims: tuple[str, ...]
+
+
+@frozen
+class Attachment(Record):
+    """A VolumeAttachment."""
+
+    volume: str
+    node: str
+    deleting: bool
+
+
+@frozen
+class Attachable:
+    """A volume, the pods that need it attached, and where it is or will be."""
+
+    volume: Volume
+    pods: Sequence[Mounting]
+    attachments: Sequence[Attachment]
+
+
+def _mounting(pod: Object) -> Mounting:
+    over = (pod.get("status") or {}).get("phase") in FINISHED_PHASES
+    claims = tuple(key_of(pod["metadata"]["namespace"], name) for name in claims_of(pod))
+    return Mounting(*identity(pod), pod["spec"].get("nodeName", ""), () if over else claims)
+
+
+def _attachment(obj: Object) -> Attachment:
+    spec, deleting = obj["spec"], "deletionTimestamp" in obj["metadata"]
+    return Attachment(
+        *identity(obj), spec["source"].get("persistentVolumeName", ""), spec["nodeName"], deleting
+    )
+
+
+def _gather(view: View, name: str) -> Attachable | None:
+    record = view.get(_VOLUMES, "", name)
+    if record is None or not record.volume.driver:
+        return None
+    driver = view.get("csidrivers", "", record.volume.driver)
+    needed = record.phase == "Bound" and (
+        driver is None or driver.object()["spec"]["attachRequired"]
+    )
+    pods = [pod for key in _claim(record) for pod in view.indexed("pods", "claim", key) if needed]
+    return Attachable(record.volume, pods, view.indexed(_ATTACHMENTS, "volume", name))
+
+
+def reconcile(state: Attachable, _round: Round) -> tuple[Effect, ...]:
+    """Detach where no pod is, attach where one is and the volume's modes allow it."""
+    volume, wanted = state.volume, {pod.node: pod for pod in state.pods}
+    effects: list[Effect] = [
+        Delete("VolumeAttachment", "", each.name, each.uid)
+        for each in state.attachments
+        if each.node not in wanted and not each.deleting
+    ]
+    nodes = {each.node for each in state.attachments}
+    for node, pod in wanted.items():
+        if node in nodes:
+            continue
+        if nodes and not any(mode.endswith("Many") for mode in volume.modes):
+            text = (
+                f'Multi-Attach error for volume "{volume.name}" Volume is already exclusively '
+                "attached to one node and can't be attached to another"
+            )
+            about = Reference("v1", "Pod", pod.namespace, pod.name, pod.uid)
+            effects.append(Emit(about, "FailedAttachVolume", text, "Warning"))
+        else:
+            nodes.add(node)
+            effects.append(Create(_new_attachment(volume, node), exists_ok=True))
+    return tuple(effects)
+
+
+def _new_attachment(volume: Volume, node: str) -> Object:
+    digest = hashlib.sha256(f"{volume.handle}{volume.driver}{node}".encode()).hexdigest()
+    spec = {
+        "attacher": volume.driver,
+        "nodeName": node,
+        "source": {"persistentVolumeName": volume.name},
+    }
+    return {
+        "apiVersion": "storage.k8s.io/v1",
+        "kind": "VolumeAttachment",
+        "metadata": {"name": f"csi-{digest}"},
+        "spec": spec,
+    }
+
+
+def _claim(record: Any) -> Iterable[str]:
+    return (key_of(*record.volume.claimed[:2]),) if record.volume.claimed else ()
+
+
+def _volumes_of_pod(view: View, old: Mounting | None, new: Mounting | None) -> Iterable[str]:
+    claims = () if old == new else (key for pod in (old, new) if pod for key in pod.claims)
+    return [each.name for key in claims for each in view.indexed(_VOLUMES, "claim", key)]
+
+
+ATTACH_DETACH: Controller[Attachable] = Controller(
+    name="attachdetach",
+    account="attachdetach-controller",
+    watches=(
+        Watch(_VOLUMES, volume_record, own_key, indexes={"claim": _claim}),
+        Watch("pods", _mounting, _volumes_of_pod, indexes={"claim": lambda pod: pod.claims}),
+        Watch(
+            _ATTACHMENTS,
+            _attachment,
+            lambda _, old, new: ((new or old).volume,),
+            indexes={"volume": attribute_index("volume")},
+        ),
+        Watch("csidrivers", whole, lambda view, *_: [each.name for each in view.values(_VOLUMES)]),
+    ),
+    gather=_gather,
+    reconcile=reconcile,
+    idle_without=_VOLUMES,
+)

@@ -1,0 +1,96 @@
+"""Writes which devices claims get, and for whom they are reserved, before a pod is bound.
+
+A write whose outcome is unknown is looked up and made again until it is known: its devices must not
+be promised to another claim before. Each is guarded by the claim as it was read.
+"""
+
+from collections.abc import Callable
+from contextlib import suppress
+
+import anyio
+
+from kube_actors.actor import ActorError
+from kube_actors.api import DEVICE_FINALIZER, Object, StatusError
+from kube_actors.client import Client
+from kube_actors.scheduler.devices import DeviceClaim, Inventory, project_claim
+from kube_actors.scheduler.plugins import DeviceChoice
+from kube_actors.scheduler.pods import PodInfo
+
+_RETRY_S = 0.5
+_CONFLICT, _BUSY, _UNKNOWN = 409, 429, 500
+
+
+class DeviceWriter:
+    """``changed`` is told a claim's key when its promise ends, and whether that frees devices."""
+
+    def __init__(
+        self, client: Client, inventory: Inventory, changed: Callable[[tuple[str, str], bool], None]
+    ) -> None:
+        self._client = client
+        self._inventory = inventory
+        self._changed = changed
+
+    def promise(self, chosen: DeviceChoice) -> None:
+        """Let nobody else have the devices, until ``reserve`` is through."""
+        for claim, allocation in chosen:
+            if claim.allocation is None:
+                self._inventory.promise(claim.key, allocation)
+
+    async def reserve(self, pod: PodInfo, chosen: DeviceChoice) -> bool:
+        """Say whether every claim has its devices now, and is reserved for the pod."""
+        done = True
+        for claim, allocation in chosen:
+            written = await self._settle(pod, claim, allocation) if done else None
+            done = written is not None
+            if written is not None and claim.key in self._inventory.claims:
+                self._inventory.set_claim(claim.key, project_claim(written))
+            if claim.allocation is None:
+                self._inventory.withdraw(claim.key)
+                self._changed(claim.key, not done)
+        return done
+
+    async def _settle(self, pod: PodInfo, claim: DeviceClaim, allocation: Object) -> Object | None:
+        while True:
+            try:
+                return await self._write(pod, claim, allocation)
+            except StatusError as error:
+                if error.code < _UNKNOWN and error.code not in (_CONFLICT, _BUSY):
+                    return None
+            except ActorError:
+                pass
+            await anyio.sleep(_RETRY_S * self._client.actor.random.random())
+
+    async def _write(self, pod: PodInfo, claim: DeviceClaim, allocation: Object) -> Object | None:
+        found = await self._client.get("resourceclaims", claim.key[1], pod.namespace)
+        meta, status = found["metadata"], found["status"]
+        if meta["uid"] != claim.uid or status.get("allocation") not in (
+            claim.allocation,
+            allocation,
+        ):
+            return None
+        consumers, finalizers = status.get("reservedFor", []), meta.get("finalizers", [])
+        if any(each["uid"] == pod.uid for each in consumers):
+            return found
+        if claim.allocation is None and DEVICE_FINALIZER not in finalizers:
+            meta["finalizers"] = [*finalizers, DEVICE_FINALIZER]
+            found = await self._client.update(found)
+        consumers.append({"resource": "pods", "name": pod.name, "uid": pod.uid})
+        status |= {"allocation": allocation, "reservedFor": consumers}
+        return await self._client.update_status({**found, "status": status})
+
+    async def release(self, pod: PodInfo) -> None:
+        """Take back devices that only a pod has which found no node: elsewhere there may be one."""
+        for name, _ in pod.devices:
+            claim = self._inventory.claims.get((pod.namespace, name))
+            if claim is None or claim.terms is None or claim.consumers != (pod.uid,):
+                continue
+            patch = {"metadata": {"resourceVersion": str(claim.revision)}, "status": None}
+            with suppress(StatusError, ActorError):
+                # The view of pods may be behind a binding of the scheduler before this one.
+                if (
+                    "nodeName"
+                    not in (await self._client.get("pods", pod.name, pod.namespace))["spec"]
+                ):
+                    await self._client.patch(
+                        "resourceclaims", name, patch, pod.namespace, subresource="status"
+                    )

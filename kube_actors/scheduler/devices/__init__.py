@@ -1,0 +1,18 @@
+"""Dynamic resource allocation: which devices there are, who has them, and which a claim can get.
+
+Pure. The ``Inventory`` is told changes; ``allocate`` searches one node's devices for all claims of
+a pod together. Source: the API reference of resource.k8s.io/v1, and KEP-4381.
+"""
+
+from kube_actors.scheduler.devices.allocation import Unallocatable, allocate
+from kube_actors.scheduler.devices.inventory import Inventory
+from kube_actors.scheduler.devices.records import DeviceClaim, project_claim, project_slice
+
+__all__ = [
+    "DeviceClaim",
+    "Inventory",
+    "Unallocatable",
+    "allocate",
+    "project_claim",
+    "project_slice",
+]

@@ -1,0 +1,161 @@
+"""Chooses devices for claims: a search that takes back what a later request turns out to need.
+
+Requests are served in their order, each by the first of its choices that leaves a way for the rest.
+The search is bounded, for some claims have more ways than anybody can wait for.
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import combinations
+from typing import Any, NamedTuple
+
+from kube_actors.api import Object
+from kube_actors.api.cel import device_selector
+from kube_actors.scheduler.devices.inventory import Inventory
+from kube_actors.scheduler.devices.records import Device, DeviceClaim
+
+RESULTS_MAX = 32
+REQUESTS_MAX = 256
+STEPS_MAX = 20_000
+"""Devices that one search may look at."""
+_COST_MAX = 10_000
+"""Of one expression for one device."""
+_VERDICTS_MAX = 256
+
+
+class Unallocatable(Exception):
+    """The search could not be made, or not to its end; the text says why."""
+
+
+class _Grant(NamedTuple):
+    """What a request got; ``shared`` are the values that its devices have, by constraint."""
+
+    claim: DeviceClaim
+    request: str
+    choice: Object
+    devices: Sequence[Device]
+    shared: Mapping[int, Any]
+
+
+def allocate(
+    claims: Sequence[DeviceClaim], inventory: Inventory, node: str, labels: Mapping[str, str]
+) -> list[Object] | None:
+    """Return an ``AllocationResult`` for each claim, None if the node has too little for them all.
+
+    Raises ``Unallocatable``.
+    """
+    requests = [(claim, each) for claim in claims for each in claim.asked.get("requests") or ()]
+    if len(requests) > REQUESTS_MAX:
+        raise Unallocatable(f"a pod's claims may have {REQUESTS_MAX} requests in all")
+    grants = _Search(inventory, *inventory.reachable(node, labels)).serve(requests, [])
+    if grants is None:
+        return None
+    return [_result(claim, [g for g in grants if g.claim is claim], inventory) for claim in claims]
+
+
+class _Search:
+    def __init__(self, inventory: Inventory, devices: list[Device], whole: bool) -> None:
+        self._inventory, self._devices, self._whole = inventory, devices, whole
+        self._steps = 0
+
+    def serve(
+        self, requests: list[tuple[DeviceClaim, Object]], grants: list[_Grant]
+    ) -> list[_Grant] | None:
+        if len(grants) == len(requests):
+            return grants
+        claim, request = requests[len(grants)]
+        for choice in request.get("firstAvailable") or (request["exactly"],):
+            name = f"{request['name']}/{choice['name']}" if "name" in choice else request["name"]
+            for grant in self._ways(claim, name, choice, grants):
+                self._steps += len(self._devices) + len(grants)
+                if (found := self.serve(requests, [*grants, grant])) is not None:
+                    return found
+                if self._steps > STEPS_MAX:
+                    raise Unallocatable("timed out trying to allocate devices")
+        return None
+
+    def _ways(
+        self, claim: DeviceClaim, name: str, choice: Object, grants: list[_Grant]
+    ) -> Iterator[_Grant]:
+        """Give every set of devices that one choice could have beside ``grants``."""
+        suited, own = self._suited(name, choice), [g for g in grants if g.claim is claim]
+        count = choice.get("count", len(suited) if self._whole else 0)
+        if not 0 < count <= RESULTS_MAX - sum(len(each.devices) for each in own):
+            return
+        # Who only looks after devices takes them from nobody, and minds nobody who has them.
+        admin = choice.get("adminAccess")
+        others = () if admin else (g for g in grants if not g.choice.get("adminAccess"))
+        given = {device.id for each in (*own, *others) for device in each.devices}
+        bound = {
+            index: each["matchAttribute"]
+            for index, each in enumerate(claim.asked.get("constraints") or ())
+            if _is_about(each, name)
+        }
+        alike: dict[tuple[Any, ...], list[Device]] = {}
+        for device in suited:
+            if device.id not in given and (admin or device.id not in self._inventory.taken):
+                given.add(device.id)
+                alike.setdefault(tuple(map(device.attribute, bound.values())), []).append(device)
+        settled = {index: value for each in own for index, value in each.shared.items()}
+        for values, devices in alike.items():
+            shared = dict(zip(bound, values, strict=True))
+            if all(value and settled.get(at, value) == value for at, value in shared.items()):
+                for some in combinations(devices, count):
+                    yield _Grant(claim, name, choice, some, shared)
+
+    def _suited(self, name: str, choice: Object) -> list[Device]:
+        kind = self._inventory.classes.get(choice["deviceClassName"])
+        if kind is None:
+            raise Unallocatable(
+                f"request {name}: device class {choice['deviceClassName']} does not exist"
+            )
+        suited = self._devices
+        for selector in (*kind.get("selectors", ()), *choice.get("selectors", ())):
+            suited = [each for each in suited if _selects(selector["cel"]["expression"], each)]
+        return suited
+
+
+def _selects(text: str, device: Device) -> bool:
+    if text not in device.verdicts:
+        expression = device_selector(text)
+        if expression.program is None:
+            raise Unallocatable(expression.error)
+        value, _, error = expression.program.evaluate({"device": device.value}, _COST_MAX)
+        if not isinstance(value, bool):
+            raise Unallocatable(f"CEL runtime error: {error or 'the result is no bool'}")
+        if len(device.verdicts) >= _VERDICTS_MAX:
+            device.verdicts.clear()
+        device.verdicts[text] = value
+    return device.verdicts[text]
+
+
+def _is_about(rule: Object, request: str) -> bool:
+    """A constraint or a configuration is about all, or about requests with all their choices."""
+    named = rule.get("requests")
+    return not named or request in named or request.partition("/")[0] in named
+
+
+def _result(claim: DeviceClaim, grants: list[_Grant], inventory: Inventory) -> Object:
+    results, config = [], []
+    place: dict[str, list[Object]] = {}
+    for grant in grants:
+        kept: Object = {
+            key: grant.choice[key] for key in ("adminAccess", "tolerations") if key in grant.choice
+        }
+        for device in grant.devices:
+            named: Object = dict(zip(("driver", "pool", "device"), device.id, strict=True))
+            results.append({"request": grant.request, **named, **kept})
+            for key, wanted in device.place.items():
+                known = place.setdefault(key, [])
+                known += [each for each in wanted if each not in known]
+        of_class = inventory.classes[grant.choice["deviceClassName"]].get("config", ())
+        config += [{"source": "FromClass", "requests": [grant.request], **c} for c in of_class]
+    config += [
+        {"source": "FromClaim", **each}
+        for each in claim.asked.get("config", ())
+        if any(_is_about(each, grant.request) for grant in grants)
+    ]
+    devices = {key: some for key, some in (("results", results), ("config", config)) if some}
+    return {
+        "devices": devices,
+        **({"nodeSelector": {"nodeSelectorTerms": [place]}} if place else {}),
+    }

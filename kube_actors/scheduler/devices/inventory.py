@@ -1,0 +1,92 @@
+"""All devices by where they are, and which of them are taken.
+
+A device is taken from the decision on, like a pod's room: ``promised`` until that is written.
+"""
+
+from collections import Counter
+from collections.abc import Mapping
+from typing import Any
+
+from kube_actors.api import Object
+from kube_actors.scheduler.devices.records import Device, DeviceClaim, DeviceId, Slice
+
+Key = tuple[str, str]
+
+
+class Inventory:
+    """Owned by one scheduler; ``classes`` are the specs of DeviceClasses by their names."""
+
+    def __init__(self) -> None:
+        self.classes: dict[str, Object] = {}
+        self.claims: dict[Key, DeviceClaim] = {}
+        self.promised: dict[Key, Object] = {}
+        self.taken: Counter[DeviceId] = Counter()
+        self._by_node: dict[str, list[Slice]] = {}
+        self._by_pool: dict[tuple[str, str], list[Slice]] = {}
+
+    def set_class(self, old: Object | None, new: Object | None) -> None:
+        """Learn of a DeviceClass, of its change or of its end."""
+        if old is not None:
+            del self.classes[old["metadata"]["name"]]
+        if new is not None:
+            self.classes[new["metadata"]["name"]] = new["spec"]
+
+    def set_slice(self, old: Slice | None, new: Slice | None) -> None:
+        """Learn of a slice, of its change or of its end."""
+        if old is not None:
+            _drop(self._by_node, old.node, old)
+            _drop(self._by_pool, old.pool, old)
+        if new is not None:
+            self._by_node.setdefault(new.node, []).append(new)
+            self._by_pool.setdefault(new.pool, []).append(new)
+
+    def set_claim(self, key: Key, new: DeviceClaim | None) -> None:
+        """Learn of a claim or of its end; the answer to a write may come before the view."""
+        old = self.claims.get(key)
+        if old is not None:
+            if new is not None and new.revision <= old.revision:
+                return
+            self._count(self.claims.pop(key).allocation, -1)
+        if new is not None:
+            self.claims[key] = new
+            self._count(new.allocation, 1)
+
+    def promise(self, key: Key, allocation: Object) -> None:
+        """Let nobody else have these devices."""
+        self.promised[key] = allocation
+        self._count(allocation, 1)
+
+    def withdraw(self, key: Key) -> None:
+        """End a promise: it has been kept, or never will be."""
+        self._count(self.promised.pop(key, None), -1)
+
+    def _count(self, allocation: Object | None, change: int) -> None:
+        for each in allocation["devices"].get("results", ()) if allocation else ():
+            if not each.get("adminAccess"):
+                device = (each["driver"], each["pool"], each["device"])
+                self.taken[device] += change
+                if not self.taken[device]:
+                    del self.taken[device]
+
+    def reachable(self, node: str, labels: Mapping[str, str]) -> tuple[list[Device], bool]:
+        """Return the devices that a node can use, and whether these are all.
+
+        They are not while a driver has published only some slices of a pool's newest generation.
+        """
+        devices: list[Device] = []
+        whole = True
+        for each in (*self._by_node.get(node, ()), *self._by_node.get("", ())):
+            if each.term is None or each.term.matches(labels, node):
+                pool = self._by_pool[each.pool]
+                newest = max(pool, key=lambda part: part.generation)
+                if sum(part.generation == newest.generation for part in pool) != newest.count:
+                    whole = False
+                elif each.generation == newest.generation:
+                    devices += each.devices
+        return devices, whole
+
+
+def _drop(index: dict[Any, list[Slice]], key: Any, gone: Slice) -> None:
+    index[key] = [each for each in index[key] if each.name != gone.name]
+    if not index[key]:
+        del index[key]

@@ -1,0 +1,142 @@
+"""Programs that have a say in where pods run, over HTTP: they filter nodes, score them, and bind.
+
+They are asked about the nodes that the plugins have left. Source: ``k8s.io/kube-scheduler``,
+``extender/v1``. The client is httpx, which comes with the extra ``extenders``.
+"""
+
+from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
+from contextlib import asynccontextmanager, suppress
+from typing import TYPE_CHECKING, Any, TypeVar
+
+import anyio
+import orjson
+
+from kube_actors.api import Object
+from kube_actors.scheduler.plugins import Extender
+
+if TYPE_CHECKING:
+    import httpx
+
+T = TypeVar("T")
+_SCALE = 10
+"""Their scores go to 10, those of plugins to 100."""
+
+
+class ExtenderFailed(Exception):
+    """One did not answer, made no sense, or says that it failed."""
+
+
+class Extenders:
+    """All of them, each with its connections."""
+
+    def __init__(self, clients: "Mapping[Extender, httpx.AsyncClient]") -> None:
+        self._clients = clients
+
+    async def judge(
+        self, pod: Object, scores: dict[str, int], node: Callable[[str], Object | None]
+    ) -> dict[str, str]:
+        """Change ``scores`` by node, and return why each was taken out. Raises ExtenderFailed."""
+        refused: dict[str, str] = {}
+        asked = [each for each in self._clients if each.cares_for(pod)]
+        for extender in (each for each in asked if each.filter_verb and scores):
+            question = _question(extender, pod, scores, node)
+            try:
+                kept, why = await self._ask(extender, extender.filter_verb, question, _filtered)
+            except ExtenderFailed:
+                if extender.ignorable:
+                    continue
+                raise
+            for name in [name for name in scores if name not in kept]:
+                refused[name] = str(why.get(name, "node(s) were filtered out by an extender"))
+                del scores[name]
+        for extender in (each for each in asked if each.prioritize_verb and len(scores) > 1):
+            question = _question(extender, pod, scores, node)
+            # As in kube-scheduler: any node that is left will do.
+            with suppress(ExtenderFailed):
+                given = await self._ask(extender, extender.prioritize_verb, question, _scored)
+                for name in scores:
+                    scores[name] += given.get(name, 0) * extender.weight * _SCALE
+        return refused
+
+    def binder(self, pod: Object) -> Extender | None:
+        """Return who binds this pod in the scheduler's place."""
+        return next((e for e in self._clients if e.bind_verb and e.cares_for(pod)), None)
+
+    async def bind(self, extender: Extender, pod: Object, node_name: str) -> None:
+        """Have it bind a pod. Raises ExtenderFailed; it may have done so all the same."""
+        meta = pod["metadata"]
+        question = {
+            "PodName": meta["name"],
+            "PodNamespace": meta["namespace"],
+            "PodUID": meta["uid"],
+            "Node": node_name,
+        }
+        await self._ask(extender, extender.bind_verb, question, _fields)
+
+    async def _ask(
+        self, extender: Extender, verb: str, question: Object, read: Callable[[Any], T]
+    ) -> T:
+        import httpx
+
+        url = f"{extender.url.rstrip('/')}/{verb}"
+        try:
+            with anyio.fail_after(extender.timeout_s):
+                answer = await self._clients[extender].post(url, content=orjson.dumps(question))
+            if answer.status_code != 200:
+                raise ExtenderFailed(
+                    f"failed {verb} with extender at URL {url}, code {answer.status_code}"
+                )
+            return read(orjson.loads(answer.content))
+        except (httpx.HTTPError, httpx.InvalidURL, OSError) as error:
+            raise ExtenderFailed(f'Post "{url}": {str(error) or "no answer in time"}') from None
+        except (ValueError, KeyError, TypeError, AttributeError) as error:
+            raise ExtenderFailed(f"the answer of {url} makes no sense: {error!r}") from None
+
+
+@asynccontextmanager
+async def open_extenders(extenders: Sequence[Extender]) -> AsyncIterator[Extenders | None]:
+    """Keep connections to them until the block ends; None if there are none."""
+    if not extenders:
+        yield None
+        return
+    import httpx
+
+    options: Object = {
+        "headers": {"Content-Type": "application/json"},
+        "timeout": None,
+        "trust_env": False,
+    }
+    clients = {each: httpx.AsyncClient(verify=each.tls or True, **options) for each in extenders}
+    try:
+        yield Extenders(clients)
+    finally:
+        with anyio.CancelScope(shield=True):
+            for client in clients.values():
+                await client.aclose()
+
+
+def _question(
+    extender: Extender, pod: Object, names: Iterable[str], node: Callable[[str], Object | None]
+) -> Object:
+    if extender.names_only:
+        return {"Pod": pod, "Nodes": None, "NodeNames": list(names)}
+    return {"Pod": pod, "Nodes": {"items": list(filter(None, map(node, names)))}, "NodeNames": None}
+
+
+def _fields(answer: Any) -> Object:
+    """Read fields in any case, as Go does; raises the error that the answer tells of."""
+    fields = {key.lower(): value for key, value in answer.items() if value is not None}
+    if fields.get("error"):
+        raise ExtenderFailed(str(fields["error"]))
+    return fields
+
+
+def _filtered(answer: Any) -> tuple[set[str], Object]:
+    fields = _fields(answer)
+    whole = (each["metadata"]["name"] for each in fields.get("nodes", {}).get("items") or ())
+    why = {**fields.get("failednodes", {}), **fields.get("failedandunresolvablenodes", {})}
+    return set(fields.get("nodenames", whole)), why
+
+
+def _scored(answer: Any) -> dict[str, int]:
+    return {each["host"]: int(each["score"]) for each in map(_fields, answer)}

@@ -1,0 +1,41 @@
+"""Whether a device is one claim's at a time, and a pod has its claims for as long as it may run."""
+
+from kube_actors.simulation.cluster.history import Change, History, Object
+from kube_actors.simulation.cluster.promises import Breaches
+
+CLAIMS, PODS = "resource.k8s.io/resourceclaims", "core/pods"
+
+
+class DevicesExclusive:
+    """``devices-exclusive``."""
+
+    def __init__(self, history: History, breaches: Breaches) -> None:
+        self._history = history
+        self._breaches = breaches
+
+    def __call__(self, change: Change) -> None:
+        if change.resource != CLAIMS:
+            return
+        holders: dict[str, str] = {}
+        served: set[str] = set()
+        for key, claim in self._history.of(CLAIMS).items():
+            served.update(each["uid"] for each in claim["status"].get("reservedFor", ()))
+            for device in _devices(claim):
+                if holders.setdefault(device, key) != key:
+                    self._found(change, f"{device} is given to {holders[device]} and to {key}")
+        for key, pod in self._history.of(PODS).items():
+            runs = "nodeName" in pod["spec"] and pod["status"]["phase"] == "Running"
+            if runs and "resourceClaims" in pod["spec"] and pod["metadata"]["uid"] not in served:
+                self._found(change, f"{key} runs, and no claim is reserved for it")
+
+    def _found(self, change: Change, text: str) -> None:
+        self._breaches.found("devices-exclusive", f"at revision {change.revision} {text}")
+
+
+def _devices(claim: Object) -> list[str]:
+    results = claim["status"].get("allocation", {}).get("devices", {}).get("results", ())
+    return [
+        "{driver}/{pool}/{device}".format_map(each)
+        for each in results
+        if not each.get("adminAccess")
+    ]

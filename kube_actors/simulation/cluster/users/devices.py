@@ -1,0 +1,63 @@
+"""More pods than there are devices, each wanting one for a moment."""
+
+from collections.abc import Iterator
+from contextlib import suppress
+
+import anyio
+
+from kube_actors.actor import ActorError
+from kube_actors.api import StatusError
+from kube_actors.simulation.cluster.clients import NAMESPACE
+from kube_actors.simulation.cluster.history import Object
+from kube_actors.simulation.cluster.workload import pod_template
+from kube_actors.simulation.cluster.world import ClusterWorld
+
+PODS = 5
+GAP_S = 2.0
+
+
+def _offered(nodes: int) -> Iterator[tuple[str, Object, Object]]:
+    request = {"name": "one", "exactly": {"deviceClassName": "any"}}
+    yield "DeviceClass", {"name": "any"}, {}
+    yield (
+        "ResourceClaimTemplate",
+        {"name": "one", "namespace": NAMESPACE},
+        {"spec": {"devices": {"requests": [request]}}},
+    )
+    for name in (f"node-{number}" for number in range(1, nodes + 1)):
+        pool = {"name": name, "resourceSliceCount": 1}
+        yield (
+            "ResourceSlice",
+            {"name": name},
+            {"driver": "example.com", "nodeName": name, "pool": pool, "devices": [{"name": "a"}]},
+        )
+
+
+async def offer_devices(world: ClusterWorld) -> None:
+    """Give each node one device, as its driver would."""
+    for kind, metadata, spec in _offered(world.plan.shape.nodes):
+        await world.cluster.client.create(
+            {"apiVersion": "resource.k8s.io/v1", "kind": kind, "metadata": metadata, "spec": spec}
+        )
+
+
+async def compete_for_devices(world: ClusterWorld) -> None:
+    """Make all pods anew, again and again while there are faults, whether they have run or not."""
+    claims = [{"name": "device", "resourceClaimTemplateName": "one"}]
+    pod = pod_template({}, {"run-s": "0.5"}, restartPolicy="Never", resourceClaims=claims)
+    async with world.client("client/devices") as client:
+        with anyio.move_on_after(world.plan.shape.faults_s):
+            while True:
+                for name in (f"computing-{number}" for number in range(PODS)):
+                    pod["metadata"] |= {"name": name, "namespace": NAMESPACE}
+                    with suppress(StatusError, ActorError):
+                        await client.delete("pods", name, NAMESPACE, grace_period_s=0)
+                    with suppress(StatusError, ActorError):
+                        await client.create({"apiVersion": "v1", "kind": "Pod", **pod})
+                await anyio.sleep(GAP_S)
+
+
+async def devices_are_free(world: ClusterWorld) -> None:
+    """Raise AssertionError until every pod has had its turn, and its claim is gone."""
+    left = list(world.history.of("resource.k8s.io/resourceclaims"))
+    assert not left, f"{left[0]} is still there"

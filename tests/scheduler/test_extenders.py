@@ -1,0 +1,106 @@
+"""A real HTTP server filters, scores and binds for the scheduler, or fails to."""
+
+import threading
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
+from http.server import BaseHTTPRequestHandler, HTTPServer
+from typing import Any
+
+import orjson
+import pytest
+
+from kube_actors import Cluster
+from kube_actors.scheduler import read_scheduler
+from tests.node.whole import condition, container, pod, run
+from tests.polling import until
+
+pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
+
+
+@asynccontextmanager
+async def extended(verbs: dict[str, Callable[[Any], Any]], **more: Any) -> AsyncIterator[Cluster]:
+    class Handler(BaseHTTPRequestHandler):
+        def do_POST(self) -> None:
+            asked = orjson.loads(self.rfile.read(int(self.headers["Content-Length"])))
+            self.wfile.write(b"HTTP/1.0 200 OK\r\n\r\n" + orjson.dumps(verbs[self.path[1:]](asked)))
+
+    with HTTPServer(("127.0.0.1", 0), Handler) as server:
+        threading.Thread(target=server.serve_forever, args=(0.02,)).start()
+        extender = {f"{verb}Verb": verb for verb in verbs} | more
+        extender |= {
+            "urlPrefix": f"http://127.0.0.1:{server.server_port}",
+            "weight": 5,
+            "httpTimeout": "1m",
+        }
+        kind = {
+            "apiVersion": "kubescheduler.config.k8s.io/v1",
+            "kind": "KubeSchedulerConfiguration",
+        }
+        try:
+            scheduler = read_scheduler(orjson.dumps({**kind, "extenders": [extender]}))
+            async with Cluster(
+                1, 4, runtime="simulated", listen=None, scheduler=scheduler
+            ) as cluster:
+                yield cluster
+        finally:
+            server.shutdown()
+
+
+async def test_the_best_of_the_nodes_that_it_leaves_is_taken() -> None:
+    def keep(asked: Any) -> Any:
+        return {
+            "nodes": {
+                "items": [n for n in asked["Nodes"]["items"] if n["metadata"]["name"] != "node-4"]
+            }
+        }
+
+    scores = [{"Host": f"node-{number}", "Score": 2 * number} for number in range(1, 5)]
+    async with extended(
+        {"filter": keep, "prioritize": lambda _: scores}, enableHTTPS=False
+    ) as cluster:
+        for name in "abc":
+            assert (await run(cluster, pod(name)))["spec"]["nodeName"] == "node-3"
+
+
+@pytest.mark.parametrize(
+    ("answer", "said"),
+    [
+        ({"NodeNames": [], "FailedNodes": {"node-1": "too warm"}}, "1 too warm"),
+        ({"Error": "my database is away"}, "my database is away"),
+        ([1], "makes no sense"),
+    ],
+)
+async def test_a_pod_is_told_why_not_and_is_asked_about_again(answer: Any, said: str) -> None:
+    verbs = {"filter": lambda _: answer}
+    async with extended(verbs, nodeCacheCapable=True) as cluster:
+        await cluster.client.create(pod("a"))
+        assert (
+            said
+            in condition(await cluster.wait_for("pod/a", "PodScheduled=False"), "PodScheduled")[
+                "message"
+            ]
+        )
+        verbs["filter"] = lambda asked: {"NodeNames": asked["NodeNames"]}
+        await cluster.wait_for("pod/a", "Ready")
+
+
+async def test_one_that_is_ignorable_keeps_nobody_waiting() -> None:
+    async with extended({"filter": lambda _: {"Error": "no"}}, ignorable=True) as cluster:
+        await run(cluster, pod("a"))
+
+
+async def test_it_binds_the_pods_that_want_a_resource_of_its_own() -> None:
+    asked: list[Any] = []
+    managed = [{"name": "example.com/gpu", "ignoredByScheduler": True}]
+    async with extended(
+        {"bind": lambda each: asked.append(each) or {}}, managedResources=managed
+    ) as cluster:
+        await run(cluster, pod("plain"))
+        await cluster.client.create(
+            pod("a", container(resources={"limits": {"example.com/gpu": "1"}}))
+        )
+        await until(lambda: asked)
+        await cluster.client.bind(
+            "default", asked[0]["PodName"], asked[0]["Node"], uid=asked[0]["PodUID"]
+        )
+        await cluster.wait_for("pod/a", "Ready")
