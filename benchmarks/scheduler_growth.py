@@ -146,7 +146,7 @@ class Decided:
 
     def __init__(self, client: Client) -> None:
         self._bound: dict[str, None] = {}
-        self._refused: dict[str, None] = {}
+        self._decided: dict[str, None] = {}
         self._changed = anyio.Event()
         self.informer = Informer(client, "pods", project=self._project)
         self.informer.subscribe(self._hear)
@@ -162,13 +162,13 @@ class Decided:
         name, bound, refused = new
         if bound:
             self._bound[name] = None
-        elif refused:
-            self._refused[name] = None
+        if bound or refused:
+            self._decided[name] = None
         self._changed.set()
 
     async def wait_for(self, pods: int) -> None:
         """Wait until so many have been decided on."""
-        while len(self._bound | self._refused) < pods:
+        while len(self._decided) < pods:
             self._changed = anyio.Event()
             await self._changed.wait()
 

@@ -235,12 +235,16 @@ class Talk(Protocol):
 class TalkAnswer:
     """A conversation that begins when ``talk`` is entered, which raises ``StatusError``.
 
-    It needs a WebSocket. Who comes without one can still be told, by entering ``look``, what else
-    there would be to refuse; nothing begins then.
+    It needs an upgrade. Who comes without one can still be told, by entering ``look``, what else
+    there would be to refuse; nothing begins then. ``streams`` are those that the client asked for.
+    With ``dial`` it is about a pod's ports, a conversation each; ``ports`` are the query's.
     """
 
     talk: AbstractAsyncContextManager[Talk]
     look: AbstractAsyncContextManager[Talk]
+    streams: tuple[str, ...] = ()
+    dial: Callable[[str], AbstractAsyncContextManager[Talk]] | None = None
+    ports: tuple[int, ...] = ()
     content_type: str = JSON
     warnings: tuple[str, ...] = ()
     headers: tuple[tuple[str, str], ...] = ()

@@ -14,7 +14,8 @@ class OpenSession:
 
     ``command`` runs beside the container's own program; without one it is that program itself.
     Leaving the stream ends a command that still runs. With ``only_look`` nothing is begun, and the
-    stream ends once it is known that the container runs.
+    stream ends once it is known that the container runs. Without a ``container`` it is a TCP
+    connection to the pod's ``port``. ``uid``, if said, tells the pod from others of its name.
     """
 
     namespace: str
@@ -26,6 +27,8 @@ class OpenSession:
     stderr: bool = False
     tty: bool = False
     only_look: bool = False
+    port: int = 0
+    uid: str = ""
 
 
 @message("kubelet.session_opened")

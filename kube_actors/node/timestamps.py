@@ -1,11 +1,17 @@
 """Unix seconds to and from the API's text forms of a moment (RFC 3339, UTC). Pure."""
 
 from datetime import UTC, datetime
+from functools import lru_cache
 
 
 def format_timestamp(moment: float) -> str:
     """``2026-01-01T00:00:00Z``: a metav1.Time."""
-    return datetime.fromtimestamp(int(moment), UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+    return _second(int(moment))
+
+
+@lru_cache(maxsize=64)
+def _second(moment: int) -> str:
+    return datetime.fromtimestamp(moment, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
 def format_micro_timestamp(moment: float) -> str:
@@ -23,5 +29,5 @@ def parse_timestamp(text: str | None) -> float:
     if not text:
         return 0.0
     seconds, _, fraction = text.rstrip("Z").partition(".")
-    moment = datetime.strptime(seconds, "%Y-%m-%dT%H:%M:%S").replace(tzinfo=UTC).timestamp()
+    moment = datetime.fromisoformat(seconds).replace(tzinfo=UTC).timestamp()
     return moment + (float(f"0.{fraction}") if fraction else 0.0)

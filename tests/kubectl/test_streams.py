@@ -9,6 +9,12 @@ from tests.kubectl.terminal import Terminal
 
 pytestmark = pytest.mark.kubectl
 
+
+@pytest.fixture(autouse=True, params=["websocket", "spdy"])
+def protocol(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("KUBECTL_REMOTE_COMMAND_WEBSOCKETS", str(request.param != "spdy").lower())
+
+
 TALKER = """
 apiVersion: v1
 kind: ConfigMap
@@ -158,6 +164,7 @@ def test_files_are_copied_there_and_back(talker: Kubectl, tmp_path: Path) -> Non
     assert (back / "deep" / "bytes").read_bytes() == (there / "deep" / "bytes").read_bytes()
 
 
+@pytest.mark.parametrize("protocol", ["websocket"], indirect=True)
 def test_who_may_connect_is_for_roles_and_policies(talker: Kubectl) -> None:
     talker("create", "role", "reader", "--verb=get", "--resource=pods,pods/exec")
     talker("create", "rolebinding", "reader", "--role=reader", "--user=reader")

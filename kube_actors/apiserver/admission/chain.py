@@ -20,8 +20,7 @@ from kube_actors.apiserver.admission import (
     priority,
     runtime_class,
     service_account,
-    storage_class,
-    storage_protection,
+    storage,
     tolerations,
 )
 from kube_actors.apiserver.admission.node import restrict_create
@@ -100,20 +99,20 @@ def _default_tolerations(admission: Admission, pod: Object) -> None:
 
 
 def _default_storage_class(admission: Admission, claim: Object) -> None:
-    storage_class.admit(admission.cache, claim)
+    storage.default_class(admission.cache, claim)
 
 
 def _claim_resize(admission: Admission, claim: Object) -> None:
     if admission.old is not None:
-        storage_class.admit_growth(admission.cache, admission.kind, claim, admission.old)
+        storage.admit_growth(admission.cache, admission.kind, claim, admission.old)
 
 
 def _claim_protection(_admission: Admission, claim: Object) -> None:
-    storage_protection.admit(storage_protection.CLAIM, claim)
+    storage.protect(storage.CLAIM, claim)
 
 
 def _volume_protection(_admission: Admission, volume: Object) -> None:
-    storage_protection.admit(storage_protection.VOLUME, volume)
+    storage.protect(storage.VOLUME, volume)
 
 
 def _runtime_class(admission: Admission, pod: Object) -> None:

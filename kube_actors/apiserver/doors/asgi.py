@@ -15,11 +15,11 @@ import anyio
 import attrs
 
 from kube_actors.api import errors
-from kube_actors.apiserver.doors.channels import hold
 from kube_actors.apiserver.doors.compression import compressed, takes_gzip
 from kube_actors.apiserver.doors.frames import watch_pieces
 from kube_actors.apiserver.doors.impersonation import impersonated
 from kube_actors.apiserver.doors.relaying import relay
+from kube_actors.apiserver.doors.talks import hold
 from kube_actors.apiserver.doors.traffic import Traffic, Visit
 from kube_actors.apiserver.faults import Injector, RuleBook, Step, cut_short, plan, watched
 from kube_actors.apiserver.http import as_request

@@ -2,7 +2,7 @@
 
 It exists because no stock server offers trio and asyncio, client certificates and back-pressure
 together. It promises that one bad peer never harms another: every limit is explicit, a slow or
-vanished client ends its own connection only. WebSockets are served; HTTP/2, other upgrades and
+vanished client ends its own connection only. WebSockets and other upgrades are served; HTTP/2 and
 lifespan events are not.
 """
 

@@ -22,6 +22,7 @@ from kube_actors.apiserver.http.exchange import ClientGone, Exchange, Message
 from kube_actors.apiserver.http.limits import Limits
 from kube_actors.apiserver.http.parsing import BadRequest, Incoming, RequestReader
 from kube_actors.apiserver.http.response import plain
+from kube_actors.apiserver.http.upgrade import Upgrade
 from kube_actors.apiserver.http.websocket import WebSocket
 
 Scope = dict[str, Any]
@@ -126,11 +127,16 @@ class _Connection:
         self._behind = 0
         self._body_deadline_s = 0.0
         self.started = False
-        exchange: Exchange | WebSocket
+        exchange: Exchange | WebSocket | Upgrade
         try:
-            if request.wants_websocket:
+            if request.upgrade == "websocket" and request.method == "GET":
                 exchange = WebSocket(self, request, self._limits.message_bytes_max)
                 await self._app(self._websocket_scope(request), exchange.receive, exchange.send)
+                return await self._part(exchange)
+            if request.upgrade:
+                exchange, scope = Upgrade(self, request), self._asgi_scope(request)
+                scope["extensions"] = {**scope["extensions"], "upgrade": {"to": request.upgrade}}
+                await self._app(scope, exchange.receive, exchange.send)
                 return await self._part(exchange)
             exchange = Exchange(self, request)
             await self._app(self._asgi_scope(request), exchange.receive, exchange.send)
@@ -156,8 +162,8 @@ class _Connection:
             await self._linger()
         return False
 
-    async def _part(self, socket: WebSocket) -> bool:
-        """End a WebSocket that the application is done with; its peer may read what was said."""
+    async def _part(self, socket: WebSocket | Upgrade) -> bool:
+        """End an upgrade that the application is done with; its peer may read what was said."""
         if not socket.accepted and not socket.finished and not self.gone:
             return await self._fail()
         with anyio.move_on_after(self._limits.lingering_timeout_s):

@@ -43,8 +43,8 @@ class Incoming:
         "method",
         "received",
         "target",
+        "upgrade",
         "version",
-        "wants_websocket",
     )
 
     def __init__(self) -> None:
@@ -60,7 +60,7 @@ class Incoming:
         self.received = 0
         self.keep_alive = True
         self.expects_continue = False
-        self.wants_websocket = False
+        self.upgrade = ""
         # What came behind the head of an upgrade: the other protocol's first bytes.
         self.following = b""
 
@@ -114,8 +114,7 @@ class RequestReader:
         try:
             self._parser.feed_data(data)
         except httptools.HttpParserUpgrade as upgrade:
-            # Upgrades but to WebSockets are not served here: the application answers it as a plain
-            # request, and what follows on the wire is not HTTP.
+            # Whether or not the application accepts it, what follows on the wire is not HTTP.
             self._current.keep_alive = False
             self._current.complete = True
             self._current.following = data[upgrade.args[0] :]
@@ -167,7 +166,7 @@ class RequestReader:
                 self._refuse(501, "only the transfer coding chunked is implemented")
             current.chunked = True
         elif name == b"upgrade":
-            current.wants_websocket = value.lower() == b"websocket"
+            current.upgrade = value.decode("latin-1").lower()
         elif name == b"expect":
             if value.lower() != b"100-continue":
                 self._refuse(417, "only the expectation 100-continue is understood")
@@ -194,8 +193,8 @@ class RequestReader:
             self._refuse(501, "an upgrade with a body is not implemented")
         if len(self.ready) >= self._limits.pipelined_max:
             self._refuse(400, "too many requests were sent before their answers")
-        upgrades = current.method == "GET" and parser.should_upgrade()
-        current.wants_websocket = current.wants_websocket and upgrades
+        if not parser.should_upgrade():
+            current.upgrade = ""
         current.target = _origin_form(current.target)
         current.keep_alive = parser.should_keep_alive()
         self._in_head = False

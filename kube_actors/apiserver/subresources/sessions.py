@@ -1,4 +1,4 @@
-"""pods/exec and pods/attach: the kubelet of the pod's node lets the client talk to a program.
+"""pods/exec, attach and portforward: the pod's kubelet lets the client talk to a program.
 
 This finds out whom to ask, and whether the client may: over a WebSocket the request is a GET, and
 yet it must be allowed to ``create``, as kube-apiserver has it since 1.35.
@@ -33,14 +33,13 @@ from kube_actors.client import (
 )
 
 _STREAMS = ("stdin", "stdout", "stderr", "tty")
+_PORTS_MAX = 127
+"""Each takes two channels, which one byte numbers."""
 _INPUT_S = 30.0
 """A kubelet says much earlier how far a program has read."""
 
 
-def _kind(name: str, *more: str) -> Kind:
-    fields = {each: {"type": "boolean"} for each in _STREAMS}
-    words = {"type": "array", "items": {"type": "string"}}
-    properties = {**fields, "container": {"type": "string"}, **dict.fromkeys(more, words)}
+def _kind(name: str, **properties: Object) -> Kind:
     plural = name.lower()
     schema = {"type": "object", "properties": properties}
     return Kind(
@@ -49,7 +48,10 @@ def _kind(name: str, *more: str) -> Kind:
     )  # fmt: skip
 
 
-_EXEC, _ATTACH = _kind("PodExecOptions", "command"), _kind("PodAttachOptions")
+_OPTIONS = {**{each: {"type": "boolean"} for each in _STREAMS}, "container": {"type": "string"}}
+_EXEC = _kind("PodExecOptions", **_OPTIONS, command={"type": "array", "items": {"type": "string"}})
+_ATTACH = _kind("PodAttachOptions", **_OPTIONS)
+_FORWARD = _kind("PodPortForwardOptions", ports={"type": "array", "items": {"type": "integer"}})
 
 
 async def execute(call: Call) -> TalkAnswer:
@@ -63,12 +65,41 @@ async def attach(call: Call) -> TalkAnswer:
     return await _open(call, _ATTACH, {})
 
 
+async def forward(call: Call) -> TalkAnswer:
+    """Connect to ports of a pod; raises ``StatusError`` 400, 403 or 404."""
+    await _authorize(call)
+    asked = ",".join(call.request.query.all("ports")).replace(",", " ").split()
+    if len(asked) > _PORTS_MAX:
+        raise errors.bad_request(f"at most {_PORTS_MAX} ports can be forwarded by one request")
+    options = await connected(call, _FORWARD, {"ports": [*map(_port, asked)]} if asked else {})
+    ports = tuple(_port(str(each)) for each in (options.get("ports") or ())[:_PORTS_MAX])
+    pod = await find_pod(call)
+    talk = partial(_talk, call.server, kubelet_of(call.name, pod))
+    message = partial(OpenSession, call.namespace, call.name, "", uid=pod["metadata"]["uid"])
+    return TalkAnswer(
+        talk(message(only_look=True)),
+        talk(message(only_look=True)),
+        dial=lambda port: talk(message(stdin=True, stdout=True, port=_port(port))),
+        ports=ports,
+    )
+
+
+def _port(text: str) -> int:
+    if not (text.isdecimal() and len(text) <= 5 and 0 < int(text) < 1 << 16):
+        raise errors.bad_request(f'unable to parse "{text[:20]}" as a port from 1 to 65535')
+    return int(text)
+
+
+async def _authorize(call: Call) -> None:
+    asked = Attributes("create", "", "pods", call.target.subresource, call.namespace, call.name)
+    await call.server.authorizer.authorize(call.user, asked, call.server.read_index.wait)
+
+
 async def _open(call: Call, kind: Kind, options: Object) -> TalkAnswer:
     server, query = call.server, call.request.query
-    subresource = call.target.subresource
-    asked = Attributes("create", "", "pods", subresource, call.namespace, call.name)
-    await server.authorizer.authorize(call.user, asked, server.read_index.wait)
-    options = {**{each: True for each in _STREAMS if query.flag(each)}, **options}
+    await _authorize(call)
+    streams = tuple(each for each in _STREAMS if query.flag(each))
+    options = {**dict.fromkeys(streams, True), **options}
     if query.get("container"):
         options["container"] = query.get("container")
     options = await connected(call, kind, options)
@@ -85,11 +116,12 @@ async def _open(call: Call, kind: Kind, options: Object) -> TalkAnswer:
         pod=call.name,
         container=container,
         command=command,
+        uid=pod["metadata"]["uid"],
         **{each: bool(options.get(each)) for each in _STREAMS},
     )
     kubelet = kubelet_of(call.name, pod)
     look = _talk(server, kubelet, message(only_look=True))
-    return TalkAnswer(_talk(server, kubelet, message()), look)
+    return TalkAnswer(_talk(server, kubelet, message()), look, streams)
 
 
 @asynccontextmanager
@@ -98,7 +130,7 @@ async def _talk(server: Server, kubelet: str, message: OpenSession) -> AsyncIter
         async with server.open_stream(kubelet, message) as stream:
             opened = await anext(stream)
             assert isinstance(opened, SessionOpened)
-            yield KubeletTalk(server, kubelet, stream, opened.number)
+            yield KubeletTalk(server, kubelet, stream, opened.number, message.port)
     except KubeletRefused as error:
         code, reason = (404, "NotFound") if error.reason == "NotFound" else (500, "")
         raise errors.StatusError(code, reason, error.text, None) from error
@@ -112,12 +144,13 @@ class KubeletTalk:
     """One session of a kubelet, as the client's door holds it."""
 
     def __init__(
-        self, server: Server, kubelet: str, stream: AsyncIterator[object], number: int
+        self, server: Server, kubelet: str, stream: AsyncIterator[object], number: int, port: int
     ) -> None:
         self._server = server
         self._kubelet = kubelet
         self._stream = stream
         self._number = number
+        self._port = port
         self._ended = SessionEnded(-1, "the kubelet said nothing of its end")
 
     async def output(self) -> AsyncGenerator[tuple[str, bytes], None]:
@@ -135,6 +168,11 @@ class KubeletTalk:
     def result(self) -> Object:
         """The ``Status`` of remotecommand's error channel, with the exit code as its cause."""
         code, problem = self._ended.exit_code, self._ended.problem
+        if problem and self._port:
+            return {
+                "status": "Failure",
+                "message": f"error forwarding port {self._port}: {problem}",
+            }
         if problem:
             text = f"error executing command in container: {problem}"
             return errors.internal(text).status()

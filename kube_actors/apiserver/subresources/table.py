@@ -26,6 +26,8 @@ _HANDLERS: dict[tuple[str, str], Handler] = {
     ("exec", "get"): sessions.execute,
     ("finalize", "update"): finalize.finalize,
     ("log", "get"): logs.read_log,
+    ("portforward", "create"): sessions.forward,
+    ("portforward", "get"): sessions.forward,
     ("scale", "get"): scale.get_scale,
     ("scale", "update"): scale.update_scale,
     ("scale", "patch"): scale.patch_scale,

@@ -22,7 +22,7 @@ from kube_actors.client import (
     SessionSize,
 )
 from kube_actors.node.pods import PodEntry
-from kube_actors.node.runtimes import ContainerRuntime, ContainerState, LogQuery
+from kube_actors.node.runtimes import ContainerRuntime, ContainerState, LogQuery, SandboxState
 from kube_actors.node.serving.session_server import SessionServer, not_found
 from kube_actors.node.serving.usage import UsageMeter
 
@@ -104,18 +104,32 @@ class LogServer:
         scope.cancel()
 
     def _find_running(self, request: OpenSession) -> str:
-        """Return the id of the container's run. Raises KubeletRefused."""
-        for run in self._runtime.containers(self._entry(request).uid):
+        """Return the id of the container's run, or the pod's address. Raises KubeletRefused."""
+        entry = self._entry(request, request.uid)
+        if not request.container:
+            return self._address(entry)
+        for run in self._runtime.containers(entry.uid):
             if run.name == request.container and run.state is ContainerState.RUNNING:
                 return run.id
         raise not_found(request)
 
-    def _entry(self, request: ReadLog | OpenSession) -> PodEntry:
+    def _address(self, entry: PodEntry) -> str:
+        sandbox = self._runtime.sandbox(entry.uid)
+        # The address of a pod that has ended may be another's by now.
+        if sandbox is None or sandbox.state is not SandboxState.READY:
+            raise KubeletRefused("Internal", f'pod "{entry.name}" is not running')
+        if not self._runtime.uses_files:
+            raise KubeletRefused("Internal", f'pod "{entry.name}" is simulated: it has no ports')
+        return sandbox.ip
+
+    def _entry(self, request: ReadLog | OpenSession, uid: str = "") -> PodEntry:
         entry = next(
             (
                 entry
                 for entry in self._pods.values()
-                if entry.name == request.pod and entry.namespace == request.namespace
+                if entry.name == request.pod
+                and entry.namespace == request.namespace
+                and uid in ("", entry.uid)
             ),
             None,
         )

@@ -1,11 +1,11 @@
-"""The kubelet's part in ``exec`` and ``attach``: it lets apiservers talk to the node's programs.
+"""The kubelet's part in ``exec``, ``attach`` and ``port-forward``: talks with the node's programs.
 
 Who opened a session, and nobody else, may write to it. A session costs its tasks only while it is
 held; when its reader leaves, or the kubelet ends, the command that was begun for it ends as well.
 """
 
 from collections.abc import Callable
-from contextlib import aclosing, suppress
+from contextlib import AbstractAsyncContextManager, aclosing, suppress
 
 import anyio
 from anyio.abc import TaskGroup
@@ -23,6 +23,7 @@ from kube_actors.client import (
     SessionSize,
 )
 from kube_actors.node.runtimes import ContainerRuntime, RuntimeRefused, Session, SessionConfig
+from kube_actors.node.serving.port_session import open_port
 
 SESSIONS_MAX = 256
 ANSWER_S = 5.0
@@ -36,7 +37,7 @@ class _Held:
 
 
 class SessionServer:
-    """``find`` gives the id of the container that is meant; raises KubeletRefused."""
+    """``find`` gives the id of the container, or the pod's address; raises KubeletRefused."""
 
     def __init__(self, runtime: ContainerRuntime, find: Callable[[OpenSession], str]) -> None:
         self._runtime = runtime
@@ -50,12 +51,12 @@ class SessionServer:
         try:
             if len(self._held) >= SESSIONS_MAX:
                 raise KubeletRefused("Internal", f"{SESSIONS_MAX} sessions are open on this node")
-            container_id, config = self._find(request), _config(request)
+            found = self._find(request)
             if request.only_look:
                 await _say(writer, SessionOpened(0))
                 writer.close()
                 return
-            async with self._runtime.open_session(container_id, config) as session:
+            async with self._open(found, request) as session:
                 await self._hold(session, delivery, request)
         except RuntimeRefused as refusal:
             if refusal.reason == "NotRunning":
@@ -66,6 +67,12 @@ class SessionServer:
         except KubeletRefused as refusal:
             writer.close(refusal)
         writer.close()
+
+    def _open(self, found: str, request: OpenSession) -> AbstractAsyncContextManager[Session]:
+        if not request.container:
+            return open_port(found, request.port)
+        config = SessionConfig(request.command, request.stdin, request.tty)
+        return self._runtime.open_session(found, config)
 
     async def _hold(self, session: Session, delivery: Delivery, request: OpenSession) -> None:
         self._opened += 1
@@ -90,10 +97,6 @@ class SessionServer:
             held.session.resize(message.columns, message.rows)
         else:
             held.tasks.start_soon(_write, held.session, delivery, message)
-
-
-def _config(request: OpenSession) -> SessionConfig:
-    return SessionConfig(request.command, request.stdin, request.tty)
 
 
 async def _say(writer: StreamWriter, *messages: object) -> None:

@@ -6,7 +6,6 @@ it is given: same seed, same history.
 """
 
 import hashlib
-import heapq
 import random
 from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
 from contextlib import asynccontextmanager
@@ -45,6 +44,7 @@ from kube_actors.node.runtimes.simulated.script import (
     of_init_container,
 )
 from kube_actors.node.runtimes.simulated.session import SimulatedSession, scripted
+from kube_actors.node.timers import Timers
 
 _INF = float("inf")
 KILLED = 137
@@ -91,8 +91,7 @@ class SimulatedRuntime:
         self._pods: dict[str, _Pod] = {}
         self._containers: dict[str, _Container] = {}
         self._images: dict[str, ImageStatus] = {}
-        self._heap: list[tuple[float, int, Callable[[float], None]]] = []
-        self._sequence = 0
+        self._timers, self._now = Timers(), 0.0
         self._followers: dict[str, anyio.Event] = {}
 
     @property
@@ -116,7 +115,7 @@ class SimulatedRuntime:
         """Forget everything, as a machine does that loses its power."""
         self._pods.clear()
         self._containers.clear()
-        self._heap.clear()
+        self._timers = Timers()
 
     def shortcoming(self) -> str:
         """Nothing: a script can do all that it says."""
@@ -128,13 +127,12 @@ class SimulatedRuntime:
 
     def next_due(self) -> float:
         """When the first of all scripted changes happens (unix seconds, inf: none)."""
-        return self._heap[0][0] if self._heap else _INF
+        return self._timers.due_at
 
     def advance(self, now: float) -> None:
         """Let scripted changes happen in the order of their times, then of their planning."""
-        while self._heap and self._heap[0][0] <= now:
-            _, _, happen = heapq.heappop(self._heap)
-            happen(now)
+        self._now = now
+        self._timers.fire(now)
 
     # Facts
 
@@ -361,16 +359,13 @@ class SimulatedRuntime:
         self._changed(container.status.pod_uid)
 
     def _for_image(self, image: str) -> Script:
-        if not self._by_image:
-            return self._script
         return self._by_image.get(image) or self._by_image.get(split_name(image)[0], self._script)
 
     def _after(self, delay_s: float, now: float, happen: Callable[[float], None]) -> None:
         if delay_s <= 0:
             happen(now)
         else:
-            self._sequence += 1
-            heapq.heappush(self._heap, (now + delay_s, self._sequence, happen))
+            self._timers.at(now + delay_s, lambda: happen(self._now))
 
     def _exit(
         self, container: _Container, code: int, now: float, reason: str = "", message: str = ""

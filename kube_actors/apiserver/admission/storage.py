@@ -1,13 +1,14 @@
-"""What classes mean to claims: one is the default, and some let them grow."""
+"""Claims and volumes: the default class, which may grow, and that none goes while it is used."""
 
 from kube_actors.api import Kind, Object, errors
 from kube_actors.api.storage import size_of
 from kube_actors.apiserver.cache import WatchCache
 
+CLAIM, VOLUME = "kubernetes.io/pvc-protection", "kubernetes.io/pv-protection"
 _DEFAULT = "storageclass.kubernetes.io/is-default-class"
 
 
-def admit(cache: WatchCache, claim: Object) -> None:
+def default_class(cache: WatchCache, claim: Object) -> None:
     """Name the class that is annotated as the default, the first by name; a claim that names one,
     also "", keeps it.
     """
@@ -34,3 +35,10 @@ def admit_growth(cache: WatchCache, kind: Kind, claim: Object, old: Object) -> N
             "the pvc must support resize"
         )
         raise errors.forbidden(kind, old["metadata"]["name"], text)
+
+
+def protect(finalizer: str, obj: Object) -> None:
+    """Add StorageObjectInUseProtection's finalizer, which a controller takes away in due time."""
+    finalizers = obj["metadata"].get("finalizers") or []
+    if finalizer not in finalizers:
+        obj["metadata"]["finalizers"] = [*finalizers, finalizer]

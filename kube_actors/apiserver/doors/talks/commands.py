@@ -1,0 +1,95 @@
+"""Talking to a program, in the way of Kubernetes' remotecommand, versions 4 and 5.
+
+Source: client-go's ``tools/remotecommand``, and KEP 4006.
+"""
+
+from collections.abc import Mapping
+from contextlib import aclosing
+
+import anyio
+import orjson
+from anyio.abc import TaskGroup
+
+from kube_actors.api import Object, errors
+from kube_actors.apiserver.doors.talks.line import Lane, Line
+from kube_actors.apiserver.doors.talks.multiplexing import OPENING_S, Channels, Stream, Streams
+from kube_actors.apiserver.request import Talk, TalkAnswer
+
+_CHANNELS = ("stdin", "stdout", "stderr", "error", "resize")
+_SIZE_BYTES_MAX = 256
+
+
+async def by_channels(line: Line, tasks: TaskGroup, _: TalkAnswer, talk: Talk) -> None:
+    """Carry a conversation over a WebSocket, to its end."""
+    channels = Channels(line, len(_CHANNELS))
+    lanes = dict(zip(_CHANNELS, channels.lanes, strict=True))
+    tasks.start_soon(channels.listen)
+    # Clients take the first message, whatever it is, for the sign that all is connected.
+    await lanes["stdout"].say(b"")
+    await lanes["error"].say(orjson.dumps(await converse(talk, lanes)))
+
+
+async def by_streams(line: Line, tasks: TaskGroup, answer: TalkAnswer, talk: Talk) -> None:
+    """Carry it over SPDY, once the client has opened all that it asked for."""
+    streams, complete = Streams(line), anyio.Event()
+    wanted = {"error", *answer.streams}
+    if "tty" in wanted:
+        wanted = wanted - {"tty", "stderr"} | {"resize"}
+    lanes: dict[str, Stream] = {}
+
+    def accepted(stream: Stream) -> None:
+        if stream.role not in wanted or lanes.setdefault(stream.role, stream) is not stream:
+            stream.deafen()
+        if lanes.keys() == wanted:
+            complete.set()
+
+    tasks.start_soon(streams.listen, accepted)
+    with anyio.move_on_after(OPENING_S):
+        await complete.wait()
+    if complete.is_set():
+        await lanes["error"].say(orjson.dumps(await converse(talk, lanes)))
+        await streams.end(*lanes.values())
+
+
+async def converse(talk: Talk, lanes: Mapping[str, Lane]) -> Object:
+    """Carry everything between lanes and a program; return the ``Status`` of its end."""
+    async with anyio.create_task_group() as tasks:
+        for name, lane in lanes.items():
+            if name in ("stdin", "resize"):
+                tasks.start_soon(_type if name == "stdin" else _resize, talk, lane)
+            elif lane is not lanes.get("stdin"):
+                lane.deafen()
+        status = await _told(talk, lanes)
+        tasks.cancel_scope.cancel()
+    return status
+
+
+async def _told(talk: Talk, lanes: Mapping[str, Lane]) -> Object:
+    try:
+        async with aclosing(talk.output()) as output:
+            async for stream, data in output:
+                if stream in lanes:
+                    await lanes[stream].say(data)
+    except errors.StatusError as error:
+        return error.status()
+    return talk.result
+
+
+async def _type(talk: Talk, lane: Lane) -> None:
+    async for data in lane:
+        await talk.write(data)
+    await talk.end_input()
+
+
+async def _resize(talk: Talk, lane: Lane) -> None:
+    """Read ``{"Width": 80, "Height": 24}``, however it is cut; nonsense changes nothing."""
+    rest = b""
+    async for data in lane:
+        said, _, rest = (rest + data)[-_SIZE_BYTES_MAX:].rpartition(b"}")
+        try:
+            size = orjson.loads(said[said.rfind(b"{") :] + b"}")
+            found = size["Width"], size["Height"]
+        except (ValueError, KeyError, TypeError):
+            continue
+        if all(isinstance(each, int) and 0 <= each < 1 << 16 for each in found):
+            talk.resize(*found)

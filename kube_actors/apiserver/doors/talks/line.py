@@ -1,0 +1,112 @@
+"""An upgraded connection, a WebSocket or bare, and the lanes that it is divided into."""
+
+from collections import deque
+from collections.abc import Awaitable, Callable
+from typing import Any
+
+import anyio
+
+Message = dict[str, Any]
+Scope = dict[str, Any]
+Receive = Callable[[], Awaitable[Message]]
+Send = Callable[[Message], Awaitable[None]]
+
+IDLE_S = 4 * 3600.0
+"""How long nobody need say anything, as long as a kubelet's ``streamingConnectionIdleTimeout``."""
+AHEAD_BYTES_MAX = 2 << 20
+"""What a client may send before programs read it; its pings are heard meanwhile."""
+_PIECE_BYTES = 64
+"""What it costs to keep a piece, beside its bytes."""
+
+
+class Line:
+    """``scope`` is cancelled when the client is gone or idle; ``kind`` begins ASGI's types."""
+
+    def __init__(self, kind: str, receive: Receive, send: Send, scope: anyio.CancelScope) -> None:
+        self._kind, self._receive, self._send, self._scope = kind, receive, send, scope
+        self._ahead = 0
+        self._room = anyio.Event()
+        self._used()
+
+    def _used(self) -> None:
+        deadline = anyio.current_time() + IDLE_S
+        # Moving a deadline costs more than a message.
+        if abs(deadline - self._scope.deadline) > 1:
+            self._scope.deadline = deadline
+
+    async def say(self, data: bytes) -> None:
+        """Send one message, as fast as the client reads."""
+        self._used()
+        try:
+            await self._send({"type": f"{self._kind}.send", "bytes": data})
+        except OSError:
+            await self.hang_up()
+
+    async def hear(self) -> bytes:
+        """Return the next message, once the lanes have room for it."""
+        while self._ahead > AHEAD_BYTES_MAX:
+            self._room = anyio.Event()
+            await self._room.wait()
+        try:
+            message = await self._receive()
+        except OSError:
+            message = {}
+        if message.get("type") != f"{self._kind}.receive":
+            await self.hang_up()
+        self._used()
+        return message.get("bytes") or (message.get("text") or "").encode()
+
+    async def hang_up(self) -> None:
+        """End all that is done for this client, the caller too."""
+        self._scope.cancel()
+        await anyio.sleep_forever()
+
+    def count(self, size: int) -> None:
+        """Note that so many more bytes wait in a lane, or fewer."""
+        self._ahead += size
+        if self._ahead <= AHEAD_BYTES_MAX:
+            self._room.set()
+
+
+class Lane:
+    """A channel or a stream: iterate to hear it. ``frame`` makes a message of bytes for it."""
+
+    def __init__(self, line: Line, frame: Callable[[bytes], bytes]) -> None:
+        self._line, self._frame = line, frame
+        self._pieces: deque[bytes] = deque()
+        self._news = anyio.Event()
+        self._ended = False
+
+    async def say(self, data: bytes) -> None:
+        """Send bytes to the client."""
+        await self._line.say(self._frame(data))
+
+    def put(self, data: bytes, *, last: bool = False) -> None:
+        """Keep what the client said; what comes after the ``last`` is dropped."""
+        if data and not self._ended:
+            self._pieces.append(data)
+            self._line.count(len(data) + _PIECE_BYTES)
+        self._ended |= last
+        self._news.set()
+
+    def deafen(self) -> None:
+        """Drop what waits and what will come: nobody reads it."""
+        self.put(b"", last=True)
+        while self._pieces:
+            self._take()
+
+    def _take(self) -> bytes:
+        data = self._pieces.popleft()
+        self._line.count(-len(data) - _PIECE_BYTES)
+        return data
+
+    def __aiter__(self) -> "Lane":
+        return self
+
+    async def __anext__(self) -> bytes:
+        while not self._pieces:
+            if self._ended:
+                raise StopAsyncIteration
+            self._news = anyio.Event()
+            await self._news.wait()
+        return self._take()

@@ -1,0 +1,85 @@
+"""The two ways in which clients divide a line: numbered channels, and the streams of SPDY."""
+
+from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
+from operator import add
+
+import anyio
+from anyio.lowlevel import checkpoint
+
+from kube_actors.apiserver.doors.talks import spdy
+from kube_actors.apiserver.doors.talks.line import Lane, Line
+
+STREAMS_MAX = 512
+OPENING_S = 30.0
+"""How long a client may take to open the streams that belong together, as with a kubelet."""
+_CLOSE = 255
+
+
+class Channels:
+    """Each message begins with the number of its lane; since version 5 a client can end one."""
+
+    def __init__(self, line: Line, count: int) -> None:
+        self._line = line
+        self.lanes = [Lane(line, partial(add, bytes((number,)))) for number in range(count)]
+
+    async def listen(self) -> None:
+        """Sort what the client says into the lanes, until cancelled."""
+        while True:
+            message = await self._line.hear()
+            if len(message) == 2 and message[0] == _CLOSE and message[1] < len(self.lanes):
+                self.lanes[message[1]].put(b"", last=True)
+            elif message and message[0] < len(self.lanes):
+                self.lanes[message[0]].put(message[1:])
+            await checkpoint()
+
+
+class Stream(Lane):
+    """A lane that the client opened; ``kept`` is cancelled when it gives it up."""
+
+    def __init__(self, line: Line, opened: spdy.Opened) -> None:
+        super().__init__(line, partial(spdy.data_frame, opened.stream))
+        self.number, self.headers = opened.stream, opened.headers
+        self.role = opened.headers.get("streamtype", "")
+        self.kept = anyio.CancelScope()
+
+
+class Streams:
+    """The streams of one SPDY connection, at most ``STREAMS_MAX`` at a time."""
+
+    def __init__(self, line: Line) -> None:
+        self._line = line
+        self._framer = spdy.Framer()
+        self._open: dict[int, Stream] = {}
+
+    async def listen(self, accepted: Callable[[Stream], None]) -> None:
+        """Accept streams and fill them, until cancelled; who talks rubbish is hung up on."""
+        with suppress(spdy.NotSpdy):
+            while True:
+                for event in self._framer.feed(await self._line.hear()):
+                    await self._follow(event, accepted)
+                    await checkpoint()
+        await self._line.hang_up()
+
+    async def _follow(self, event: spdy.Event | None, accepted: Callable[[Stream], None]) -> None:
+        match event:
+            case spdy.Data(number) if number in self._open:
+                self._open[number].put(event.data, last=event.last)
+            case spdy.Opened(number) if number in self._open or len(self._open) >= STREAMS_MAX:
+                await self._line.say(spdy.refusal_frame(number))
+            case spdy.Opened(number):
+                stream = self._open[number] = Stream(self._line, event)
+                await self._line.say(self._framer.reply(number))
+                accepted(stream)
+            case spdy.Reset(number) if number in self._open:
+                self._open[number].deafen()
+                self._open[number].kept.cancel()
+            case spdy.Pinged(answer):
+                await self._line.say(answer)
+
+    async def end(self, *streams: Stream) -> None:
+        """Say that no more comes on these, and forget them."""
+        for stream in streams:
+            self._open.pop(stream.number).deafen()
+        await self._line.say(b"".join(spdy.data_frame(s.number, b"", last=True) for s in streams))

@@ -1,0 +1,155 @@
+"""The frames of SPDY/3.1 that Kubernetes' clients use, as a server reads and writes them. Pure.
+
+Source: "SPDY Protocol, Draft 3.1", section 2. Those clients know no windows and no settings.
+"""
+
+import struct
+import zlib
+from collections.abc import Iterator
+
+from attrs import frozen
+
+CONTROL_BYTES_MAX = 16 << 10
+"""Of a control frame, and of its headers once they are inflated."""
+
+_WORDS = (
+    b"options,head,post,put,delete,trace,accept,accept-charset,accept-encoding,accept-language,acc"
+    b"ept-ranges,age,allow,authorization,cache-control,connection,content-base,content-encoding,co"
+    b"ntent-language,content-length,content-location,content-md5,content-range,content-type,date,e"
+    b"tag,expect,expires,from,host,if-match,if-modified-since,if-none-match,if-range,if-unmodified"
+    b"-since,last-modified,location,max-forwards,pragma,proxy-authenticate,proxy-authorization,ran"
+    b"ge,referer,retry-after,server,te,trailer,transfer-encoding,upgrade,user-agent,vary,via,warni"
+    b"ng,www-authenticate,method,get,status,200 OK,version,HTTP/1.1,url,public,set-cookie,keep-ali"
+    b"ve,origin"
+)
+_PHRASES = (
+    b"10010120120220520630030230330430530630740240540640740840941041141241341441541641750250450520"
+    b"3 Non-Authoritative Information204 No Content301 Moved Permanently400 Bad Request401 Unautho"
+    b"rized403 Forbidden404 Not Found500 Internal Server Error501 Not Implemented503 Service Unava"
+    b"ilableJan Feb Mar Apr May Jun Jul Aug Sept Oct Nov Dec 00:00:00 Mon, Tue, Wed, Thu, Fri, Sat"
+    b", Sun, GMTchunked,text/html,image/png,image/jpg,image/gif,application/xml,application/xhtml+"
+    b"xml,text/plain,text/javascript,publicprivatemax-age=gzip,deflate,sdchcharset=utf-8charset=is"
+    b"o-8859-1,utf-,*,enq=0."
+)
+DICTIONARY = b"".join(len(word).to_bytes(4) + word for word in _WORDS.split(b",")) + _PHRASES
+"""What both ends prime zlib with (section 2.6.10.1)."""
+
+_HEAD = struct.Struct("!II")
+_CONTROL, _VERSION_3 = 0x8000_0000, 0x8003_0000
+_SYN_STREAM, _SYN_REPLY, _RST_STREAM, _PING, _HEADERS = 1, 2, 3, 6, 8
+_FIN, _REFUSED_STREAM = 1 << 24, 3
+
+
+class NotSpdy(ValueError):
+    """What came is no frame; nothing behind it can be understood."""
+
+
+@frozen
+class Opened:
+    """The client begins a stream; the headers' names are in lower case."""
+
+    stream: int
+    headers: dict[str, str]
+
+
+@frozen
+class Data:
+    """A frame's bytes, or as many of them as have come; ``last`` ends the client's side."""
+
+    stream: int
+    data: bytes
+    last: bool
+
+
+@frozen
+class Reset:
+    """The client gives a stream up."""
+
+    stream: int
+
+
+@frozen
+class Pinged:
+    """``answer`` is to be sent back."""
+
+    answer: bytes
+
+
+Event = Opened | Data | Reset | Pinged
+
+
+class Framer:
+    """One per connection: headers are compressed across frames, each way."""
+
+    def __init__(self) -> None:
+        self._buffer = bytearray()
+        self._inflater = zlib.decompressobj(zdict=DICTIONARY)
+        self._deflater = zlib.compressobj(memLevel=1, zdict=DICTIONARY)
+
+    def feed(self, data: bytes) -> Iterator[Event | None]:
+        """Give what the bytes say, None for a frame without meaning here; raises ``NotSpdy``."""
+        buffer = self._buffer
+        buffer += data
+        while len(buffer) >= _HEAD.size:
+            first, second = _HEAD.unpack_from(buffer)
+            length, last = second & (_FIN - 1), bool(second & _FIN)
+            if first & _CONTROL and (first >> 16 != _VERSION_3 >> 16 or length > CONTROL_BYTES_MAX):
+                raise NotSpdy(f"a control frame {first:#x} of {length} bytes")
+            body = bytes(buffer[_HEAD.size : _HEAD.size + length])
+            if len(body) < length:
+                if body and not first & _CONTROL:
+                    # A frame may have 16 MB: what is missing becomes a frame of its own.
+                    buffer[:] = _HEAD.pack(first, second - len(body))
+                    yield Data(first, body, False)
+                return
+            del buffer[: _HEAD.size + length]
+            if not first & _CONTROL:
+                yield Data(first, body, last)
+                continue
+            yield (event := self._control(first & 0xFFFF, body))
+            if last and isinstance(event, Opened):
+                yield Data(event.stream, b"", True)
+
+    def _control(self, kind: int, body: bytes) -> Event | None:
+        stream = int.from_bytes(body[:4]) & ~_CONTROL
+        if kind == _SYN_STREAM:
+            return Opened(stream, self._headers(body[10:]))
+        if kind in (_SYN_REPLY, _HEADERS):
+            # Later headers may refer to these.
+            self._headers(body[4:])
+        if kind == _PING:
+            return Pinged(_control_frame(_PING, body[:4]))
+        return Reset(stream) if kind == _RST_STREAM else None
+
+    def _headers(self, packed: bytes) -> dict[str, str]:
+        try:
+            block = self._inflater.decompress(packed, CONTROL_BYTES_MAX)
+        except zlib.error as error:
+            raise NotSpdy(f"headers: {error}") from None
+        texts, at = [], 4
+        while at < len(block):
+            begin, at = at + 4, at + 4 + int.from_bytes(block[at : at + 4])
+            texts.append(block[begin:at].decode("latin-1"))
+        whole = at == len(block) < CONTROL_BYTES_MAX and not self._inflater.eof
+        if not whole or len(texts) != 2 * int.from_bytes(block[:4]):
+            raise NotSpdy("headers that are too long, or not as long as they say")
+        return {name.lower(): value for name, value in zip(texts[::2], texts[1::2], strict=True)}
+
+    def reply(self, stream: int) -> bytes:
+        """Accept a stream; replies must be sent in the order in which they were made."""
+        no_headers = self._deflater.compress(bytes(4)) + self._deflater.flush(zlib.Z_SYNC_FLUSH)
+        return _control_frame(_SYN_REPLY, stream.to_bytes(4) + no_headers)
+
+
+def data_frame(stream: int, data: bytes, *, last: bool = False) -> bytes:
+    """Frame less than 16 MB; ``last`` ends the server's side."""
+    return _HEAD.pack(stream, len(data) | (_FIN if last else 0)) + data
+
+
+def refusal_frame(stream: int) -> bytes:
+    """Refuse a stream."""
+    return _control_frame(_RST_STREAM, _HEAD.pack(stream, _REFUSED_STREAM))
+
+
+def _control_frame(kind: int, body: bytes) -> bytes:
+    return _HEAD.pack(_VERSION_3 | kind, len(body)) + body

@@ -1,0 +1,54 @@
+"""A request to go on in another protocol than WebSocket (RFC 9110, 7.8); ASGI has no words for it.
+
+Ours: the scope has the extension ``upgrade`` with ``to``. It is a request like any other until the
+application sends ``upgrade.accept`` with ``headers``; then ``upgrade.send`` and ``upgrade.receive``
+carry ``bytes``, until ``http.disconnect``.
+"""
+
+import anyio
+
+from kube_actors.apiserver.http.exchange import Exchange, Message
+from kube_actors.apiserver.http.parsing import Incoming
+from kube_actors.apiserver.http.websocket import Wire
+
+_HEAD = b"HTTP/1.1 101 Switching Protocols\r\nconnection: Upgrade\r\n"
+
+
+class Upgrade:
+    """The connection ends with it, accepted or not."""
+
+    def __init__(self, wire: Wire, request: Incoming) -> None:
+        self._wire = wire
+        self._plain = Exchange(wire, request)
+        self._early = request.following
+        self._writing = anyio.Lock(fast_acquire=True)
+        self.accepted = False
+
+    @property
+    def finished(self) -> bool:
+        """Whether it was answered as a plain request."""
+        return self._plain.finished
+
+    async def receive(self) -> Message:
+        """Give what the peer says next."""
+        if not self.accepted:
+            return await self._plain.receive()
+        data, self._early = self._early or await self._wire.take(), b""
+        return {"type": "upgrade.receive", "bytes": data} if data else {"type": "http.disconnect"}
+
+    async def send(self, message: Message) -> None:
+        """Answer, accept, or say something; raises ``ClientGone``."""
+        if message["type"] == "upgrade.accept":
+            self.accepted = self._wire.started = True
+            lines = b"".join(b"%s: %s\r\n" % each for each in message["headers"])
+            await self._wire.put(_HEAD + lines + b"\r\n")
+        elif message["type"] == "upgrade.send":
+            async with self._writing:
+                await self._wire.put(message["bytes"])
+        else:
+            await self._plain.send(message)
+
+    async def part(self) -> None:
+        """Read on until the peer is gone: closing on unread bytes would take ours from it."""
+        while self.accepted and await self._wire.take():
+            pass

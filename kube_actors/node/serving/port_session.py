@@ -1,0 +1,64 @@
+"""A TCP connection to a pod, held as any talk with a program is: ``kubectl port-forward``."""
+
+from collections.abc import AsyncGenerator
+from contextlib import asynccontextmanager, suppress
+
+import anyio
+from anyio.abc import ByteStream, TaskGroup
+
+from kube_actors.node.runtimes import RuntimeRefused, Session
+
+_CONNECT_S = 3.0
+_PIECE_BYTES = 256 << 10
+
+
+class _Connection:
+    exit_code = 0
+
+    def __init__(self, stream: ByteStream, tasks: TaskGroup) -> None:
+        self._stream, self._tasks = stream, tasks
+        self._sent = anyio.Event()
+        self._sent.set()
+
+    async def output(self) -> AsyncGenerator[tuple[str, bytes], None]:
+        # A reset is this connection's end; told as an error, kubectl would give up all others.
+        with suppress(anyio.EndOfStream, anyio.BrokenResourceError, OSError):
+            while True:
+                yield "stdout", await self._stream.receive(_PIECE_BYTES)
+
+    async def write(self, data: bytes) -> int:
+        await self._sent.wait()
+        self._queue(data)
+        return len(data)
+
+    def end_input(self) -> None:
+        self._queue(b"")
+
+    def _queue(self, data: bytes) -> None:
+        # In a task of its own: of a send that is cancelled nobody knows how far it came.
+        before, self._sent = self._sent, anyio.Event()
+        self._tasks.start_soon(self._send, data, before, self._sent)
+
+    async def _send(self, data: bytes, before: anyio.Event, sent: anyio.Event) -> None:
+        await before.wait()
+        with suppress(anyio.BrokenResourceError, anyio.ClosedResourceError, OSError):
+            await (self._stream.send(data) if data else self._stream.send_eof())
+        sent.set()
+
+    def resize(self, columns: int, rows: int) -> None:
+        pass
+
+
+@asynccontextmanager
+async def open_port(address: str, port: int) -> AsyncGenerator[Session, None]:
+    """Connect; raises RuntimeRefused if nobody listens."""
+    try:
+        with anyio.fail_after(_CONNECT_S):
+            stream = await anyio.connect_tcp(address, port)
+    except OSError as error:
+        why = "timed out" if isinstance(error, TimeoutError) else "connection refused"
+        text = f"dial tcp {address}:{port}: {why}; does it listen on $POD_IP?"
+        raise RuntimeRefused("NotListening", text) from None
+    async with stream, anyio.create_task_group() as tasks:
+        yield _Connection(stream, tasks)
+        tasks.cancel_scope.cancel()
