@@ -90,7 +90,7 @@ def schedule(
     if nowhere is not None:
         return _nowhere(pod, snapshot, nowhere)
     rules = _rules(pod, snapshot)
-    nominated = snapshot.nominated_beside(pod)
+    nominated = snapshot.kept_from(pod)
     question = (profile.name, _likeness(pod, snapshot, bool(rules)), bool(nominated))
     refused: Unschedulable | None = snapshot.recall(question)
     if refused is not None:
@@ -228,7 +228,7 @@ def _totals(
 
 def misfit_of(pod: PodInfo, snapshot: Snapshot, node: NodeState) -> Misfit | None:
     """Ask one node, as it is and as it will be with those for whom its room is kept."""
-    beside = snapshot.nominated_beside(pod).get(node.slot)
+    beside = list(snapshot.nominated_beside(pod, node.info.name))
     if beside:
         with snapshot.imagine(node) as change:
             for other in beside:

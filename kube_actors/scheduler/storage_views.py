@@ -52,15 +52,14 @@ class StorageViews:
         self._changed_claim(*key)
 
     def _on_volume(self, old: Volume | None, new: Volume | None) -> None:
-        if new is None:
-            assert old is not None
-            del self._storage.volumes[old.name]
-            self._storage.promised.pop(old.name, None)
+        volume = new or old
+        assert volume is not None
+        kept = volume.claimed if old is None or old.claimed == volume.claimed else None
+        self._storage.set_volume(volume.name, new)
+        if kept:
+            self._changed_claim(*kept[:2])
         else:
-            self._storage.volumes[new.name] = new
-            if new.claimed:
-                self._storage.promised.pop(new.name, None)
-        self._changed()
+            self._changed()
 
     def _on_class(self, old: StorageClass | None, new: StorageClass | None) -> None:
         if new is None:

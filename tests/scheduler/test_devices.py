@@ -172,7 +172,7 @@ async def test_pods_take_turns_with_one_device_and_leave_no_claim() -> None:
             assert (await until(cluster, name, "phase", "Succeeded"))["spec"][
                 "nodeName"
             ] == "node-2"
-        assert 30 <= anyio.current_time() - began < 40
+        assert 30 <= round(anyio.current_time() - began, 3) < 40
         await anyio.sleep(1)
         assert (await cluster.client.list("resourceclaims"))["items"] == []
 

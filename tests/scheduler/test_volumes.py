@@ -40,7 +40,7 @@ def add_volume(
         here = {"key": HOSTNAME, "operator": "In", "values": [on]}
         spec["nodeAffinity"] = {"required": {"nodeSelectorTerms": [{"matchExpressions": [here]}]}}
     volume = {"metadata": {"name": name, "labels": labels or {}}, "spec": spec}
-    snapshot.storage.volumes[name] = project_volume(volume)
+    snapshot.storage.set_volume(name, project_volume(volume))
     snapshot.changed()
 
 

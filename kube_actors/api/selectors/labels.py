@@ -93,6 +93,11 @@ class LabelSelector:
         return all(each.matches(found) for each in self.requirements)
 
     @property
+    def demands(self) -> list[Requirement]:
+        """Those that only a label with one of their ``values`` meets: what an index can answer."""
+        return [each for each in self.requirements if each.operator in _POSITIVE]
+
+    @property
     def empty(self) -> bool:
         """It restricts nothing."""
         return not self.requirements and not self.nothing

@@ -30,6 +30,11 @@ class Volume:
     revision: str
     attributes_class: str = ""
 
+    @property
+    def kept_for(self) -> str:
+        """``namespace/name`` of the only claim that it can suit, "" if it is free."""
+        return "/".join(self.claimed[:2]) if self.claimed else ""
+
     def suits(self, claim: Claim) -> bool:
         """Say whether a claim could have it, wherever it is.
 

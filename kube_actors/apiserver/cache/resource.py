@@ -9,11 +9,16 @@ from sortedcontainers import SortedDict
 from kube_actors.api import errors
 from kube_actors.apiserver.cache.change import Bookmark, Change, Form
 from kube_actors.apiserver.cache.entry import Entry
+from kube_actors.apiserver.cache.index import Index
 from kube_actors.apiserver.cache.selection import EVERY, Bucket, Selection
 from kube_actors.apiserver.cache.watcher import Watcher
 from kube_actors.apiserver.objects import namespace_prefix, object_key, prefix_end
 
 _ENCODED_KEPT = 128
+_INDEXES_MAX, _INDEXES_ASKED = 8, 3
+_FEW = 32
+"""So many are looked into sooner than an index is kept for them."""
+_BY_NODE = ""
 
 
 class Follower(Protocol):
@@ -50,6 +55,7 @@ class ResourceCache:
         self._watchers: dict[Bucket, dict[Watcher, None]] = {}
         self._watcher_count = 0
         self._followers: list[Follower] = []
+        self._indexes: dict[str, Index] = {}
         self._by_node = kind.plural == "pods" and not kind.group
 
     def __len__(self) -> int:
@@ -77,18 +83,43 @@ class ResourceCache:
         keys = self._entries.irange(start, end, inclusive=(not after, False))
         return map(self._entries.__getitem__, keys)
 
+    def count(self, namespace: str) -> int:
+        """Say how many objects are in a namespace, "" meaning all."""
+        if not namespace:
+            return len(self._entries)
+        start = namespace_prefix(self.kind.group, self.kind.plural, namespace)
+        return int(self._entries.bisect_left(prefix_end(start)) - self._entries.bisect_left(start))
+
     def within(self, selection: Selection) -> list[Entry]:
-        """Return what is now in the namespace, or has the name, that a selection means, in key
-        order; ``choose`` looks inside.
-        """
-        if selection.name and (selection.namespace or not getattr(self.kind, "namespaced", True)):
-            entry = self.get(selection.namespace, selection.name)
+        """Return in key order all that a selection may mean now; ``choose`` looks inside."""
+        by, namespace, value = selection.bucket()
+        if by == "name" and (namespace or not getattr(self.kind, "namespaced", True)):
+            entry = self.get(namespace, value)
             return [entry] if entry is not None else []
-        return list(self.entries(selection.namespace))
+        asked = [(each.key, each.values) for each in selection.labels.demands]
+        if by == "node" and self._by_node:
+            asked.insert(0, (_BY_NODE, (value,)))
+        best, count = None, self.count(selection.namespace)
+        for label, values in asked[:_INDEXES_ASKED]:
+            found = self._index(label).candidates(values, count) if count > _FEW else None
+            if found is not None:
+                best, count = found, len(found)
+        return list(self.entries(selection.namespace)) if best is None else best
+
+    def _index(self, label: str) -> Index:
+        """Find or begin one; that which was not asked for longest makes room."""
+        self._indexes[label] = self._indexes.pop(label, None) or Index(
+            self._entries,
+            lambda entry: entry.node if label == _BY_NODE else entry.labels.get(label),
+        )
+        if len(self._indexes) > _INDEXES_MAX:
+            del self._indexes[next(iter(self._indexes))]
+        return self._indexes[label]
 
     def reset(self, revision: int, entries: SortedDict) -> None:
         """Start over with entries by key; every watcher ends and must list again."""
         self._entries = entries
+        self._indexes.clear()
         self._ring.clear()
         self._ring_bytes = 0
         self.ring_start = revision
@@ -127,6 +158,8 @@ class ResourceCache:
         self.version += 1
         for follower in self._followers:
             follower.changed(change)
+        for index in self._indexes.values():
+            index.changed(change.before, change.after)
         ring = self._ring
         ring.append(change)
         self._ring_bytes += change.size

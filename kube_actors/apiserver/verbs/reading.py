@@ -1,6 +1,7 @@
 """get and list: from the watch cache when it is fresh enough, else from the store's history."""
 
 from collections.abc import Mapping
+from itertools import islice
 
 import attrs
 
@@ -133,10 +134,15 @@ def _is_exact(match: str, version: str, limit: int) -> bool:
 
 
 async def _from_cache(cache: ResourceCache, revision: int, chosen: Selection, limit: int) -> Page:
-    entries = await choose(cache.within(chosen), chosen)
+    remaining = None
+    if limit and chosen.everything and not chosen.name:
+        count = cache.count(chosen.namespace)
+        entries = list(islice(cache.entries(chosen.namespace), min(limit + 1, count)))
+        remaining = count - limit
+    else:
+        entries = await choose(cache.within(chosen), chosen)
     if not limit or len(entries) <= limit:
         return Page(entries, revision)
-    remaining = len(entries) - limit if chosen.everything else None
     return Page(entries[:limit], revision, entries[limit - 1].key + b"\0", remaining)
 
 

@@ -86,7 +86,8 @@ def _gather(view: View, key: str) -> Wanting | Offered | None:
     if asked.volume:
         return Wanting(claim, view.get(VOLUMES, "", asked.volume), (), None)
     storage_class = view.get(CLASSES, "", asked.storage_class) if asked.storage_class else None
-    suiting = [record for record in view.values(VOLUMES) if record.volume.suits(asked)]
+    offered = (*view.indexed(VOLUMES, "kept", key), *view.indexed(VOLUMES, "kept", ""))
+    suiting = [record for record in offered if record.volume.suits(asked)]
     return Wanting(claim, None, suiting, storage_class)
 
 
@@ -285,6 +286,10 @@ def _keys_of_claim(_view: View, old: ClaimRecord | None, new: ClaimRecord | None
     yield from {one.claim.volume: None for one in (old, new) if one and one.claim.volume}
 
 
+def _kept(record: VolumeRecord) -> Iterable[str]:
+    return (record.volume.kept_for,)
+
+
 def _open(record: ClaimRecord) -> Iterable[str]:
     return ("yes",) if record.phase != "Bound" else ()
 
@@ -298,7 +303,7 @@ VOLUME_BINDER: Controller[Wanting | Offered] = Controller(
     account="persistent-volume-binder",
     watches=(
         Watch(CLAIMS, claim_record, _keys_of_claim, indexes={"open": _open}, updated=True),
-        Watch(VOLUMES, volume_record, _keys_of_volume, updated=True),
+        Watch(VOLUMES, volume_record, _keys_of_volume, indexes={"kept": _kept}, updated=True),
         Watch(CLASSES, class_record, _open_claims),
     ),
     gather=_gather,

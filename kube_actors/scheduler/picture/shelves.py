@@ -6,12 +6,10 @@ whoever it means must have. They need to be compared only where they meet, on on
 
 from collections.abc import Iterator
 
-from kube_actors.api.selectors import Operator
 from kube_actors.scheduler.pods import Company, Scope
 
 Shelf = tuple[str, ...]
 
-_ONE_OF = (Operator.IN, Operator.EQUALS, Operator.DOUBLE_EQUALS)
 _OWNER = ""
 
 
@@ -33,7 +31,6 @@ def shelves_of_scope(scope: Scope) -> tuple[Shelf, ...]:
         return ((),)
     if scope.owner:
         return tuple((namespace, _OWNER, scope.owner) for namespace in scope.namespaces)
-    for each in scope.selector.requirements:
-        if each.operator in _ONE_OF:
-            return tuple((n, each.key, value) for n in scope.namespaces for value in each.values)
+    for each in scope.selector.demands:
+        return tuple((n, each.key, value) for n in scope.namespaces for value in each.values)
     return tuple((namespace,) for namespace in scope.namespaces)

@@ -42,7 +42,8 @@ class Snapshot:
         self._where: dict[str, str] = {}
         self._assumed: dict[str, str] = {}
         self._stray: dict[str, dict[str, PodInfo]] = {}
-        self._nominated: dict[str, tuple[PodInfo, str]] = {}
+        self._nominated: dict[str, str] = {}
+        self._nominees: dict[str, dict[str, PodInfo]] = {}
         self._priorities: dict[int, int] = {}
         self._said: dict[object, Any] = {}
         self._said_at = 0
@@ -123,7 +124,7 @@ class Snapshot:
                 self.remove_pod(pod.uid)
             return
         self._assumed.pop(pod.uid, None)
-        self._nominated.pop(pod.uid, None)
+        self._unnominate(pod.uid)
         self._place(pod, pod.node_name)
 
     def assume(self, pod: PodInfo, node_name: str) -> None:
@@ -142,33 +143,41 @@ class Snapshot:
 
     def nominate(self, pod: PodInfo, node_name: str) -> None:
         """Keep room for a pod on the node where it has others make some; "" gives it up."""
+        self._unnominate(pod.uid)
         if node_name:
-            self._nominated[pod.uid] = (pod, node_name)
-        elif self._nominated.pop(pod.uid, None) is None:
-            return
-        self.version += 1
+            self._nominated[pod.uid] = node_name
+            self._nominees.setdefault(node_name, {})[pod.uid] = pod
+            self.version += 1
+
+    def _unnominate(self, uid: str) -> None:
+        if name := self._nominated.pop(uid, ""):
+            del self._nominees[name][uid]
+            if not self._nominees[name]:
+                del self._nominees[name]
+            self.version += 1
 
     def nomination(self, uid: str) -> str:
         """Name the node where room is kept for a pod, "" for none."""
-        known = self._nominated.get(uid)
-        return known[1] if known is not None else ""
+        return self._nominated.get(uid, "")
 
-    def nominated_beside(self, pod: PodInfo) -> dict[int, list[PodInfo]]:
-        """Give by slot those, at least as important as ``pod``, for whom room is kept."""
-        found: dict[int, list[PodInfo]] = {}
-        for other, name in self._nominated.values():
-            if other.priority < pod.priority or other.uid == pod.uid or other.uid in self._where:
-                continue
-            node = self.nodes.get(name)
-            if node is not None:
-                found.setdefault(node.slot, []).append(other)
-        return found
+    def nominated_beside(self, pod: PodInfo, node_name: str) -> Iterator[PodInfo]:
+        """Give those, at least as important as ``pod``, for whom room is kept on a node."""
+        for uid, other in self._nominees.get(node_name, {}).items():
+            if other.priority >= pod.priority and uid != pod.uid and uid not in self._where:
+                yield other
+
+    def kept_from(self, pod: PodInfo) -> set[int]:
+        """Give the slots of the nodes where there are such."""
+        return {
+            self.nodes[name].slot
+            for name in self._nominees
+            if name in self.nodes and any(self.nominated_beside(pod, name))
+        }
 
     def remove_pod(self, uid: str) -> None:
         """Forget a pod, its assumption and its nomination."""
         self._assumed.pop(uid, None)
-        if self._nominated.pop(uid, None) is not None:
-            self.version += 1
+        self._unnominate(uid)
         self._displace(uid)
 
     def node_of(self, uid: str) -> str:

@@ -35,6 +35,18 @@ class Storage:
         self.classes: dict[str, StorageClass] = {}
         self.limits: dict[str, dict[str, int]] = {}
         self.users: dict[Key, int] = {}
+        self._kept: dict[str, dict[str, Volume]] = {}
+
+    def set_volume(self, name: str, new: Volume | None) -> None:
+        """Learn of a volume, of its change, or (None) of its end."""
+        if (old := self.volumes.pop(name, None)) is not None:
+            del self._kept[old.kept_for][name]
+            if not self._kept[old.kept_for]:
+                del self._kept[old.kept_for]
+        if new is not None:
+            self.volumes[name] = self._kept.setdefault(new.kept_for, {})[name] = new
+        if new is None or new.claimed:
+            self.promised.pop(name, None)
 
     def count(self, pod: PodInfo, change: int) -> None:
         """Take in a pod that is on a node now (1) or no more (-1)."""
@@ -51,8 +63,9 @@ class Storage:
         return self.volumes.get(claim.volume) if claim.volume else None
 
     def free_for(self, claim: Claim) -> Iterator[Volume]:
-        """Give the volumes that a claim could have, in the order in which they were heard of."""
+        """Give the volumes that a claim could have."""
         key = (claim.namespace, claim.name)
-        for volume in self.volumes.values():
-            if self.promised.get(volume.name, key) == key and volume.suits(claim):
-                yield volume
+        for kept_for in ("/".join(key), ""):
+            for volume in self._kept.get(kept_for, {}).values():
+                if self.promised.get(volume.name, key) == key and volume.suits(claim):
+                    yield volume

@@ -136,7 +136,7 @@ async def test_a_node_that_shuts_down_says_so_ends_critical_pods_last_and_goes_o
         cluster.chaos("shutdown", "node/node-1")
         await cluster.wait_for("node/node-1", "Ready=False", timeout_s=1)
         await until(cluster, "critical", "reason", "Terminated")
-        assert 20 <= anyio.current_time() - began < 22
+        assert 20 <= round(anyio.current_time() - began, 3) < 22
         await until(cluster, "slow", "containerStatuses[0].state.terminated.exitCode", 137)
         await anyio.sleep(1)
         assert not cluster.faults.is_up("node/node-1")

@@ -1,0 +1,43 @@
+"""Objects by the value of one label or field, for lists that ask for a few of many. Pure.
+
+Writes pay no decoding for it: what has changed is only noted, and filed by who asks next, a step's
+worth at a time. Until then it is among the candidates of every question.
+"""
+
+from collections.abc import Callable, Iterable, Mapping
+
+from kube_actors.apiserver.cache.entry import Entry
+from kube_actors.apiserver.cache.selection import LOOKED_INTO
+
+
+class Index:
+    """``entries`` are the resource's own, by key; ``value_of`` gives None for one that has none."""
+
+    def __init__(
+        self, entries: Mapping[bytes, Entry], value_of: Callable[[Entry], str | None]
+    ) -> None:
+        self._entries, self._value_of = entries, value_of
+        self._unfiled = dict.fromkeys(entries)
+        self._filed: dict[str, dict[bytes, None]] = {}
+
+    def changed(self, before: Entry | None, after: Entry | None) -> None:
+        """Hear of a change."""
+        if before is not None and before.key in self._unfiled:
+            del self._unfiled[before.key]
+        elif before is not None and (value := self._value_of(before)) is not None:
+            del self._filed[value][before.key]
+            if not self._filed[value]:
+                del self._filed[value]
+        if after is not None:
+            self._unfiled[after.key] = None
+
+    def candidates(self, values: Iterable[str], fewer_than: int) -> list[Entry] | None:
+        """Return in key order all that may have one of the values, None if they are too many."""
+        for _ in range(min(LOOKED_INTO, len(self._unfiled))):
+            key, _none = self._unfiled.popitem()
+            if (value := self._value_of(self._entries[key])) is not None:
+                self._filed.setdefault(value, {})[key] = None
+        parts = [self._unfiled, *(self._filed.get(each, {}) for each in dict.fromkeys(values))]
+        if sum(map(len, parts)) >= fewer_than:
+            return None
+        return [self._entries[key] for key in sorted(key for part in parts for key in part)]
