@@ -1,0 +1,49 @@
+"""Schemathesis makes requests from our own OpenAPI documents, fitting ones and others.
+
+None may fail the server, and what succeeds must be what the document says. The seed is fixed.
+"""
+
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from kube_actors.api import BUILTIN
+from kube_actors.testing import BlockingCluster
+
+GROUPS = sorted({f"apis/{k.group}/{k.version}" if k.group else "api/v1" for k in BUILTIN.all()})
+# Watches do not end, and without roles or namespaces there would be little left to ask.
+CONFIG = """
+[parameters]
+"query.watch" = "false"
+"query.dryRun" = "All"
+"path.namespace" = "default"
+"""
+
+
+@pytest.mark.parametrize(
+    ("group", "examples"),
+    [
+        ("apis/coordination.k8s.io/v1", 10),
+        *(pytest.param(group, 20, marks=pytest.mark.soak) for group in GROUPS),
+    ],
+)
+def test_no_request_fails_the_server(group: str, examples: int, tmp_path: Path) -> None:
+    (tmp_path / "schemathesis.toml").write_text(CONFIG)
+    with BlockingCluster(masters=1, nodes=0) as running:
+        command = [
+            str(Path(sys.executable).with_name("schemathesis")),
+            *("run", f"{running.url}/openapi/v3/{group}", f"--url={running.url}"),
+            f"--header=Authorization: Bearer {running.cluster.keys.admin_token}",
+            "--checks=not_a_server_error,response_schema_conformance",
+            "--exclude-path-regex=/watch/",
+            *("--tls-verify=false", "--phases=fuzzing", "--suppress-health-check=all"),
+            *("--seed=1", "--no-shrink", "--request-timeout=60", f"--max-examples={examples}"),
+        ]
+        done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+    generated = re.search(r"(\d+) generated", done.stdout)
+    assert generated is not None
+    assert int(generated[1]) >= examples
