@@ -6,13 +6,16 @@ until an object is as wanted. Failures are those of ``Verbs``.
 
 from collections.abc import Sequence
 from pathlib import Path
+from subprocess import CompletedProcess
 
-from kube_actors.actor import Actor, Address, Metrics
-from kube_actors.api import BUILTIN, Kind, Kinds, Object
+import orjson
+
+from kube_actors.actor import Actor, Address, Blob, Metrics
+from kube_actors.api import BUILTIN, Kind, Kinds, Object, from_status
 from kube_actors.client.apply import apply_all
 from kube_actors.client.conditions import Predicate
 from kube_actors.client.door import Door, status_of
-from kube_actors.client.messages import ApiRequest
+from kube_actors.client.messages import ApiRefused, ApiRequest, ApiResponse
 from kube_actors.client.paths import object_path
 from kube_actors.client.verbs import Verbs, delete_options, query_of
 from kube_actors.client.waiting import wait_for
@@ -103,6 +106,40 @@ class Client(Verbs):
         if response.status >= 400:
             raise status_of(response)
         return bytes(response.body).decode(errors="replace")
+
+    async def exec(
+        self,
+        namespace: str,
+        pod: str,
+        command: Sequence[str],
+        *,
+        container: str = "",
+        stdin: bytes = b"",
+    ) -> CompletedProcess[bytes]:
+        """Run a command in a container, to its end or until cancelled; it is never tried twice.
+
+        An exit code is no error. Raises ``StatusError`` if it cannot be run or its node is lost,
+        TypeError for a command that is one text.
+        """
+        if isinstance(command, str):
+            raise TypeError(f"a command is a list of words, as in {['sh', '-c', command]}")
+        # A read may be repeated: it finds a server that answers.
+        await self.get("pods", pod, namespace)
+        query = query_of(container=container, stdin=bool(stdin), stdout=True, stderr=True)
+        query += tuple(("command", word) for word in command)
+        path = object_path(BUILTIN.find("pods"), namespace, pod, "exec")
+        request = self.door.signed(ApiRequest("GET", path, query, body=Blob(stdin)))
+        try:
+            async with self.actor.stream(self.door.apiserver, request) as stream:
+                *said, end = [item async for item in stream]
+        except ApiRefused as refusal:
+            raise status_of(ApiResponse(refusal.status, refusal.body)) from None
+        status = orjson.loads(end.body)
+        if "code" in status:
+            raise from_status(status, status["code"])
+        code = 0 if status["status"] == "Success" else status["details"]["causes"][0]["message"]
+        outputs = (b"".join(s.data for s in said if s.stream == n) for n in ("stdout", "stderr"))
+        return CompletedProcess(command, int(code), *outputs)
 
     async def apply(
         self,

@@ -1,11 +1,14 @@
 """The channel door: ``ApiRequest`` in, ``ApiResponse`` or batches of watch events out."""
 
 import math
+from contextlib import suppress
 
 import anyio
+import orjson
 
 from kube_actors.actor import Actor, Blob, Delivery, StreamWriter
 from kube_actors.api import errors
+from kube_actors.apiserver.doors.talks import told
 from kube_actors.apiserver.pipeline import handle
 from kube_actors.apiserver.request import (
     ANONYMOUS,
@@ -22,7 +25,14 @@ from kube_actors.apiserver.request import (
     answer_error,
 )
 from kube_actors.apiserver.server import Server
-from kube_actors.client import ApiRefused, ApiRequest, ApiResponse, LogChunk, WatchBatch
+from kube_actors.client import (
+    ApiRefused,
+    ApiRequest,
+    ApiResponse,
+    LogChunk,
+    SessionOutput,
+    WatchBatch,
+)
 
 NODE_USER_PREFIX = "system:node:"
 PROXY_USER = "system:kube-proxy"
@@ -38,8 +48,10 @@ _PROGRAMS = {
 }
 _SWEEP_S = 5.0
 _BUSY = errors.too_many_requests("the apiserver has too many requests in flight")
-_HTTP_ONLY = errors.bad_request("connections to pods, services and nodes are made over HTTP")
-_NOT_A_CALL = errors.bad_request("a watch or a log is opened as a stream, not as a call")
+_HTTP_ONLY = errors.bad_request(
+    "connections to ports of pods, services and nodes are made over HTTP"
+)
+_NOT_A_CALL = errors.bad_request("a watch, a log or a command is opened as a stream, not as a call")
 
 
 class Door:
@@ -81,6 +93,7 @@ class Door:
             answer = await self._handle(delivery)
             if isinstance(answer, WatchAnswer):
                 answer.end()
+            if isinstance(answer, WatchAnswer | TalkAnswer):
                 answer = answer_error(_NOT_A_CALL)
             if isinstance(answer, StreamAnswer):
                 answer = await _whole(answer)
@@ -88,14 +101,14 @@ class Door:
         finally:
             self._in_flight -= 1
 
-    async def _handle(self, delivery: Delivery) -> Answer | StreamAnswer | WatchAnswer:
+    async def _handle(self, delivery: Delivery) -> Answer | StreamAnswer | WatchAnswer | TalkAnswer:
         message, node_of = delivery.message, self._server.config.node_of
         node = node_of(delivery.source) if node_of is not None else ""
         if node and not _is_of_node(message, node):
             detail = f"{delivery.source} acts for the node {node}, not as {message.user!r}"
             return answer_error(errors.forbidden(None, "", detail))
         answer = await handle(self._server, to_request(message, delivery.source))
-        if isinstance(answer, TalkAnswer | ProxyAnswer):
+        if isinstance(answer, ProxyAnswer) or (isinstance(answer, TalkAnswer) and answer.dial):
             return answer_error(_HTTP_ONLY)
         # A message is whole.
         return await answer.whole() if isinstance(answer, PiecesAnswer) else answer
@@ -115,9 +128,14 @@ class Door:
                 self._streams[ticket] = (delivery, scope)
                 if isinstance(answer, WatchAnswer):
                     await _pump(answer, writer)
+                elif isinstance(answer, TalkAnswer):
+                    await _run(answer, delivery)
                 else:
                     await _copy(answer, writer)
             writer.close()
+        except errors.StatusError as error:
+            refusal = answer_error(error)
+            writer.close(ApiRefused(refusal.status, Blob(refusal.body)))
         except anyio.BrokenResourceError:
             pass
         finally:
@@ -132,15 +150,32 @@ async def _pump(answer: WatchAnswer, writer: StreamWriter) -> None:
 
 
 async def _copy(answer: StreamAnswer, writer: StreamWriter) -> None:
-    try:
-        async with answer.chunks as chunks:
-            async for chunk in chunks:
-                await writer.send(LogChunk(Blob(chunk)))
-    except errors.StatusError as error:
-        refusal = answer_error(error)
-        writer.close(ApiRefused(refusal.status, Blob(refusal.body)))
-    else:
-        writer.close()
+    async with answer.chunks as chunks:
+        async for chunk in chunks:
+            await writer.send(LogChunk(Blob(chunk)))
+
+
+async def _run(answer: TalkAnswer, delivery: Delivery) -> None:
+    """The request's body is the program's input; its output is followed by its ``Status``."""
+
+    async def feed() -> None:
+        await talk.write(delivery.message.body)
+        await talk.end_input()
+
+    async def tell() -> None:
+        writer = delivery.open()
+        with suppress(anyio.BrokenResourceError):
+            status = await told(
+                talk, lambda name, data: writer.send(SessionOutput(name, Blob(data)))
+            )
+            await writer.send(ApiResponse(200, Blob(orjson.dumps(status))))
+        tasks.cancel_scope.cancel()
+
+    async with answer.talk as talk, anyio.create_task_group() as tasks:
+        tasks.start_soon(feed)
+        tasks.start_soon(tell)
+        await delivery.wait_cancelled()
+        tasks.cancel_scope.cancel()
 
 
 async def _whole(answer: StreamAnswer) -> Answer:

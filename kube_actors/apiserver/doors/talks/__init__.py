@@ -4,6 +4,7 @@ Neither end runs ahead of the other by more than a bound, and a client that leav
 was begun for it.
 """
 
+from kube_actors.apiserver.doors.talks.commands import told
 from kube_actors.apiserver.doors.talks.negotiation import hold
 
-__all__ = ["hold"]
+__all__ = ["hold", "told"]

@@ -3,7 +3,7 @@
 Source: client-go's ``tools/remotecommand``, and KEP 4006.
 """
 
-from collections.abc import Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from contextlib import aclosing
 
 import anyio
@@ -53,23 +53,28 @@ async def by_streams(line: Line, tasks: TaskGroup, answer: TalkAnswer, talk: Tal
 
 async def converse(talk: Talk, lanes: Mapping[str, Lane]) -> Object:
     """Carry everything between lanes and a program; return the ``Status`` of its end."""
+
+    async def say(stream: str, data: bytes) -> None:
+        if stream in lanes:
+            await lanes[stream].say(data)
+
     async with anyio.create_task_group() as tasks:
         for name, lane in lanes.items():
             if name in ("stdin", "resize"):
                 tasks.start_soon(_type if name == "stdin" else _resize, talk, lane)
             elif lane is not lanes.get("stdin"):
                 lane.deafen()
-        status = await _told(talk, lanes)
+        status = await told(talk, say)
         tasks.cancel_scope.cancel()
     return status
 
 
-async def _told(talk: Talk, lanes: Mapping[str, Lane]) -> Object:
+async def told(talk: Talk, say: Callable[[str, bytes], Awaitable[None]]) -> Object:
+    """Pass on all output, and return the ``Status`` of the end."""
     try:
         async with aclosing(talk.output()) as output:
             async for stream, data in output:
-                if stream in lanes:
-                    await lanes[stream].say(data)
+                await say(stream, data)
     except errors.StatusError as error:
         return error.status()
     return talk.result

@@ -15,6 +15,7 @@ IDLE_S = 4 * 3600.0
 """How long nobody need say anything, as long as a kubelet's ``streamingConnectionIdleTimeout``."""
 AHEAD_BYTES_MAX = 2 << 20
 """What a client may send before programs read it; its pings are heard meanwhile."""
+_JOINED_BYTES, _JOINED_MAX = 256 << 10, 256
 _PIECE_BYTES = 64
 """What it costs to keep a piece, beside its bytes."""
 
@@ -109,4 +110,10 @@ class Lane:
                 raise StopAsyncIteration
             self._news = anyio.Event()
             await self._news.wait()
-        return self._take()
+        # What has piled up goes on in one piece: each costs a call to the kubelet.
+        taken = [self._take()]
+        size = len(taken[0])
+        while self._pieces and size < _JOINED_BYTES and len(taken) < _JOINED_MAX:
+            taken.append(self._take())
+            size += len(taken[-1])
+        return b"".join(taken)

@@ -1,0 +1,45 @@
+"""``Client.exec``: commands in real containers and in simulated ones, without any socket."""
+
+import anyio
+import pytest
+
+from kube_actors import Cluster
+from kube_actors.api import StatusError
+from tests.node.whole import cluster_of, container, pod, run
+
+pytestmark = pytest.mark.anyio
+
+
+@pytest.mark.real_time
+async def test_a_command_reads_writes_and_ends_by_itself_or_with_its_caller() -> None:
+    async with Cluster(masters=1, nodes=1, listen=None) as cluster:
+        await run(cluster, pod("a", container(command=["sleep", "1000"])))
+
+        async def shell(script: str, stdin: bytes = b"") -> tuple[int, bytes, bytes]:
+            done = await cluster.client.exec("default", "a", ["sh", "-c", script], stdin=stdin)
+            return done.returncode, done.stdout, done.stderr
+
+        much = bytes(range(256)) * 4096
+        assert await shell("cat; echo no >&2; exit 3", much) == (3, much, b"no\n")
+        with pytest.raises(StatusError, match="executable file not found"):
+            await cluster.client.exec("default", "a", ["nothere"])
+        await shell("mkfifo $HOME/begun")
+        async with anyio.create_task_group() as tasks:
+            tasks.start_soon(shell, "flock $HOME/held sh -c 'echo > $HOME/begun; sleep 1000'")
+            assert await shell("cat $HOME/begun") == (0, b"\n", b"")
+            tasks.cancel_scope.cancel()
+        assert await shell("flock -w 60 $HOME/held true") == (0, b"", b"")
+
+
+async def test_a_simulated_pod_answers_by_its_script_and_refusals_are_the_apis() -> None:
+    async with cluster_of() as cluster:
+        await run(cluster, pod("a", script={"exec-output": "hi", "exec-exit-code": "2"}))
+        done = await cluster.client.exec("default", "a", ["anything"])
+        assert (done.returncode, done.stdout.strip()) == (2, b"hi")
+        with pytest.raises(StatusError, match="container x is not valid"):
+            await cluster.client.exec("default", "a", ["ls"], container="x")
+        with pytest.raises(TypeError, match="list of words"):
+            await cluster.client.exec("default", "a", "ls -l")
+        cluster.chaos("kill", "node/node-1")
+        with pytest.raises(StatusError, match="error dialing backend"):
+            await cluster.client.exec("default", "a", ["ls"])
