@@ -11,11 +11,11 @@ from kube_actors.cli.default_directory import kubeconfig_option
 
 _VERBS = {
     "kill": "End it as without power; it stays down until `revive` or `heal`.",
-    "shutdown": "Have a node end its pods in good order and go off; it stays down.",
     "revive": "Start again what was killed, with nothing but what it had stored.",
     "crash": "End it as by an exception: its supervisor starts it again.",
     "pause": "Hold all it receives and sends, as SIGSTOP does.",
     "resume": "Let what was paused go on.",
+    "shutdown": "Have a node end its pods in good order and go off; it stays down.",
     "partition": "Cut A from B, or A from everything; a group is written A,B.",
     "heal": "Mend all: links, what is paused, what was killed, and rules of `chaos api`.",
 }

@@ -3,6 +3,19 @@
 Every default is a function from an object to an object that shares what did not change.
 """
 
+from kube_actors.api.defaults.flow_control import (
+    AUTO_UPDATE,
+    EXEMPT,
+    MANDATORY,
+    flow_control_objects,
+)
 from kube_actors.api.defaults.rules import apply_defaults, default_status
 
-__all__ = ["apply_defaults", "default_status"]
+__all__ = [
+    "AUTO_UPDATE",
+    "EXEMPT",
+    "MANDATORY",
+    "apply_defaults",
+    "default_status",
+    "flow_control_objects",
+]

@@ -5,9 +5,9 @@ from collections.abc import Callable, Iterator, Sequence
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause
+from kube_actors.api.defaults import EXEMPT, MANDATORY, flow_control_objects
 from kube_actors.api.validation.numbers import Causes, Tree
 
-_EXEMPT = "exempt"
 _VERBS = (
     "create",
     "delete",
@@ -25,15 +25,25 @@ _ENTROPY_BITS_MAX = 60
 _SUBJECTS = {"Group": "group", "ServiceAccount": "serviceAccount", "User": "user"}
 
 
+def _fixed(obj: Tree) -> Causes:
+    name, spec = obj["metadata"].get("name"), obj.get("spec") or {}
+    for each in flow_control_objects() if name in MANDATORY else ():
+        same = (each["kind"], each["metadata"]["name"]) == (obj.get("kind"), name)
+        if same and {**spec, "exempt": None} != {**each["spec"], "exempt": None}:
+            but = " except the 'spec.exempt' field" if "exempt" in each["spec"] else ""
+            yield Cause.invalid("spec", spec, f"spec of '{name}'{but} must equal the fixed value")
+
+
 def flow_schema(obj: Tree) -> Causes:
     """Apply ``ValidateFlowSchema``."""
+    yield from _fixed(obj)
     spec = obj.get("spec") or {}
     precedence, path = spec.get("matchingPrecedence") or 0, "spec.matchingPrecedence"
     if precedence <= 0:
         yield Cause.invalid(path, precedence, "must be a positive value")
     if precedence > _PRECEDENCE_MAX:
         yield Cause.invalid(path, precedence, f"must not be greater than {_PRECEDENCE_MAX}")
-    if precedence == 1 and obj["metadata"].get("name") != _EXEMPT:
+    if precedence == 1 and obj["metadata"].get("name") != EXEMPT:
         detail = "only the schema named 'exempt' may have matchingPrecedence 1"
         yield Cause.invalid(path, precedence, detail)
     method = spec.get("distinguisherMethod")
@@ -169,9 +179,10 @@ def _url_faults(url: str) -> Iterator[str]:
 
 def priority_level(obj: Tree) -> Causes:
     """Apply ``ValidatePriorityLevelConfiguration``."""
+    yield from _fixed(obj)
     spec = obj.get("spec") or {}
     kind, limited = spec.get("type") or "", spec.get("limited")
-    if (obj["metadata"].get("name") == _EXEMPT) != (kind == "Exempt"):
+    if (obj["metadata"].get("name") == EXEMPT) != (kind == "Exempt"):
         detail = "type must be 'Exempt' if and only if name is 'exempt'"
         yield Cause.invalid("spec.type", kind, detail)
     if kind not in ("Exempt", "Limited"):

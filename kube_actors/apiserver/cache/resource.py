@@ -108,7 +108,8 @@ class ResourceCache:
 
     def _index(self, label: str) -> Index:
         """Find or begin one; that which was not asked for longest makes room."""
-        self._indexes[label] = self._indexes.pop(label, None) or Index(
+        known = self._indexes.pop(label, None)
+        self._indexes[label] = known or Index(
             self._entries,
             lambda entry: entry.node if label == _BY_NODE else entry.labels.get(label),
         )

@@ -6,7 +6,6 @@ here is pure and decides at once; a door waits for the turn that it was given. S
 """
 
 from kube_actors.apiserver.fairness.configuration import GROUP, Configured, configured
-from kube_actors.apiserver.fairness.objects import MANDATORY, flow_control_objects
 from kube_actors.apiserver.fairness.queues import Turn
 from kube_actors.apiserver.fairness.schemas import Flow
 from kube_actors.apiserver.fairness.seats import Seats
@@ -14,13 +13,11 @@ from kube_actors.apiserver.fairness.upkeep import dangling, revised
 
 __all__ = [
     "GROUP",
-    "MANDATORY",
     "Configured",
     "Flow",
     "Seats",
     "Turn",
     "configured",
     "dangling",
-    "flow_control_objects",
     "revised",
 ]

@@ -4,7 +4,7 @@ import math
 from collections.abc import Iterable, Mapping
 
 from kube_actors.api import Object
-from kube_actors.apiserver.fairness.objects import EXEMPT, MANDATORY, flow_control_objects
+from kube_actors.api.defaults import EXEMPT, MANDATORY, flow_control_objects
 from kube_actors.apiserver.fairness.schemas import (
     Flow,
     deal,

@@ -5,7 +5,7 @@ over: by the annotation, or by changing its spec where there is none. Pure.
 """
 
 from kube_actors.api import Object
-from kube_actors.apiserver.fairness.objects import AUTO_UPDATE, EXEMPT, MANDATORY
+from kube_actors.api.defaults import AUTO_UPDATE, EXEMPT, MANDATORY
 
 _TRUE = frozenset(("1", "t", "T", "TRUE", "true", "True"))
 _FALSE = frozenset(("0", "f", "F", "FALSE", "false", "False"))

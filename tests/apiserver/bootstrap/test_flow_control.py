@@ -6,7 +6,8 @@ from typing import Any
 import anyio
 import pytest
 
-from kube_actors.apiserver.fairness import flow_control_objects, revised
+from kube_actors.api.defaults import MANDATORY, flow_control_objects
+from kube_actors.apiserver.fairness import revised
 from tests.apiserver.world import MERGE, World, world
 
 FLOW = "/apis/flowcontrol.apiserver.k8s.io/v1"
@@ -46,12 +47,14 @@ async def test_every_cluster_has_them_and_every_schema_knows_its_level() -> None
             assert found[key]["spec"] == obj["spec"]
 
 
-async def test_what_is_mandatory_or_suggested_comes_back() -> None:
+async def test_what_is_mandatory_cannot_be_changed_and_what_is_suggested_comes_back() -> None:
     async with world() as w:
-        wanted = (await w.ok("GET", f"{LEVELS}/catch-all"))["spec"]
         shares = {"spec": {"limited": {"nominalConcurrencyShares": 77}}}
-        await w.ok("PATCH", f"{LEVELS}/catch-all", shares, content_type=MERGE)
-        await soon(w, f"{LEVELS}/catch-all", lambda obj: bool(obj["spec"] == wanted))
+        with pytest.raises(AssertionError, match="must equal the fixed value"):
+            await w.ok("PATCH", f"{LEVELS}/catch-all", shares, content_type=MERGE)
+        labelled = {"metadata": {"labels": {"a": "b"}}}
+        for path in (f"{kind}/{name}" for kind in (LEVELS, SCHEMAS) for name in MANDATORY):
+            await w.ok("PATCH", path, labelled, content_type=MERGE)
         await w.ok("DELETE", f"{SCHEMAS}/global-default")
         await soon(w, f"{SCHEMAS}/global-default", lambda obj: standing(obj) == "False")
 

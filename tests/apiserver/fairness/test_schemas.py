@@ -5,7 +5,8 @@ from typing import Any
 import pytest
 
 from kube_actors.api import BUILTIN
-from kube_actors.apiserver.fairness import Configured, configured, flow_control_objects
+from kube_actors.api.defaults import flow_control_objects
+from kube_actors.apiserver.fairness import Configured, configured
 from kube_actors.apiserver.request import ANONYMOUS, User
 from kube_actors.apiserver.target import parse_target
 

@@ -1,22 +1,25 @@
 """Which protocol a client and the server have in common, and the life of their connection."""
 
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 
 import anyio
+from anyio.abc import TaskGroup
 
 from kube_actors.api import errors
 from kube_actors.apiserver.doors.talks import commands, ports
 from kube_actors.apiserver.doors.talks.line import Line, Receive, Scope, Send
-from kube_actors.apiserver.request import TalkAnswer
+from kube_actors.apiserver.request import Talk, TalkAnswer
 
 _V4, _V5, _PORTS = "v4.channel.k8s.io", "v5.channel.k8s.io", "portforward.k8s.io"
 _SPDY = "SPDY/3.1"
 _VERSIONS = b"x-stream-protocol-version"
-_OF_COMMANDS = {
+_Spoken = dict[str, dict[str, Callable[[Line, TaskGroup, TalkAnswer, Talk], Awaitable[None]]]]
+_OF_COMMANDS: _Spoken = {
     "websocket": {_V5: commands.by_channels, _V4: commands.by_channels},
     "upgrade": {_V4: commands.by_streams},
 }
-_OF_PORTS = {
+_OF_PORTS: _Spoken = {
     "websocket": {
         f"{_SPDY}+{_PORTS}": ports.by_streams,
         _V4: ports.by_channels,

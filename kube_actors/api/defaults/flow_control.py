@@ -5,7 +5,7 @@ Source: Kubernetes 1.36, API Priority and Fairness, "Defaults".
 
 from collections.abc import Iterator
 
-from kube_actors.api import Object
+from kube_actors.api.kinds import Object
 
 API_VERSION = "flowcontrol.apiserver.k8s.io/v1"
 AUTO_UPDATE = "apf.kubernetes.io/autoupdate-spec"
