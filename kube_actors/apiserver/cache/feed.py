@@ -38,6 +38,8 @@ async def run_feed(store: Store, cache: WatchCache, filled: anyio.Event) -> None
             if not revision:
                 revision, kvs = await _list(store)
                 await cache.refill(revision, kvs)
+                # Or every object would be held for ever as it is now.
+                del kvs
                 filled.set()
             # Every key is watched, not the registry alone, so that the cache's revision never
             # lags behind the store's for a write that no object was part of.

@@ -8,6 +8,7 @@ other, gives each message to the part it is for, and pumps: carries out whatever
 
 import logging
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from functools import partial
 from typing import get_args
 
@@ -89,11 +90,14 @@ async def run_member(actor: Actor, config: MemberConfig, disk: Disk) -> None:
     with anyio.CancelScope(shield=True):
         recovered = await disk.open()
     failure: BaseException | None = None
+    member = None
     try:
         identity = resume(actor, config, keeper, recovered)
         incarnation = Incarnation(config, keeper, identity, life_of(actor, recovered))
         async with anyio.create_task_group() as tasks:
             member = Member(actor, config, disk, recovered, incarnation, tasks)
+            # Or the snapshot and the log that it began with would be held for all its life.
+            del recovered
             tasks.start_soon(member.writer.run)
             tasks.start_soon(member.ticker.run)
             if member.notices is not None:
@@ -107,6 +111,8 @@ async def run_member(actor: Actor, config: MemberConfig, disk: Disk) -> None:
     except BaseExceptionGroup as group:
         failure = only(group)
     finally:
+        if member is not None:
+            member.release()
         with anyio.CancelScope(shield=True):
             await disk.close()
     if failure is not None:
@@ -359,6 +365,15 @@ class Member:
         """End with an error."""
         self.failure = error
         self._tasks.cancel_scope.cancel()
+
+    def release(self) -> None:
+        """Let go of log and history, once all its tasks have ended.
+
+        Its parts and the tracebacks of those tasks are circles, and a full collection is rare.
+        """
+        vars(self.replica.applied.state.keyspace).clear()
+        with suppress(raft.RaftError):
+            self._raft.compact(raft.Snapshot(self._raft.snapshot_metadata()))
 
     def _leader_changed(self) -> None:
         """Send again what the last leader was told: it is applied once all the same."""

@@ -147,6 +147,8 @@ class Writer:
                     if ready.snapshot is not None:
                         data = received_data(ready.snapshot)
                         self._applier.restore(received_state(ready.snapshot), data.ready)
+                        # Or this loop would hold it until the next one comes.
+                        del data
                         self._outlet.restored()
                     self._applier.apply(ready.committed_entries)
                 if ready.messages_after_persist:

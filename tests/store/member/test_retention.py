@@ -1,5 +1,8 @@
 """History is bounded in bytes, without anybody's asking, and never cut to nothing."""
 
+import gc
+import tracemalloc
+
 import anyio
 import pytest
 
@@ -62,6 +65,28 @@ async def test_what_was_compacted_is_soon_in_no_log_either_though_nobody_writes(
         for member in (1, 2, 3):
             assert (await group.status(member)).log_bytes < 1000
         await group.assert_equal()
+
+
+@pytest.mark.anyio
+async def test_what_was_compacted_is_held_by_no_earlier_life_and_no_beginning() -> None:
+    size = 1_000_000
+    async with open_group(keep_log_bytes=1000) as group:
+        gc.disable()
+        tracemalloc.start()
+        try:
+            for _ in range(12):
+                await group.client.txn(put(b"a", b"v" * size))
+            for member in (1, 2, 3):
+                group.crash(member)
+                await anyio.sleep(1)
+                await group.healthy()
+            await group.client.compact(13)
+            await anyio.sleep(2)
+            held = [each for each in tracemalloc.take_snapshot().traces if each.size >= size]
+        finally:
+            tracemalloc.stop()
+            gc.enable()
+        assert len(held) <= 3
 
 
 def test_a_history_that_could_not_hold_two_requests_is_refused() -> None:
