@@ -66,7 +66,10 @@ class Kubectl:
         return str(done.stderr)
 
     def watch(self, text: str, *args: str, timeout_s: float = 150) -> None:
-        """Read ``kubectl get -w …`` line by line until one has ``text``."""
+        """Read ``kubectl get -w …`` line by line until one has ``text``.
+
+        Name no object: kubectl then drops its watch's first event, though that may be news.
+        """
         seen = []
         with self.start("get", "-w", *args) as process:
             assert process.stdout is not None

@@ -37,7 +37,7 @@ def shell(script: str, name: str = "c", **more: Any) -> Object:
 def create(kubectl: Kubectl, *containers: Object, until: str, **spec: Any) -> None:
     made = pod("a", *containers, restartPolicy="Never", terminationGracePeriodSeconds=1, **spec)
     kubectl("create", "-f", "-", stdin=orjson.dumps(made).decode())
-    kubectl.watch(until, "pod", "a")
+    kubectl.watch(until, "pods")
 
 
 def test_debug_runs_a_container_in_a_pod_that_runs(kubectl: Kubectl) -> None:
@@ -91,7 +91,7 @@ def test_a_volume_follows_the_pods_own_labels(kubectl: Kubectl) -> None:
         kubectl, waits, volumes=[{"name": "v", "downwardAPI": {"items": [item]}}], until="Running"
     )
     kubectl("label", "pod", "a", "colour=blue")
-    kubectl.watch("Completed", "pod", "a")
+    kubectl.watch("Completed", "pods")
 
 
 def test_a_grpc_probe_asks_for_its_own_service(kubectl: Kubectl) -> None:

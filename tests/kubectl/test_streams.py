@@ -87,10 +87,12 @@ RULE = '{apiGroups: [""], apiVersions: [v1], operations: [CONNECT], resources: [
 
 
 @pytest.fixture(scope="module")
-def talker(up: Up) -> Kubectl:
+def talker(up: Up, tmp_path_factory: pytest.TempPathFactory) -> Kubectl:
     """One pod for all tests here, in a namespace of its own."""
-    Kubectl(up.kubeconfig)("create", "namespace", "talks")
-    kubectl = Kubectl(up.kubeconfig, "talks")
+    # A worker that steals tests may come to this module twice.
+    namespace = tmp_path_factory.mktemp("talks").name
+    Kubectl(up.kubeconfig)("create", "namespace", namespace)
+    kubectl = Kubectl(up.kubeconfig, namespace)
     kubectl("apply", "-f", "-", stdin=TALKER)
     kubectl("wait", "--for=condition=Ready", "pod/talker", "--timeout=120s")
     return kubectl
@@ -158,9 +160,9 @@ def test_files_are_copied_there_and_back(talker: Kubectl, tmp_path: Path) -> Non
     (there / "deep").mkdir(parents=True)
     (there / "deep" / "bytes").write_bytes(bytes(range(256)) * 4000)
     (there / "note").write_text("hello")
-    talker("cp", str(there), "talker:copied", "-c", "main")
-    assert talker("exec", "talker", "-c", "main", "--", "cat", "copied/note") == "hello"
-    talker("cp", "talker:copied", str(back), "-c", "main")
+    talker("cp", str(there), f"talker:{tmp_path.name}", "-c", "main")
+    assert talker("exec", "talker", "-c", "main", "--", "cat", f"{tmp_path.name}/note") == "hello"
+    talker("cp", f"talker:{tmp_path.name}", str(back), "-c", "main")
     assert (back / "deep" / "bytes").read_bytes() == (there / "deep" / "bytes").read_bytes()
 
 

@@ -107,6 +107,7 @@ async def run_member(actor: Actor, config: MemberConfig, disk: Disk) -> None:
             if identity.promote:
                 tasks.start_soon(seek_promotion, member.replica, member.addresses, keeper)
             await member.receive()
+        assert member is not None
         failure = member.failure
     except BaseExceptionGroup as group:
         failure = only(group)

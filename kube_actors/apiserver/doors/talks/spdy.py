@@ -7,7 +7,7 @@ import struct
 import zlib
 from collections.abc import Iterator
 
-from attrs import frozen
+from attrs import field, frozen
 
 CONTROL_BYTES_MAX = 16 << 10
 """Of a control frame, and of its headers once they are inflated."""
@@ -57,7 +57,7 @@ class Data:
     """A frame's bytes, or as many of them as have come; ``last`` ends the client's side."""
 
     stream: int
-    data: bytes
+    data: bytes = field(repr=False)
     last: bool
 
 
@@ -72,7 +72,7 @@ class Reset:
 class Pinged:
     """``answer`` is to be sent back."""
 
-    answer: bytes
+    answer: bytes = field(repr=False)
 
 
 Event = Opened | Data | Reset | Pinged

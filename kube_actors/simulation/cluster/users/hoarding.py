@@ -16,6 +16,7 @@ from kube_actors.simulation.cluster.world import ClusterWorld
 
 HOARDERS = 3
 SPACE = "hoard"
+_BEAT_S = 0.125
 _NAMES, _LEAST, _MOST = 4, 3, 7
 
 
@@ -40,7 +41,8 @@ async def _hoard(client: Client, who: str, draw: Random) -> None:
         except (StatusError, ActorError):
             # The quota is full, the name is taken, or the weather.
             pass
-        await anyio.sleep(draw.uniform(0.02, 0.2))
+        # On one beat: left to chance, two seldom ask within one round of the store.
+        await anyio.sleep_until((round(anyio.current_time() / _BEAT_S) + 1) * _BEAT_S)
         choice = draw.random()
 
 
