@@ -52,7 +52,7 @@ class Reserved:
 
 
 def _consumer(pod: Object) -> Consumer:
-    meta, bound = pod["metadata"], bool(pod["spec"].get("nodeName"))
+    meta, bound = pod["metadata"], bool(pod.get("spec", {}).get("nodeName"))
     ended = (pod.get("status") or {}).get("phase") in FINISHED_PHASES
     claims = tuple(key_of(meta["namespace"], name) for name, _ in device_claims_of(pod) if name)
     return Consumer(
@@ -72,7 +72,7 @@ def _gather(view: View, key: str) -> Reserved | None:
 def reconcile(state: Reserved, round_: Round) -> tuple[Effect, ...]:
     """Take one step: reservations and devices, then the finalizer, then a claim nobody will use."""
     claim, pods = state.claim.object(), dict(state.pods)
-    meta, status = claim["metadata"], claim["status"]
+    meta, status = claim["metadata"], claim.get("status", {})
     before = status.get("reservedFor", [])
     looks = [
         Look("Pod", meta["namespace"], each["name"])

@@ -53,7 +53,7 @@ def _wanting_pod(pod: Object) -> WantingPod:
     made = {each["name"] for each in (pod.get("status") or {}).get("resourceClaimStatuses") or ()}
     wanted = tuple(
         (each["name"], each["resourceClaimTemplateName"])
-        for each in pod["spec"].get("resourceClaims") or ()
+        for each in pod.get("spec", {}).get("resourceClaims") or ()
         if "resourceClaimTemplateName" in each and each["name"] not in made
     )
     return WantingPod(*identity(pod), () if "deletionTimestamp" in pod["metadata"] else wanted)
@@ -79,7 +79,7 @@ def reconcile(state: Wants, _round: Round) -> tuple[Effect, ...]:
             text = f'PodResourceClaim {own_name}: resource claim template "{name}" not found'
             effects.append(Emit(about, failed, text, "Warning"))
             continue
-        claim = _claim(about, own_name, template.object()["spec"])
+        claim = _claim(about, own_name, template.object().get("spec", {}))
         effects.append(
             Create(claim, Announce(about, failed_reason=failed, failed_message="{error}"))
         )
@@ -108,7 +108,7 @@ def _claim(pod: Reference, own_name: str, template: Object) -> Object:
         "apiVersion": "resource.k8s.io/v1",
         "kind": "ResourceClaim",
         "metadata": metadata,
-        "spec": template["spec"],
+        "spec": template.get("spec", {}),
     }
 
 

@@ -66,13 +66,16 @@ class Attachable:
 def _mounting(pod: Object) -> Mounting:
     over = (pod.get("status") or {}).get("phase") in FINISHED_PHASES
     claims = tuple(key_of(pod["metadata"]["namespace"], name) for name in claims_of(pod))
-    return Mounting(*identity(pod), pod["spec"].get("nodeName", ""), () if over else claims)
+    return Mounting(*identity(pod), pod.get("spec", {}).get("nodeName", ""), () if over else claims)
 
 
 def _attachment(obj: Object) -> Attachment:
-    spec, deleting = obj["spec"], "deletionTimestamp" in obj["metadata"]
+    spec, deleting = obj.get("spec", {}), "deletionTimestamp" in obj["metadata"]
     return Attachment(
-        *identity(obj), spec["source"].get("persistentVolumeName", ""), spec["nodeName"], deleting
+        *identity(obj),
+        spec.get("source", {}).get("persistentVolumeName", ""),
+        spec.get("nodeName", ""),
+        deleting,
     )
 
 
@@ -82,7 +85,7 @@ def _gather(view: View, name: str) -> Attachable | None:
         return None
     driver = view.get("csidrivers", "", record.volume.driver)
     needed = record.phase == "Bound" and (
-        driver is None or driver.object()["spec"]["attachRequired"]
+        driver is None or driver.object().get("spec", {}).get("attachRequired", True)
     )
     pods = [pod for key in _claim(record) for pod in view.indexed("pods", "claim", key) if needed]
     return Attachable(record.volume, pods, view.indexed(_ATTACHMENTS, "volume", name))

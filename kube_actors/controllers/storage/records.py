@@ -69,7 +69,7 @@ def claim_record(claim: Object) -> ClaimRecord:
         phase=status.get("phase") or "",
         capacity=size_of(status.get("capacity")),
         provisioner=(claim["metadata"].get("annotations") or {}).get(PROVISIONER_ASKED[0], ""),
-        source="dataSourceRef" in claim["spec"],
+        source="dataSourceRef" in claim.get("spec", {}),
     )
 
 
