@@ -5,14 +5,13 @@ again. Not every library survives that for long, and nobody is served meanwhile.
 """
 
 import faulthandler
-import mmap
 import signal
 import sys
 
 import anyio
 import click
 
-from kube_actors.actor.loop import ROOM_BYTES, has_room
+from kube_actors.actor.loop import RESERVE, ROOM_BYTES
 
 LOOK_S = 1.0
 PATIENCE = 5
@@ -25,13 +24,11 @@ async def end_without_memory() -> None:
     """Look for room for ever. Raises ClickException when there was none for ``PATIENCE`` looks."""
     # What dies in C, for want of a check there, says at least where.
     faulthandler.enable(sys.__stderr__ or 2)
-    # For an orderly end.
-    kept = mmap.mmap(-1, ROOM_BYTES)
     missed = 0
+    RESERVE.keep()
     while missed < PATIENCE:
         await anyio.sleep(LOOK_S)
-        missed = 0 if has_room() else missed + 1
-    kept.close()
+        missed = 0 if RESERVE.keep() else missed + 1
     signal.alarm(END_S)
     raise click.ClickException(
         f"there is no more memory: {ROOM_BYTES >> 20} MiB could not be had for {PATIENCE} s"

@@ -5,6 +5,8 @@ import os
 import resource
 import socket
 import ssl
+import subprocess
+import sys
 from base64 import b64decode
 from pathlib import Path
 from typing import Any
@@ -82,9 +84,38 @@ def kubeconfig(directory: Path) -> Path:
 
 def test_without_memory_it_ends_with_one_line(ups: Any) -> None:
     up = ups(*ONE_MASTER).ready()
+    # Not in the midst of its start: orjson dies when the very first refusal meets it.
+    kubectl = [
+        Path(sys.executable).with_name("kubectl"),
+        "--kubeconfig",
+        str(kubeconfig(up.cwd)),
+        "wait",
+        "--for=create",
+    ]
+    for last in ("serviceaccount/default", "configmap/kube-root-ca.crt"):
+        subprocess.run([*kubectl, "--timeout=120s", last], check=True, capture_output=True)
     room = psutil.Process(up.process.pid).memory_info().vms + (4 << 20)
     resource.prlimit(up.process.pid, resource.RLIMIT_AS, (room, room))
     up.until("there is no more memory")
     assert up.process.wait(60) == 1
     assert up.log.splitlines()[-1].startswith("error: there is no more memory")
     assert "Traceback" not in up.log
+
+
+EXHAUSTED = """
+import resource, orjson, psutil
+from kube_actors.actor.loop import RESERVE, shortage
+assert RESERVE.keep()
+text, hoard = "x" * 200_000, []
+room = psutil.Process().memory_info().vms + (1 << 20)
+resource.setrlimit(resource.RLIMIT_AS, (room, room))
+try:
+    while True:
+        hoard.append(bytearray(20_000))
+except MemoryError as error:
+    print(shortage(error), len(orjson.dumps(text)), RESERVE.keep())
+"""
+
+
+def test_who_has_met_the_end_of_memory_has_enough_to_say_so() -> None:
+    assert subprocess.check_output([sys.executable, "-c", EXHAUSTED]) == b"memory 200002 False\n"

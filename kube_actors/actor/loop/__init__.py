@@ -12,14 +12,22 @@ from kube_actors.actor.loop.collector import short_collections
 from kube_actors.actor.loop.exception_groups import only
 from kube_actors.actor.loop.parking import Library, Parking
 from kube_actors.actor.loop.running import running_library
-from kube_actors.actor.loop.shortage import MEMORY, ROOM_BYTES, has_room, run_aside, shortage
+from kube_actors.actor.loop.shortage import (
+    MEMORY,
+    RESERVE,
+    ROOM_BYTES,
+    has_room,
+    run_aside,
+    shortage,
+)
 from kube_actors.actor.loop.timers import Timer, Timers
 
 __all__ = [
-    "MEMORY",
     "Clock",
     "Library",
+    "MEMORY",
     "Parking",
+    "RESERVE",
     "ROOM_BYTES",
     "Timer",
     "Timers",
@@ -27,6 +35,6 @@ __all__ = [
     "only",
     "run_aside",
     "running_library",
-    "shortage",
     "short_collections",
+    "shortage",
 ]

@@ -6,6 +6,7 @@ Each may be there again in a moment: who ends for want of one is worth another a
 import errno
 import mmap
 from collections.abc import Callable
+from contextlib import suppress
 from typing import TypeVar
 
 from anyio import CapacityLimiter, to_thread
@@ -26,8 +27,41 @@ _NO_BUFFER = "Not enough memory to allocate buffer"
 """What orjson calls an error in the document."""
 
 
+class Reserve:
+    """Memory that is kept unused and given up when there is no other: to say so takes some, too."""
+
+    def __init__(self) -> None:
+        self._kept: mmap.mmap | None = None
+
+    def keep(self) -> bool:
+        """Hold it if there is room beside it, else give it up; say which."""
+        with suppress(OSError, MemoryError):
+            self._kept = self._kept or mmap.mmap(-1, ROOM_BYTES)
+        if not has_room():
+            self.give_up()
+        return self._kept is not None
+
+    def give_up(self) -> None:
+        """Let everybody have it."""
+        self._kept = None
+
+
+RESERVE = Reserve()
+"""The process has one address space; only a program that owns the process fills this."""
+
+
 def shortage(error: BaseException | None) -> str:
-    """Return what was missing when ``error`` was raised, or what caused it; "" for nothing."""
+    """Return what was missing when ``error`` was raised, or what caused it; "" for nothing.
+
+    If it was memory, the reserve is given up: who asks is about to tell somebody.
+    """
+    missing = _missing(error)
+    if missing == MEMORY:
+        RESERVE.give_up()
+    return missing
+
+
+def _missing(error: BaseException | None) -> str:
     while error is not None:
         if isinstance(error, MemoryError) or _NO_BUFFER in str(error):
             return MEMORY
