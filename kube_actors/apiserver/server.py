@@ -43,7 +43,7 @@ class Identity(Protocol):
 class Server:
     """``open_stream`` opens a stream to another actor (a kubelet) by its address.
 
-    In ``turns`` those wait who are charged to the quotas of one namespace.
+    In ``turns`` those wait who are charged to the quotas of one namespace, or vie for one object.
     """
 
     name: str

@@ -7,6 +7,7 @@ GuaranteedUpdate does.
 """
 
 from collections.abc import Awaitable, Callable
+from functools import partial
 
 import anyio
 import attrs
@@ -28,7 +29,8 @@ from kube_actors.store.messages import (
     TxnDone,
 )
 
-_ATTEMPTS = 8
+_ATTEMPTS, _ATTEMPTS_IN_TURN = 3, 256
+"""The first are out of turn: a webhook that is asked by one writer may write the same object."""
 
 
 @attrs.frozen
@@ -115,11 +117,31 @@ async def change(
     For a deletion that is the last state with the deletion's revision. ``decide`` must not keep
     or change what it is given. Raises ``StatusError`` (404, or what ``decide`` raises).
     """
-    key = object_key(kind.group, kind.plural, namespace, name)
     entry = server.cached(kind).get(namespace, name)
-    current = Stored(entry.value, entry.revision) if entry is not None else None
-    fresh = False
-    for _ in range(_ATTEMPTS):
+    cached = Stored(entry.value, entry.revision) if entry is not None else None
+    attempt = partial(_attempt, server, kind, namespace, name, decide, dry_run)
+    done = await attempt(cached, _ATTEMPTS)
+    if done is None:
+        # Of many at once only one wins each round: in a row they need one attempt each.
+        async with server.turns.of(f"{kind.plural}.{kind.group}/{namespace}/{name}"):
+            done = await attempt(None, _ATTEMPTS_IN_TURN)
+    if done is None:
+        raise errors.conflict(kind, name)
+    return done
+
+
+async def _attempt(
+    server: Server,
+    kind: Kind,
+    namespace: str,
+    name: str,
+    decide: Callable[[Stored], Awaitable[Plan | None]],
+    dry_run: bool,
+    current: Stored | None,
+    times: int,
+) -> Stored | None:
+    key, fresh = object_key(kind.group, kind.plural, namespace, name), False
+    for _ in range(times):
         if current is None:
             if not fresh:
                 current, fresh = await read(server, kind, namespace, name), True
@@ -146,7 +168,7 @@ async def change(
         done, current, fresh = await _commit(server, key, current, plan)
         if done is not None:
             return done
-    raise errors.conflict(kind, name)
+    return None
 
 
 async def _commit(

@@ -45,7 +45,8 @@ from kube_actors.controllers.storage.records import (
     volume_record,
 )
 
-DIRECTORY = "/tmp/kube-actors-volumes"
+DIRECTORY = "/claims"
+"""Below the directory of the node that has the volume, which no controller knows."""
 BOUND_BY_CONTROLLER = "pv.kubernetes.io/bound-by-controller"
 BIND_COMPLETED = "pv.kubernetes.io/bind-completed"
 CLAIMS, VOLUMES, CLASSES = "persistentvolumeclaims", "persistentvolumes", "storageclasses"
@@ -252,7 +253,7 @@ def _local_volume(record: ClaimRecord, storage_class: ClassRecord) -> Object:
         "storageClassName": claim.storage_class,
         "claimRef": _claim_reference(record),
         "hostPath": {
-            "path": f"{DIRECTORY}/{record.namespace}/{record.name}-{record.uid}",
+            "path": f"{DIRECTORY}/pvc-{record.uid}",
             "type": "DirectoryOrCreate",
         },
     }
