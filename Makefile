@@ -6,7 +6,7 @@ VENV := .venv
 BIN := $(VENV)/bin
 STAMP := $(VENV)/.installed
 
-.PHONY: demo test lint types layers bench-smoke bench soak check clean setup
+.PHONY: demo test lint types layers docs bench-smoke bench soak check clean setup
 
 $(STAMP): pyproject.toml .ci/constraints.txt
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || \
@@ -42,6 +42,9 @@ types: $(STAMP)
 
 layers: $(STAMP)
 	$(BIN)/lint-imports
+
+docs: $(STAMP)
+	$(BIN)/mkdocs build --quiet --strict --config-file .ci/mkdocs.yml
 
 bench-smoke: $(STAMP)
 	@for each in benchmarks/*_*.py; do echo "== $$each --smoke"; $(BIN)/python $$each --smoke || exit 1; done

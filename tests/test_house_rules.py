@@ -57,8 +57,11 @@ ALLOWED = {
         "random.seed",
         "random.setstate",
     },
+    "kube_actors/simulation/guest/ambient.py": {"time.time", "time.time_ns", "time.monotonic"},
+    "kube_actors/simulation/guest/loop.py": {"random.random"},
     # The wiring injects the machine's time and a fresh seed when its caller gives none.
     "kube_actors/cluster/cluster.py": {"time.time", "os.urandom"},
+    "kube_actors/client/remote/gateway.py": {"os.urandom"},
     # What tells one real disk from another must not follow from a seed.
     "kube_actors/store/disk/identity.py": {"os.urandom"},
     "kube_actors/cluster/processes/master.py": {"os.urandom"},

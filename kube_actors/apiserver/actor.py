@@ -104,6 +104,7 @@ def build_server(actor: Actor, config: ApiServerConfig, store: Store | None) -> 
         ring_max=config.watch_ring_max,
         buffer_max=config.watch_buffer_max,
         bytes_max=config.watch_bytes_max,
+        now=actor.clock.monotonic,
     )
     signer = None
     if config.service_account_key_pem:

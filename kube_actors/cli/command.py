@@ -177,6 +177,7 @@ _isolation = click.option(
 )
 @click.option("--quick", is_flag=True, help="Notice failures in seconds, not Kubernetes' minutes.")
 @click.option("--dns/--no-dns", default=True, help="Answer the cluster's names [default].")
+@click.option("--page", is_flag=True, help="Serve a live page on loopback; its address is printed.")
 @_etcd_door
 @click.option(
     "--store",
@@ -369,9 +370,10 @@ def status(kubeconfig: Path, output: str, watch: bool) -> None:
 
 
 from kube_actors.cli.chaos import chaos  # noqa: E402  (their options need nothing heavy)
+from kube_actors.cli.looking import top  # noqa: E402
+from kube_actors.cli.operators import test, trace  # noqa: E402
 from kube_actors.cli.sim import sim  # noqa: E402
 from kube_actors.cli.store import store  # noqa: E402
 
-main.add_command(chaos)
-main.add_command(sim)
-main.add_command(store)
+for _command in (chaos, sim, store, test, top, trace):
+    main.add_command(_command)

@@ -60,6 +60,7 @@ def render_status(status: ClusterStatus) -> list[str]:
     lines = [_headline(store, status.silent_parts)]
     troubles = [master.trouble for master in status.masters.values() if master.trouble]
     lines += [f"DEGRADED: {trouble}" for trouble in troubles]
+    lines += [f"partition: {' | '.join(map(','.join, sides))}" for sides in status.partitions]
     lines += ["", _row("MASTER", "UP", "STORE", "ROLE", "TERM", "COMMIT", "APPLIED", "REVISION")]
     for number, member in store.members.items():
         master = status.masters.get(f"master/{number}")

@@ -49,10 +49,27 @@ def add(kubeconfig: Path, name: str) -> None:
 @store.command()
 @kubeconfig_option
 @click.argument("member", type=int)
-def remove(kubeconfig: Path, member: int) -> None:
+@click.option("--yes", is_flag=True, help="Do not ask, though the group would be degraded.")
+def remove(kubeconfig: Path, member: int, yes: bool) -> None:
     """Remove MEMBER, by its number in `members`, for good; its process ends by itself."""
+    if not yes and (harm := _harm(kubeconfig, member)):
+        click.confirm(f"{harm}. Remove it (--yes)?", abort=True, err=True)
     left = _ask(kubeconfig, "remove", member=member)["members"]
     click.echo(f"member {member} was removed, {len(left)} are left")
+
+
+def _harm(kubeconfig: Path, member: int) -> str:
+    """Say how the group would be worse off without a member; to lose a dead one never is."""
+    from kube_actors.cli.remote import ask
+
+    known = ask(kubeconfig, "status")["store"]["members"]
+    answering = {f"store/{place}" for place, state in known.items() if state["answers"]}
+    voters = [one for one in _ask(kubeconfig, "members")["members"] if not one["learner"]]
+    well = {one["id"] for one in voters if (one["address"] or f"store/{one['id']}") in answering}
+    left, left_well = len(voters) - 1, len(well) - 1
+    if member not in well or left_well > left // 2 + 1:
+        return ""
+    return f"without member {member}, {left_well} of {left} voters answer and none more may fail"
 
 
 @store.command()

@@ -3,16 +3,19 @@
 import os
 import shlex
 import signal
-from contextlib import AsyncExitStack
+from collections.abc import AsyncIterator
+from contextlib import AsyncExitStack, asynccontextmanager
 from pathlib import Path
 from typing import Any
 
 import anyio
 import click
+from anyio.abc import SocketAttribute
 
 from kube_actors.actor import Escalated
 from kube_actors.actor.loop import short_collections
 from kube_actors.api import StatusError, UnknownKind
+from kube_actors.apiserver.http import serve
 from kube_actors.cli.default_directory import DEFAULT_DIRECTORY
 from kube_actors.cli.etcd import EtcdDoor, EtcdListen, store_engine
 from kube_actors.cli.log_lines import begin_log
@@ -88,11 +91,23 @@ async def _up(options: dict[str, Any]) -> None:
                 if listen:
                     directory = kubeconfig.parent / "etcd"
                     lines = await stack.enter_async_context(EtcdDoor(cluster, listen, directory))
+                if options["page"]:
+                    lines.append(await stack.enter_async_context(_page(cluster)))
                 _greet(cluster, path, lines, options["store"])
                 for manifest in options["manifests"]:
                     await _apply(cluster, manifest)
                 await anyio.sleep_forever()
     click.echo("stopped")
+
+
+@asynccontextmanager
+async def _page(cluster: Cluster) -> AsyncIterator[str]:
+    listener = await anyio.create_tcp_listener(local_host="127.0.0.1")
+    async with listener, anyio.create_task_group() as tasks:
+        tasks.start_soon(serve, cluster.page, listener)
+        port = listener.extra(SocketAttribute.local_port)
+        yield f"the page: http://127.0.0.1:{port}/#{cluster.page.token}"
+        tasks.cancel_scope.cancel()
 
 
 async def _apply(cluster: Cluster, manifest: Path) -> None:

@@ -6,7 +6,9 @@ that survives that, and a ``LeaderElector`` makes one of many act.
 """
 
 from kube_actors.client import messages
+from kube_actors.client.apply import objects_of
 from kube_actors.client.client import Client
+from kube_actors.client.conditions import parse_condition, pod_trouble
 from kube_actors.client.door import MEANINGS as REQUEST_MEANINGS
 from kube_actors.client.door import Door, status_of
 from kube_actors.client.election import ElectionTimes, LeaderElector
@@ -41,7 +43,7 @@ from kube_actors.client.sessions import (
     SessionSize,
 )
 from kube_actors.client.waiting import wait_for
-from kube_actors.client.watch import Watch
+from kube_actors.client.watch import INITIAL_EVENTS_END, Watch
 from kube_actors.client.work_queue import MEANINGS as QUEUE_MEANINGS
 from kube_actors.client.work_queue import WorkQueue
 
@@ -56,6 +58,7 @@ __all__ = [
     "Door",
     "ElectionTimes",
     "EventRecorder",
+    "INITIAL_EVENTS_END",
     "Informer",
     "InputTaken",
     "KubeletRefused",
@@ -82,6 +85,9 @@ __all__ = [
     "WatchEvent",
     "WorkQueue",
     "messages",
+    "objects_of",
+    "parse_condition",
+    "pod_trouble",
     "status_of",
     "wait_for",
 ]

@@ -54,13 +54,14 @@ from kube_actors.cluster.keys import (
     write_kubeconfig,
 )
 from kube_actors.cluster.life import Life
+from kube_actors.cluster.looking import Page, Recorder, history, rows
 from kube_actors.cluster.master import Engine, MasterPlan, run_master
 from kube_actors.cluster.node import open_runtime, plan_node, run_node
 from kube_actors.cluster.readiness import master_states, node_states, wait_ready
 from kube_actors.cluster.store_administration import StoreAdministration
 from kube_actors.debug import REQUESTS, ChaosVerb, ClusterStatus, Nothing
 from kube_actors.scheduler import SchedulerConfiguration
-from kube_actors.store import Disk, StoreClient, disks_from_snapshot
+from kube_actors.store import Disk, Store, StoreClient, disks_from_snapshot
 
 RESTARTS_MAX = 1000
 """Machines fail alone: one that cannot live is tried for ever, and never ends the others."""
@@ -92,11 +93,13 @@ class Cluster(Life):
     url: str
     actor: Actor
     client: Client
+    store: Store
     faults: Faults
     health: Health
     keys: ClusterKeys
     system: ActorSystem
     app: FrontDoor
+    page: Page
     _files: Path
 
     def __init__(
@@ -195,8 +198,7 @@ class Cluster(Life):
 
         Raises ActorError when no member of the store answers, CorruptLog when one is damaged.
         """
-        addresses = [Address(f"store/{n}") for n in range(1, self.config.masters + 1)]
-        async with StoreClient(self.actor, addresses).snapshot() as parts:
+        async with StoreClient(self.actor, self._every("store")).snapshot() as parts:
             return b"".join([bytes(part.data) async for part in parts])
 
     async def status(self) -> dict[str, Any]:
@@ -205,7 +207,7 @@ class Cluster(Life):
         masters = master_states(self.faults, self.health.serving)
         nodes = await node_states(self.client, self.faults.is_up)
         return ClusterStatus(
-            self.health.describe(), masters, nodes, dns=dns_place(self._dns)
+            self.health.describe(), masters, nodes, dns_place(self._dns), self.faults.partitions
         ).plain()
 
     # How it is built.
@@ -230,6 +232,10 @@ class Cluster(Life):
         ):
             self.keys = self._keys((host, plan.api_address), clock)
             self.app = FrontDoor(ADMIN_GROUP, self.keys.admin_token, self._debug)
+            self.page, self._recorder = (
+                Page(self.app, self.keys.admin_token),
+                Recorder(self.app.faults),
+            )
             async with (
                 ActorSystem(network, clock, self._seed) as system,
                 Supervisor(system, name="cluster", intensity=RESTARTS_MAX) as root,
@@ -241,14 +247,11 @@ class Cluster(Life):
                 self.faults = Faults(root, network, self.app.faults)
                 self._start_machines(system, root, plan, self._api_config(plan, host, port))
                 self.client = Client(
-                    embedder, self._apiservers, user=ADMIN_USER, groups=(ADMIN_GROUP,)
+                    embedder, self._every("apiserver"), user=ADMIN_USER, groups=(ADMIN_GROUP,)
                 )
-                self.health = Health(
-                    embedder,
-                    self.config.masters,
-                    self.app,
-                    self._engine(embedder) if self._engine else None,
-                )
+                engine = self._engine(embedder) if self._engine else None
+                self.store = engine or StoreClient(embedder, self._every("store"))
+                self.health = Health(embedder, self.config.masters, self.app, engine)
                 if listener is not None:
                     tls = server_context(self.keys.server, self.keys.authority.certificate_pem)
                     tasks.start_soon(partial(serve, self.app, listener, tls=tls))
@@ -267,9 +270,8 @@ class Cluster(Life):
                 yield
                 tasks.cancel_scope.cancel()
 
-    @property
-    def _apiservers(self) -> tuple[Address, ...]:
-        return tuple(Address(f"apiserver/{n}") for n in range(1, self.config.masters + 1))
+    def _every(self, part: str) -> tuple[Address, ...]:
+        return tuple(Address(f"{part}/{n}") for n in range(1, self.config.masters + 1))
 
     def _start_machines(
         self, system: ActorSystem, root: Supervisor, plan: AddressPlan, api: ApiServerConfig
@@ -324,7 +326,7 @@ class Cluster(Life):
         self, system: ActorSystem, root: Supervisor, number: int, spec: NodeSpec, plan: AddressPlan
     ) -> None:
         dns = pods_dns(self._dns)
-        node = plan_node(spec, number, plan, self._apiservers, self.config.timings, dns)
+        node = plan_node(spec, number, plan, self._every("apiserver"), self.config.timings, dns)
         machine = self.faults.machines[node.name] = Machine(node.name)
 
         async def run(actor: Actor) -> None:
@@ -354,6 +356,15 @@ class Cluster(Life):
         if what == "status":
             REQUESTS.read(Nothing, asked)
             return await self.status()
+        if what in ("rows", "history"):
+            # A member that is cut off would show the past for ever.
+            best = [Address(f"store/{number}") for number in self.app.masters()[:1]]
+            store = self.store if self._engine or not best else StoreClient(self.actor, best)
+            return await (rows if what == "rows" else history)(store, asked)
+        if what == "trace":
+            return self._recorder.answer(asked)
+        if what == "traffic":
+            return {"requests": self.app.forwarded}
         if what == "chaos/api":
             return self.faults.answer_api(asked)
         if what == "chaos":

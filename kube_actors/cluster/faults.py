@@ -87,6 +87,7 @@ class Faults:
         self.machines: dict[str, Machine] = {}
         self._killed: dict[str, None] = {}
         self._paused: dict[str, None] = {}
+        self.partitions: tuple[tuple[tuple[str, ...], ...], ...] = ()
 
     def is_up(self, machine: str) -> bool:
         """Whether a machine, by ``master/NUMBER`` or ``node/NAME``, is there and runs."""
@@ -184,6 +185,7 @@ class Faults:
         whatever is in no group, unless there is only one group.
         """
         sets = [self._group(group) for group in groups]
+        self.partitions += (tuple((g,) if isinstance(g, str) else tuple(g) for g in groups),)
         if len(sets) == 1:
             others = [a for a in self._everything() if a not in sets[0]]
             sets.append(tuple(others))
@@ -195,6 +197,7 @@ class Faults:
         """Mend every link, end rules at the door, resume what is paused, revive what was killed."""
         self._api.heal_all()
         self._network.heal()
+        self.partitions = ()
         for address in list(self._paused):
             self._paused.pop(address)
             supervisor = self._holding(address)

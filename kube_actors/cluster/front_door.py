@@ -58,7 +58,7 @@ class FrontDoor:
         self._token = token
         self._debug = debug
         self.faults = RuleBook(anyio.current_time)
-        self._tickets = 0
+        self.forwarded = 0
         self._coming: anyio.Event | None = None
         self.requests = 0
         self.serving: Callable[[Any], None] = lambda server: None
@@ -95,7 +95,8 @@ class FrontDoor:
             return (True, True, True, master)
         return (False, status.read_only, status.leader != status.member, master)
 
-    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+    async def __call__(self, scope: Any, receive: Any, send: Any) -> None:
+        # Every framework has ASGI types of its own, and only Any is all of them.
         if scope["type"] == "websocket":
             receive, send = as_request(receive, send)
         elif scope["type"] != "http":
@@ -106,7 +107,11 @@ class FrontDoor:
             self._coming = None
         path = scope["path"].removeprefix(scope.get("root_path", ""))
         if path.startswith(DEBUG_PREFIX):
-            await self._answer_debug(path.removeprefix(DEBUG_PREFIX), scope, receive, send)
+            what = path.removeprefix(DEBUG_PREFIX)
+            if self._is_administrator(scope):
+                await self.answer_debug(what, receive, send)
+            else:
+                await refuse(send, self._refusal(what, scope))
             return
         for number in self.masters()[:1]:
             await self._forward(self._masters[number], scope, receive, send)
@@ -114,8 +119,8 @@ class FrontDoor:
         await refuse(send, service_unavailable("no master is alive", retry_after_s=1))
 
     async def _forward(self, master: _Master, scope: Scope, receive: Receive, send: Send) -> None:
-        self._tickets += 1
-        ticket = self._tickets
+        self.forwarded += 1
+        ticket = self.forwarded
         started = False
 
         async def watched_send(message: Message) -> None:
@@ -141,10 +146,8 @@ class FrontDoor:
             text += "; whether the write happened is unknown"
         await refuse(send, service_unavailable(text, retry_after_s=1 if harmless else 0))
 
-    async def _answer_debug(self, what: str, scope: Scope, receive: Receive, send: Send) -> None:
-        if not self._is_administrator(scope):
-            await refuse(send, self._refusal(what, scope))
-            return
+    async def answer_debug(self, what: str, receive: Receive, send: Send) -> None:
+        """Answer a question about the cluster itself, of somebody who is known to be allowed."""
         body = b""
         more = True
         while more and len(body) <= DEBUG_BODY_MAX:
@@ -173,11 +176,11 @@ class FrontDoor:
         certificate = (scope.get("extensions") or {}).get("kube_actors.client_certificate")
         if certificate and self._administrators in certificate.get("organizations", ()):
             return True
-        token = _bearer(scope)
+        token = bearer_of(scope)
         return bool(token) and hmac.compare_digest(token or b"", self._token.encode())
 
     def _refusal(self, what: str, scope: Scope) -> StatusError:
-        if _bearer(scope) == b"":
+        if bearer_of(scope) == b"":
             return unauthorized()
         detail = f"{DEBUG_PREFIX}{what} is for administrators only"
         if _impersonates(scope):
@@ -190,7 +193,7 @@ def _impersonates(scope: Scope) -> bool:
     return any(name.startswith(b"impersonate-") for name, _ in scope["headers"])
 
 
-def _bearer(scope: Scope) -> bytes | None:
+def bearer_of(scope: Scope) -> bytes | None:
     """Return the token of the Authorization header, None without one."""
     for name, value in scope["headers"]:
         kind, _, token = value.partition(b" ")

@@ -5,6 +5,7 @@ when it cannot help, for a majority of the store's disks cannot be used.
 """
 
 from collections.abc import Callable, Collection
+from math import inf
 
 import anyio
 
@@ -16,6 +17,7 @@ from kube_actors.cluster.health import Health
 from kube_actors.debug import MasterState, NodeState
 
 READY_POLL_S = 0.02
+_TURNS = 10
 
 
 class NotReady(TimeoutError):
@@ -34,12 +36,17 @@ async def wait_ready(
 ) -> None:
     """Wait until everything serves; ``engine``: the store is not the embedded Raft group.
 
-    Raises NotReady after ``timeout_s`` seconds, or at once when the store cannot be opened.
+    Raises NotReady after ``timeout_s`` seconds, or at once when the store cannot be opened. Time in
+    which this process starves does not count.
     """
     missing = "the store has no leader"
-    with anyio.move_on_after(timeout_s):
+    with anyio.move_on_after(timeout_s) as patience:
         while missing:
+            began_s, deadline_s, patience.deadline = anyio.current_time(), patience.deadline, inf
             await anyio.sleep(READY_POLL_S)
+            late_s = anyio.current_time() - began_s - READY_POLL_S
+            # The questions that follow take some turns of the loop, each as late as this one.
+            patience.deadline = deadline_s + (_TURNS * late_s if late_s > READY_POLL_S else 0)
             missing = await _missing(config, client, health, faults, door, engine)
             _check_disks(config, faults)
         return

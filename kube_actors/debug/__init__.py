@@ -5,6 +5,7 @@ command that only asks must not load a whole cluster.
 """
 
 from kube_actors.debug.api_faults import (
+    EVENTS,
     KINDS,
     ApiChaos,
     ApiFault,
@@ -31,27 +32,33 @@ from kube_actors.debug.status import (
     NodeState,
     StoreState,
 )
+from kube_actors.debug.trace import WRITES, AskedTrace, Trace, Traced
 
 __all__ = [
-    "KINDS",
-    "REQUESTS",
     "AddedMember",
     "ApiChaos",
     "ApiFault",
     "ApiFaults",
     "AskedMember",
+    "AskedTrace",
     "ChaosVerb",
     "ClusterStatus",
     "DisarmedAlarm",
+    "EVENTS",
     "FaultHit",
     "FaultKind",
     "FaultRule",
+    "KINDS",
     "MasterState",
     "MemberState",
     "NodeState",
     "Nothing",
+    "REQUESTS",
     "RebuiltStore",
     "StandingRule",
     "StoreState",
+    "Trace",
+    "Traced",
     "UpdatedMember",
+    "WRITES",
 ]

@@ -18,12 +18,16 @@ ApiFault = Literal[
     "lose-request",
     "lose-answer",
     "cut-answer",
+    "slow-answer",
     "stale-read",
     "expire-page",
+    "skew-clock",
     "hold-event",
     "end-watch",
     "cut-watch",
     "expire-watch",
+    "drop-bookmark",
+    "coalesce-event",
     "drop-event",
     "repeat-event",
 ]
@@ -65,15 +69,24 @@ KINDS: Final[Mapping[str, FaultKind]] = MappingProxyType(
             "the request is done, and the connection closes in the middle of the answer",
             "networks fail at any moment",
         ),
+        "slow-answer": FaultKind(
+            "half of the answer comes at once, the rest later", "no time is promised", _TIMES
+        ),
         "stale-read": FaultKind(
-            "a get or list answers an older state, that of one moment",
+            "a get or list answers an older state, that of one moment; a watch begins with it",
             "a read with resourceVersion=0 may be of any time, one with another not of before "
             "that; a read without one goes beyond",
-            ("changes", "revision"),
+            ("changes", "revision", "age_s"),
         ),
         "expire-page": FaultKind(
             "a list cannot be continued: 410, with a token that goes on all the same",
             "a list's history is kept for some minutes",
+        ),
+        "skew-clock": FaultKind(
+            "the server's clock is ahead of the client's: its token ends sooner, and the times in "
+            "Leases that it writes as JSON are older",
+            "no two clocks are alike",
+            ("skew_s",),
         ),
         "hold-event": FaultKind(
             "an event of a watch and all behind it come later", "no time is promised", _TIMES, True
@@ -91,6 +104,14 @@ KINDS: Final[Mapping[str, FaultKind]] = MappingProxyType(
             "history is kept for some minutes",
             of_events=True,
         ),
+        "drop-bookmark": FaultKind(
+            "a watch is not told how far it has come", "no bookmark is promised", of_events=True
+        ),
+        "coalesce-event": FaultKind(
+            "of changes of one object that wait together, as behind a held one, the last comes",
+            "",
+            of_events=True,
+        ),
         "drop-event": FaultKind("a watch never hears of a change", "", of_events=True),
         "repeat-event": FaultKind("an event comes twice", "", of_events=True),
     }
@@ -100,10 +121,10 @@ KINDS: Final[Mapping[str, FaultKind]] = MappingProxyType(
 EVENTS: Final = ("ADDED", "MODIFIED", "DELETED")
 CODES: Final = (403, 404, 409, 410, 429, 500, 503)
 _NOT_NEGATIVE: Final = (
-    *("after", "times", "begin_s", "end_s"),
-    *("retry_after_s", "delay_s", "jitter_s", "revision"),
+    *("after", "times", "begin_s", "end_s", "begin_revision", "end_revision"),
+    *("retry_after_s", "delay_s", "jitter_s", "revision", "age_s"),
 )
-_PARAMETERS: Final = ("code", "retry_after_s", "delay_s", "jitter_s", "changes", "revision")
+_PARAMETERS: Final = ("code", "retry_after_s", *_TIMES, "changes", "revision", "age_s", "skew_s")
 
 
 @frozen
@@ -118,12 +139,13 @@ class FaultRule:
 
     **When**: ``after`` so many matches, of these each ``every``-th, with ``probability`` by
     ``seed``, at most ``times`` (0: until healed), from ``begin_s`` to ``end_s`` (0: no end) seconds
-    after the rule was added.
+    after the rule was added, while the store is from ``begin_revision`` to before ``end_revision``.
 
     **How**: ``code`` and ``retry_after_s`` (0: not said) of a status, ``delay_s`` and up to
     ``jitter_s`` more of a delay (0: until it is healed), which ends when the rule is healed. A
     stale read knows neither the last ``changes`` of its resource nor, if that is said, anything
-    after the ``revision``: any resourceVersion, the same for all resources.
+    after the ``revision``: any resourceVersion, the same for all resources; or nothing of the last
+    ``age_s`` seconds, to a tenth. A clock is ``skew_s`` ahead, or behind if that is negative.
 
     Without ``beyond`` only that happens which Kubernetes' promises allow, and a correct client
     survives it. Raises Malformed.
@@ -148,12 +170,16 @@ class FaultRule:
     times: int = 0
     begin_s: float = 0.0
     end_s: float = 0.0
+    begin_revision: int = 0
+    end_revision: int = 0
     code: int = 503
     retry_after_s: int = 0
     delay_s: float = 1.0
     jitter_s: float = 0.0
     changes: int = 1
     revision: int = 0
+    age_s: float = 0.0
+    skew_s: float = 60.0
     beyond: bool = False
 
     def __attrs_post_init__(self) -> None:
@@ -190,8 +216,12 @@ class FaultRule:
         for name in ("every", "changes"):
             if getattr(self, name) < 1:
                 raise Malformed(name, f"{getattr(self, name)} is less than 1")
+        if not abs(self.skew_s) < 1e9:
+            raise Malformed("skew_s", f"{self.skew_s} is more than thirty years")
         if not 0 < self.probability <= 1:
             raise Malformed("probability", f"{self.probability} is not above 0 and at most 1")
+        if 0 < self.end_revision <= self.begin_revision:
+            raise Malformed("end_revision", f"it is not after {self.begin_revision}")
         if 0 < self.end_s <= self.begin_s:
             raise Malformed("end_s", f"{self.end_s} is not after {self.begin_s}, where it begins")
 

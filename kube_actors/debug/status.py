@@ -81,12 +81,14 @@ class ClusterStatus:
     """``masters`` by ``master/NUMBER``, ``nodes`` by name.
 
     ``dns`` is the address and port where the cluster's names are answered, "" for nowhere.
+    ``partitions`` were made on purpose and are not healed: the sides of each, as they were named.
     """
 
     store: StoreState
     masters: Mapping[str, MasterState]
     nodes: Mapping[str, NodeState]
     dns: str = ""
+    partitions: tuple[tuple[tuple[str, ...], ...], ...] = ()
 
     @property
     def silent_parts(self) -> list[str]:

@@ -232,12 +232,15 @@ class ShuffledLoop(VirtualTimeLoop):
         self._timer_cancelled_count = 0
 
 
-def run(main: Callable[[], Awaitable[T]], *, backend: str = "asyncio", seed: int = 0) -> T:
+def run(
+    main: Callable[[], Awaitable[T]], *, backend: str = "asyncio", seed: int = 0, tidy: bool = False
+) -> T:
     """Run ``main`` on virtual time so that one seed gives one run; return what it returns.
 
     The module-level functions of ``random`` are seeded too. Raises ValueError on an unknown
     backend, Nondeterminism when the run reached for the world outside, Livelock when it was given
-    up because no time passes any more, and what ``main`` raises.
+    up because no time passes any more, and what ``main`` raises. With ``tidy`` its own garbage
+    is collected after it, instead of everybody's before it.
     """
     if backend not in BACKENDS:
         raise ValueError(f"unknown backend {backend!r}: use one of {', '.join(BACKENDS)}")
@@ -251,7 +254,7 @@ def run(main: Callable[[], Awaitable[T]], *, backend: str = "asyncio", seed: int
         raise Livelock(f"more than {TURNS_MAX} turns of the loop at {turns.stuck_at_s:.6f} s")
 
     with ExitStack() as stack:
-        stack.enter_context(_collected_by_hand())
+        stack.enter_context(_collected_by_hand(tidy))
         stack.enter_context(_seeded_random(seed))
         options: dict[str, Any]
         if backend == "trio":
@@ -284,15 +287,18 @@ def _replaced(owner: Any, name: str, value: Any) -> Iterator[None]:
 
 
 @contextmanager
-def _collected_by_hand() -> Iterator[None]:
+def _collected_by_hand(tidy: bool) -> Iterator[None]:
     """Keep the collector from running when it likes: it runs finalizers, and they run code."""
     enabled = gc.isenabled()
-    gc.collect()
+    if not tidy:
+        gc.collect()
     gc.disable()
     gc.freeze()
     try:
         yield
     finally:
+        if tidy:
+            gc.collect()
         gc.unfreeze()
         if enabled:
             gc.enable()

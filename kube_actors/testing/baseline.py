@@ -12,9 +12,8 @@ import anyio
 import orjson
 from attrs import define
 
-from kube_actors.actor import Address
 from kube_actors.cluster import Cluster
-from kube_actors.store import StoreClient
+from kube_actors.store import Store
 from kube_actors.store.messages import DeleteRange, KeyValue, Put, Range, Txn
 
 EVERYTHING = (b"/r", b"/s")
@@ -49,13 +48,13 @@ class Baseline:
             name = each["metadata"]["name"]
             for target in ("serviceaccount/default", "configmap/kube-root-ca.crt"):
                 await cluster.wait_for(target, "create", namespace=name)
-        found = await _store(cluster).range(Range(*EVERYTHING))
+        found = await cluster.store.range(Range(*EVERYTHING))
         values = {kv.key: kv for kv in found.kvs if not kv.key.startswith(ALIVE)}
         return cls(values, {key: kv.mod_revision for key, kv in values.items()})
 
     async def restore(self, cluster: Cluster) -> None:
         """Take back all that changed; raises NotRestored, and what a transaction raises."""
-        store = _store(cluster)
+        store = cluster.store
         for _ in range(PASSES_MAX):
             found = await store.range(Range(*EVERYTHING))
             there = {kv.key: kv for kv in found.kvs if not kv.key.startswith(ALIVE)}
@@ -73,7 +72,7 @@ class Baseline:
             await anyio.lowlevel.checkpoint()
         raise NotRestored(f"{len(new) + len(lost)} objects change again and again")
 
-    async def _write(self, store: StoreClient, operations: "list[Put | DeleteRange]") -> None:
+    async def _write(self, store: Store, operations: "list[Put | DeleteRange]") -> None:
         for first in range(0, len(operations), OPERATIONS_MAX):
             some = operations[first : first + OPERATIONS_MAX]
             done = await store.txn(Txn((), tuple(some)))
@@ -100,8 +99,3 @@ def generations(kvs: Iterable[KeyValue]) -> list[list[KeyValue]]:
     for kv in kvs:
         found[depth(uids[kv.key])].append(kv)
     return [found[level] for level in sorted(found)]
-
-
-def _store(cluster: Cluster) -> StoreClient:
-    masters = range(1, cluster.config.masters + 1)
-    return StoreClient(cluster.actor, [Address(f"store/{number}") for number in masters])

@@ -1,4 +1,4 @@
-"""The pytest plugin: fixtures ``cluster``, ``kubeconfig`` and ``world``, their markers and options.
+"""The pytest plugin: ``cluster``, ``kubeconfig``, ``world``, ``kube_actors_test``, and options.
 
 The library is imported when a test asks for it, not by every pytest run of whoever has kube-actors
 installed.
@@ -13,11 +13,12 @@ import pytest
 if TYPE_CHECKING:
     from kube_actors.testing.blocking import BlockingCluster
     from kube_actors.testing.clusters import Clusters
+    from kube_actors.testing.trying import Trying
     from kube_actors.testing.world import World
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    """Add ``--world-seed`` and ``--world-seeds``, and the setting ``cluster_scope``."""
+    """Add the options ``--world-…``, and the setting ``cluster_scope``."""
     parser.addini(
         "cluster_scope",
         "how long the cluster of the fixture lives: session, package, module, class or function",
@@ -26,6 +27,9 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group = parser.getgroup("kube-actors")
     group.addoption("--world-seed", type=int, metavar="N", help="run this seed of the world only")
     group.addoption("--world-seeds", type=int, metavar="N", help="run the seeds 0 to N-1")
+    group.addoption("--world-explore", action="store_true", help="every fault at every place")
+    group.addoption("--world-place", type=int, metavar="N", help="this run of an exploration only")
+    group.addoption("--world-report", type=Path, metavar="DIR", help="a page for each operator")
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -43,7 +47,18 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 @pytest.fixture
-def world(request: pytest.FixtureRequest) -> "World":
+def kube_actors_test(request: pytest.FixtureRequest) -> "Trying":
+    """What ``kube-actors test`` does: ``kube_actors_test("./operator", setup=…, steps=…)``."""
+    from kube_actors.testing.trying import Trying
+
+    names = ("seed", "seeds", "explore", "place", "report")
+    seed, count, *others = (request.config.getoption(f"--world-{name}") for name in names)
+    seeds = (seed,) if seed is not None else None if count is None else range(count)
+    return Trying(request.node.nodeid, seeds, *others)
+
+
+@pytest.fixture
+def world(request: pytest.FixtureRequest, kube_actors_test: "Trying") -> "World":
     """Simulated clusters with faults, one per seed; see ``kube_actors.testing.World``."""
     from kube_actors.testing.world import World, WorldSettings
 
@@ -52,14 +67,10 @@ def world(request: pytest.FixtureRequest) -> "World":
     seeds = options.get("seeds")
     if isinstance(seeds, int):
         options["seeds"] = range(seeds)
-    count = request.config.getoption("--world-seeds")
-    seed = request.config.getoption("--world-seed")
-    if count is not None:
-        options["seeds"] = range(count)
-    if seed is not None:
-        options["seeds"] = (seed,)
+    if kube_actors_test.seeds is not None:
+        options["seeds"] = kube_actors_test.seeds
     try:
-        return World(WorldSettings(**options), request.node.nodeid)
+        return World(WorldSettings(**options), request.node.nodeid, kube_actors_test)
     except (TypeError, ValueError) as error:
         raise pytest.UsageError(f"{request.node.nodeid}: {error}") from None
 

@@ -6,20 +6,20 @@ have stopped, ``expect`` must come true. Nothing in a run reads the machine's cl
 network: an operator that does is told so.
 """
 
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 from functools import partial
-from random import Random
+from typing import Any
 
-import anyio
-from attrs import field, frozen
+from attrs import astuple, evolve, field, frozen
 
-from kube_actors.actor import ActorError
-from kube_actors.api import StatusError
 from kube_actors.client import Client
-from kube_actors.simulation import FaultSchedule, Finding, Run, Shrunk, shrink_schedule
+from kube_actors.simulation import FaultSchedule, Finding, Recording, Run, Shrunk, shrink_schedule
 from kube_actors.simulation.cluster import PROMISES, Change, ClusterWorld, Part, Plan
 from kube_actors.simulation.cluster.faults import VERBS, Shape, draw_schedule
-from kube_actors.testing.crashing_door import CrashingDoor
+from kube_actors.simulation.report import html
+from kube_actors.testing.kills import KILL, draw_kills, live
+from kube_actors.testing.trying import Trying
+from kube_actors.trials import BadTrial, Program, Verdict
 
 Operator = Callable[[Client], Awaitable[None]]
 """Runs until it is cancelled, as a controller does; an API error ends it and it starts again."""
@@ -27,9 +27,6 @@ Operator = Callable[[Client], Awaitable[None]]
 Always = Callable[[Change], None]
 """Raises AssertionError when a change in the store must not be."""
 
-RESTART_S = 0.5
-LIFE_S = 6.0
-LIFE_WRITES = 2.0
 SHRINK_RUNS_MAX = 40
 PERHAPS_YOURS = ("expectation", "crash", "time-passes")
 """Promises that an operator can break by itself."""
@@ -80,10 +77,28 @@ class WorldBroken(AssertionError):
 class World:
     """The fixture. ``run`` is called once in a test; ``digests`` has one per seed that survived."""
 
-    def __init__(self, settings: WorldSettings, test: str = "") -> None:
+    def __init__(
+        self, settings: WorldSettings, test: str = "", trying: Trying | None = None
+    ) -> None:
         self.settings = settings
         self.digests: dict[int, str] = {}
         self._test = test
+        self._trying = trying or Trying(test)
+
+    def run_operator(
+        self, operator: Any, *, env: Mapping[str, str] | None = None, **options: Any
+    ) -> Verdict:
+        """Try a kopf or asyncio operator as it is, a file or an async function, on virtual time.
+
+        It takes what ``trials.Trial`` and ``trials.search`` take, and the marker's seeds.
+        Raises OperatorBroken, and BadTrial for a marker that says more.
+        """
+        __tracebackhide__ = True
+        if astuple(self.settings)[1:] != astuple(WorldSettings())[1:]:
+            raise BadTrial("the marker gives run_operator its seeds only: say the rest in the call")
+        verdict = self._trying(Program(operator, env), **{"seeds": self.settings.seeds, **options})
+        self.digests.update(verdict.digests)
+        return verdict
 
     def run(
         self,
@@ -104,18 +119,37 @@ class World:
             registers=False,
             settle_s=self.settings.settle_seconds,
             setup=() if setup is None else (_once(setup),),
-            parts=tuple(_living(number, one) for number, one in enumerate(operators, 1)),
             expectations=() if expect is None else (_asked(expect),),
         )
         __tracebackhide__ = True  # Whoever reads it has to mend the operator, not this.
+        self._operators = {f"client/operator-{n}": one for n, one in enumerate(operators, 1)}
         for seed in self.settings.seeds:
-            run = self._live(plan, always, seed, draw_schedule(seed, self.settings.shape))
+            faults = list(draw_schedule(seed, plan.shape).faults)
+            for name in self._operators if "crash" in self.settings.faults else ():
+                faults += draw_kills(seed, name, self.settings.seconds)
+            run = self._live(plan, always, seed, FaultSchedule.of(faults))
             if run.findings:
                 self._tell(plan, always, run)
             self.digests[seed] = run.digest
 
-    def _live(self, plan: Plan, always: Always | None, seed: int, schedule: FaultSchedule) -> Run:
-        world = ClusterWorld(seed, backend=self.settings.backend, schedule=schedule, plan=plan)
+    def _live(
+        self,
+        plan: Plan,
+        always: Always | None,
+        seed: int,
+        schedule: FaultSchedule,
+        recording: Recording | None = None,
+    ) -> Run:
+        kills = [each for each in schedule.faults if each.verb == KILL]
+        weather = FaultSchedule.of(each for each in schedule.faults if each.verb != KILL)
+        parts = tuple(partial(live, *named, kills) for named in self._operators.items())
+        world = ClusterWorld(
+            seed,
+            backend=self.settings.backend,
+            schedule=weather,
+            plan=evolve(plan, parts=parts),
+            recording=recording,
+        )
         if always is not None:
             world.history.listeners.append(partial(_judge, world, always))
         world.run()
@@ -134,14 +168,22 @@ class World:
             runs_max=SHRINK_RUNS_MAX,
         )
         finding = run.findings[0]
+        again = f"python -m pytest {self._test} --world-seed {run.seed}"
         faults = [f"    {fault.to_json()}" for fault in shrunk.after.faults]
         lines = [
             f"seed {run.seed} breaks {finding.property} at {finding.time_s:.1f} s: {finding.text}",
             *_whose(finding.property),
             f"  the shortest schedule found ({shrunk.describe()}, {shrunk.runs} runs):",
             *(faults or ["    no fault at all"]),
-            f"  again: python -m pytest {self._test} --world-seed {run.seed}",
+            f"  again: {again}",
         ]
+        if folder := self._trying.folder:
+            self._live(
+                plan, always, run.seed, shrunk.after, recording := Recording("world", run.seed)
+            )
+            folder.mkdir(parents=True, exist_ok=True)
+            page = html.render(recording, title=self._test, command=again)
+            (folder / "report.html").write_text(page, encoding="utf-8")
         raise WorldBroken("\n".join(lines), run, shrunk)
 
 
@@ -176,30 +218,3 @@ def _asked(expect: Operator) -> Part:
             await expect(client)
 
     return ask
-
-
-def _living(number: int, operator: Operator) -> Part:
-    """Run an operator; kill it now and then while the faults last, start it again always."""
-
-    async def live(world: ClusterWorld) -> None:
-        draw = Random(f"{world.seed}/operator/{number}")
-        faults_end_s = anyio.current_time() + world.plan.shape.faults_s
-        while True:
-            begun_s = anyio.current_time()
-            dies_s = begun_s + draw.expovariate(1 / LIFE_S)
-            writes = 1 + int(draw.expovariate(1 / LIFE_WRITES))
-            by_writes = draw.random() < 0.7
-            crashes = "crash" in world.plan.shape.verbs
-            async with world.client(f"client/operator-{number}") as client:
-                with anyio.CancelScope() as life:
-                    if crashes and dies_s < faults_end_s:
-                        life.deadline = dies_s
-                    if crashes and by_writes and begun_s < faults_end_s:
-                        client.door = CrashingDoor(client.door, writes, life.cancel)
-                    try:
-                        await operator(client)
-                    except (StatusError, ActorError):
-                        pass
-            await anyio.sleep(RESTART_S)
-
-    return live

@@ -1,4 +1,4 @@
-"""The Python files in docs/recipes.md do what they say, as their reader would run them."""
+"""The Python files in docs/ do what they say, as their reader would run them."""
 
 import re
 import subprocess
@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parent.parent.parent
-RECIPES = (ROOT / "docs" / "recipes.md").read_text(encoding="utf-8")
+RECIPES = "".join(page.read_text(encoding="utf-8") for page in sorted(ROOT.glob("docs/*.md")))
 FILES = dict(re.findall(r"```python\n# (\S+)\n(.*?)```", RECIPES, re.DOTALL))
 
 
@@ -18,7 +18,12 @@ def test_every_recipe_runs(tmp_path: Path) -> None:
     for name, text in FILES.items():
         (tmp_path / name).write_text(text, encoding="utf-8")
     tests = [name for name in FILES if name.startswith("test_")]
-    for command in (["-m", "pytest", "-p", "no:cacheprovider", *tests], ["in_steps.py"]):
+    for command in (
+        ["-m", "pytest", "-p", "no:cacheprovider", *tests],
+        ["embedded.py"],
+        ["mounted.py"],
+        ["in_steps.py"],
+    ):
         done = subprocess.run(
             [sys.executable, *command],
             cwd=tmp_path,

@@ -93,7 +93,7 @@ def test_a_master_joins_and_takes_the_place_of_one_that_is_removed(tmp_path: Pat
         assert promoted.stdout == "member 4 votes\n", promoted.stderr
 
         number = masters.names.index(victim) + 1
-        removed = store(masters, leader, "remove", str(number))
+        removed = store(masters, leader, "remove", "--yes", str(number))
         assert removed.stdout == f"member {number} was removed, 3 are left\n", removed.stderr
         masters.processes[victim].wait_line(f"{victim} was removed from the cluster and ends")
         assert masters.processes[victim].wait() == 0

@@ -3,6 +3,7 @@
 import subprocess
 import sys
 import time
+from pathlib import Path
 
 import anyio
 import pytest
@@ -13,6 +14,7 @@ from kube_actors.client import Client
 from kube_actors.simulation import FaultSchedule, Finding, Run
 from kube_actors.simulation.cluster import PROMISES, Change
 from kube_actors.testing import World, WorldBroken, WorldSettings
+from kube_actors.testing.trying import Trying
 
 pytest_plugins = ["pytester"]
 
@@ -119,10 +121,13 @@ async def one_child(client: Client) -> None:
     assert len(children) == 1, f"{len(children)} children"
 
 
-def test_an_operator_is_killed_between_a_write_and_what_should_follow_it() -> None:
+def test_an_operator_is_killed_between_a_write_and_what_should_follow_it(tmp_path: Path) -> None:
     calm = evolve(CALM, seeds=range(4))
-    with pytest.raises(WorldBroken, match=r"breaks expectation .* 2 children"):
-        World(calm).run(names_its_child_afterwards, setup=a_parent, expect=one_child)
+    world = World(calm, trying=Trying(reports=tmp_path))
+    with pytest.raises(WorldBroken, match=r"breaks expectation .* 2 children") as broken:
+        world.run(names_its_child_afterwards, setup=a_parent, expect=one_child)
+    assert [each.verb for each in broken.value.shrunk.after.faults] == ["kill-operator"]
+    assert "kill-operator" in (tmp_path / "report.html").read_text()
     World(calm).run(names_its_child_first, setup=a_parent, expect=one_child)
 
 

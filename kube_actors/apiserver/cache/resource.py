@@ -212,10 +212,12 @@ class ResourceCache:
         since: int | None,
         bookmarks: bool = False,
         initial_end: Bookmark | None = None,
+        then: "ResourceCache | None" = None,
     ) -> Watcher:
         """Open a watch: from the present state (``since`` None) or after a revision.
 
-        Raises ``StatusError`` 410. ``initial_end`` follows the initial events.
+        Raises ``StatusError`` 410. ``initial_end`` follows the initial events; these are of
+        ``then``, if that is given, which is the state at ``since``.
         """
         changes = self.since(since) if since is not None else []
         watcher = Watcher(
@@ -233,8 +235,9 @@ class ResourceCache:
             if kind is not None:
                 initial.append((kind, change))
         if initial_end is not None:
-            initial.append(("BOOKMARK", initial_end))
-        watcher.begin(self.within(selection) if since is None else [], initial)
+            initial.insert(0, ("BOOKMARK", initial_end))
+        first = self if since is None else then
+        watcher.begin([] if first is None else first.within(selection), initial)
         self._watchers.setdefault(selection.bucket(), {})[watcher] = None
         self._watcher_count += 1
         return watcher

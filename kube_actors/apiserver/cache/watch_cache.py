@@ -1,6 +1,6 @@
 """Every resource's cache behind one revision: what the store's watch has brought so far."""
 
-from collections import defaultdict
+from collections import defaultdict, deque
 from collections.abc import Callable, Sequence
 
 import anyio
@@ -15,6 +15,7 @@ from kube_actors.apiserver.objects import split_key
 from kube_actors.store.messages import EventType, KeyValue, Watched
 
 ENTRIES_PER_STEP = 1000
+_MOMENT_S, _MOMENTS = 0.1, 600
 
 KindOf = Callable[[str, str], errors.Named]
 
@@ -23,7 +24,13 @@ class WatchCache:
     """``revision``: every event up to it is in; 0 until the first listing is in."""
 
     def __init__(
-        self, kind_of: KindOf, *, ring_max: int, buffer_max: int, bytes_max: int = 32 << 20
+        self,
+        kind_of: KindOf,
+        *,
+        ring_max: int,
+        buffer_max: int,
+        bytes_max: int = 32 << 20,
+        now: Callable[[], float] = float,
     ) -> None:
         self.revision = 0
         self._kind_of = kind_of
@@ -32,6 +39,8 @@ class WatchCache:
         self._bytes_max = bytes_max
         self._resources: dict[tuple[str, str], ResourceCache] = {}
         self._start = 0
+        self._now = now
+        self._moments: deque[tuple[float, int]] = deque(maxlen=_MOMENTS)
         self._waiting: list[tuple[int, anyio.Event]] = []
 
     def resource(self, group: str, plural: str) -> ResourceCache:
@@ -72,6 +81,9 @@ class WatchCache:
     def apply(self, watched: Watched) -> None:
         """Take in whole revisions, offer them to watchers, then wake who waited."""
         woken: dict[Watcher, None] = {}
+        now_s = self._now()
+        if not self._moments or now_s >= self._moments[-1][0] + _MOMENT_S:
+            self._moments.append((now_s, self.revision))
         for event in watched.events:
             kv = event.kv
             if event.type is EventType.PUT:
@@ -85,6 +97,11 @@ class WatchCache:
         self._reached(watched.revision)
         for watcher in woken:
             watcher.wake()
+
+    def revision_ago(self, age_s: float) -> int:
+        """Say how far it was so many seconds ago; at least the last minute is remembered."""
+        then_s = self._now() - age_s
+        return next((before for at_s, before in self._moments if at_s > then_s), self.revision)
 
     def _entry(self, kv: KeyValue) -> Entry | None:
         parts = split_key(kv.key)

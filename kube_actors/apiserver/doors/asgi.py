@@ -21,7 +21,15 @@ from kube_actors.apiserver.doors.impersonation import impersonated
 from kube_actors.apiserver.doors.relaying import relay
 from kube_actors.apiserver.doors.talks import hold
 from kube_actors.apiserver.doors.traffic import Traffic, Visit
-from kube_actors.apiserver.faults import Injector, RuleBook, Step, cut_short, plan, watched
+from kube_actors.apiserver.faults import (
+    Injector,
+    RuleBook,
+    Step,
+    cut_short,
+    plan,
+    trace_events,
+    watched,
+)
 from kube_actors.apiserver.http import as_request
 from kube_actors.apiserver.pipeline import handle
 from kube_actors.apiserver.request import (
@@ -84,10 +92,10 @@ def create_app(
                     body = await visit.read(server.config.body_bytes_max)
                     request = attrs.evolve(request, body=body)
                 answer: AnyAnswer = await route(request)
-            elif rules.standing:
+            elif rules.standing or rules.listeners:
                 injector = Injector(rules, server, visit.bring)
                 answer = await handle(server, request, injector.bring)
-                send = injector.answered(answer, send)
+                send = injector.answered(request, answer, send)
             else:
                 answer = await handle(server, request, visit.bring)
             visit.answered()
@@ -96,7 +104,7 @@ def create_app(
             if isinstance(answer, TalkAnswer):
                 await hold(answer, scope, receive, send)
             elif isinstance(answer, WatchAnswer):
-                await _send_watch(answer, request, visit, receive, send, rules)
+                await _send_watch(answer, request, visit, receive, send, rules, server)
             elif isinstance(answer, ProxyAnswer):
                 await relay(answer, receive, send)
             else:
@@ -246,6 +254,7 @@ async def _send_watch(
     receive: Receive,
     send: Send,
     rules: RuleBook,
+    server: Server,
 ) -> None:
     watcher, whole = answer.watcher, True
     try:
@@ -258,9 +267,11 @@ async def _send_watch(
             tasks.start_soon(_cancel_when_gone, receive, tasks.cancel_scope)
             while events := await watcher.next_batch():
                 whole = ended = False
-                if rules.standing:
-                    steps = plan(rules, watched(request, visit.who), events)
-                    ended = await _take_steps(steps, answer.content_type, send)
+                if rules.standing or rules.listeners:
+                    subject = watched(request, visit.who)
+                    steps = plan(rules, subject, events)
+                    trace = partial(trace_events, rules, server.cache, subject)
+                    ended = await _take_steps(steps, answer.content_type, send, trace)
                 else:
                     await _send_events(events, answer.content_type, send)
                 whole = True
@@ -283,7 +294,12 @@ async def _send_events(events: Sequence[WatchEvent], content_type: str, send: Se
         await send({"type": "http.response.body", "body": body, "more_body": True})
 
 
-async def _take_steps(steps: Iterable[Step], content_type: str, send: Send) -> bool:
+async def _take_steps(
+    steps: Iterable[Step],
+    content_type: str,
+    send: Send,
+    trace: Callable[[Sequence[WatchEvent]], None],
+) -> bool:
     """Carry out what faults make of a watch's events, and say whether it has ended.
 
     Raises ``ConnectionAbortedError`` when it is cut.
@@ -293,6 +309,7 @@ async def _take_steps(steps: Iterable[Step], content_type: str, send: Send) -> b
             await step.held.hold()
         sent = partial(cut_short, send) if step.cut else send
         await _send_events(step.events, content_type, sent)
+        trace(step.events)
         if step.ends:
             return True
     return False

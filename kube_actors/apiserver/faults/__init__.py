@@ -2,11 +2,20 @@
 
 A rule strikes requests of the HTTP door, in whatever language their client is written. The
 cluster's own components and ``Cluster.client`` come through the channel and are never struck. While
-no rule stands, a request costs one look at an empty dict.
+no rule stands and nobody listens, a request costs a look at an empty dict and an empty list.
 """
 
 from kube_actors.apiserver.faults.book import RuleBook, Subject
-from kube_actors.apiserver.faults.events import Step, plan, watched
+from kube_actors.apiserver.faults.events import Step, plan, trace_events, watched
 from kube_actors.apiserver.faults.injector import Injector, cut_short
 
-__all__ = ["Injector", "RuleBook", "Step", "Subject", "cut_short", "plan", "watched"]
+__all__ = [
+    "Injector",
+    "RuleBook",
+    "Step",
+    "Subject",
+    "cut_short",
+    "plan",
+    "trace_events",
+    "watched",
+]

@@ -7,13 +7,14 @@ from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from fnmatch import fnmatchcase
 from random import Random
+from typing import Any
 
 import anyio
 import attrs
 
 from kube_actors.api import StatusError
 from kube_actors.api.selectors import LabelSelector, parse_label_selector
-from kube_actors.debug import KINDS, ApiFaults, FaultHit, FaultRule, StandingRule
+from kube_actors.debug import KINDS, ApiFaults, FaultHit, FaultRule, StandingRule, Traced
 
 HITS_MAX = 1000
 """So many are remembered of all rules together; rules count their own."""
@@ -24,6 +25,7 @@ class Subject:
     """Who asks for what: of a request, or of one event of a watch.
 
     ``resource`` has its subresource behind a slash; ``labels`` is None where no object is known.
+    ``revision`` is the store's at that moment.
     """
 
     user: str
@@ -35,6 +37,7 @@ class Subject:
     namespace: str
     name: str
     labels: Mapping[str, str] | None = None
+    revision: int = 0
 
 
 Possible = Callable[[FaultRule], bool]
@@ -59,6 +62,8 @@ class Standing:
         """Count ``subject`` if the rule means it, and say whether its turn has come."""
         rule, since_s = self.rule, now_s - self.added_s
         if since_s < rule.begin_s or (rule.end_s and since_s >= rule.end_s):
+            return False
+        if subject.revision < rule.begin_revision or 0 < rule.end_revision <= subject.revision:
             return False
         if rule.times and self.struck >= rule.times:
             return False
@@ -114,7 +119,7 @@ def _fits(patterns: tuple[str, ...], text: str) -> bool:
 class RuleBook:
     """The rules of one cluster's HTTP doors; ``standing`` is empty while there are none.
 
-    ``now`` is a clock in seconds that never goes back.
+    ``now`` is a clock in seconds that never goes back. ``listeners`` hear all that passes.
     """
 
     def __init__(self, now: Callable[[], float]) -> None:
@@ -123,6 +128,7 @@ class RuleBook:
         self._numbers = 0
         self._hits: deque[FaultHit] = deque(maxlen=HITS_MAX)
         self.standing: dict[str, Standing] = {}
+        self.listeners: list[Callable[[Traced], None]] = []
 
     def add(self, *rules: FaultRule) -> tuple[str, ...]:
         """Let rules stand until they are healed, and return their names.
@@ -184,8 +190,17 @@ class RuleBook:
             if each.healed or each.of_events != of_events:
                 continue
             if each.strikes(subject, now_s, possible):
-                self._hits.append(_hit(each, subject, now_s))
+                hit = (each.rule.name, each.rule.fault, round(now_s, 3))
+                self._hits.append(FaultHit(*hit, **_who_and_what(subject)))
+                self.trace(subject, fault=each.rule.fault, rule=each.rule.name)
                 yield each
+
+    def trace(self, subject: Subject, **what: Any) -> None:
+        """Tell the listeners; ``what`` are further fields of ``Traced``."""
+        if self.listeners:
+            line = Traced(at_s=round(self._now(), 3), **{**_who_and_what(subject), **what})
+            for listener in tuple(self.listeners):
+                listener(line)
 
     @property
     def hits(self) -> tuple[FaultHit, ...]:
@@ -198,17 +213,5 @@ class RuleBook:
         return ApiFaults(tuple(rules), self.hits)
 
 
-def _hit(standing: Standing, subject: Subject, now_s: float) -> FaultHit:
-    return FaultHit(
-        rule=standing.rule.name,
-        fault=standing.rule.fault,
-        at_s=round(now_s, 3),
-        user=subject.user,
-        user_agent=subject.user_agent,
-        address=subject.address,
-        verb=subject.verb,
-        group=subject.group,
-        resource=subject.resource,
-        namespace=subject.namespace,
-        name=subject.name,
-    )
+def _who_and_what(subject: Subject) -> dict[str, Any]:
+    return attrs.asdict(subject, filter=attrs.filters.exclude("labels", "revision"))

@@ -1,20 +1,20 @@
 """What becomes of events of a watch while rules stand: a plan that the door carries out. Pure."""
 
-from collections.abc import Iterator, Mapping, Sequence
-from typing import Any
+from collections.abc import Sequence
+from functools import partial
 
 import attrs
 import orjson
 
 from kube_actors.actor import Blob
 from kube_actors.api import BUILTIN, errors
-from kube_actors.apiserver import protobuf
+from kube_actors.apiserver.cache import WatchCache
 from kube_actors.apiserver.faults.book import RuleBook, Standing, Subject
-from kube_actors.apiserver.faults.injector import INJECTED, named, subject_of
+from kube_actors.apiserver.faults.injector import INJECTED, metadata_in, subject_of
 from kube_actors.apiserver.request import Request
 from kube_actors.apiserver.target import parse_target
-from kube_actors.client import WatchEvent
-from kube_actors.debug import FaultRule
+from kube_actors.client import INITIAL_EVENTS_END, WatchEvent
+from kube_actors.debug import EVENTS, FaultRule
 
 _EXPIRED = errors.expired(f"too old resource version ({INJECTED})")
 
@@ -45,14 +45,17 @@ def plan(book: RuleBook, watch: Subject, events: Sequence[WatchEvent]) -> list[S
     steps: list[Step] = []
     ready: list[WatchEvent] = []
     held: Standing | None = None
-    for event in events:
+    subjects = [_about(watch, event) for event in events]
+    last_of = {(each.namespace, each.name): each for each in subjects}
+    for event, subject in zip(events, subjects, strict=True):
         copies = 1
-        for standing in _striking(book, watch, event):
+        possible = partial(_possible, event, last_of[subject.namespace, subject.name] is subject)
+        for standing in book.striking(subject, possible, of_events=True):
             match standing.rule.fault:
                 case "hold-event":
                     steps.append(Step(tuple(ready), held))
                     ready, held = [], standing
-                case "drop-event":
+                case "drop-event" | "drop-bookmark" | "coalesce-event":
                     copies = 0
                     break
                 case "repeat-event":
@@ -69,23 +72,35 @@ def plan(book: RuleBook, watch: Subject, events: Sequence[WatchEvent]) -> list[S
     return [*steps, Step(tuple(ready), held)]
 
 
-def _striking(book: RuleBook, watch: Subject, event: WatchEvent) -> Iterator[Standing]:
-    if event.type in ("BOOKMARK", "ERROR"):
-        return iter(())
-    namespace, name, labels = _shown(event)
-    subject = attrs.evolve(watch, namespace=namespace, name=name, labels=labels)
+def trace_events(
+    book: RuleBook, cache: WatchCache, watch: Subject, events: Sequence[WatchEvent]
+) -> None:
+    """Tell the book's listeners of events that leave now, and which are not true any more."""
+    for event in events if book.listeners else ():
+        subject, newest = _about(watch, event), 0
+        if event.type in ("ADDED", "MODIFIED"):
+            now = cache.resource(watch.group, watch.resource).get(subject.namespace, subject.name)
+            newest = cache.revision if now is None else now.revision
+        version = event.resource_version
+        newest = newest if newest > version else 0
+        book.trace(subject, event=event.type, version=version, newest=newest)
 
-    def possible(rule: FaultRule) -> bool:
-        return not rule.events or event.type in rule.events
 
-    return book.striking(subject, possible, of_events=True)
+def _possible(event: WatchEvent, last: bool, rule: FaultRule) -> bool:
+    if rule.fault == "drop-bookmark":
+        # The one that ends the initial events is promised.
+        return event.type == "BOOKMARK" and INITIAL_EVENTS_END.encode() not in bytes(event.object)
+    if rule.fault == "coalesce-event" and (last or event.type != "MODIFIED"):
+        return False
+    return event.type in (rule.events or EVENTS)
 
 
-def _shown(event: WatchEvent) -> tuple[str, str, Mapping[str, str] | None]:
-    """Return the namespace, name and labels of the object in an event of any form."""
-    body = bytes(event.object)
-    obj: Any = protobuf.decode(body) if body.startswith(b"k8s\0") else orjson.loads(body)
-    if obj.get("kind") == "Table" and obj.get("rows"):
-        obj = obj["rows"][0].get("object") or {}
-    name, labels = named(obj)
-    return (obj.get("metadata") or {}).get("namespace", ""), name, labels
+def _about(watch: Subject, event: WatchEvent) -> Subject:
+    metadata = metadata_in(bytes(event.object))
+    return attrs.evolve(
+        watch,
+        namespace=metadata.get("namespace", ""),
+        name=metadata.get("name", ""),
+        labels=metadata.get("labels") or {},
+        revision=event.resource_version,
+    )

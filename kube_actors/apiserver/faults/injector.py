@@ -9,15 +9,18 @@ from functools import partial
 from typing import Any
 
 import attrs
+import orjson
 
 from kube_actors.api import StatusError, errors
+from kube_actors.apiserver import protobuf
 from kube_actors.apiserver.decoding import decode_body, is_heavy_body
 from kube_actors.apiserver.faults.book import RuleBook, Standing, Subject
 from kube_actors.apiserver.faults.possible import is_possible, stale_revision
+from kube_actors.apiserver.faults.skew import skewed
 from kube_actors.apiserver.objects import decode_token, encode_token
-from kube_actors.apiserver.request import AnyAnswer, Request, User, WatchAnswer
+from kube_actors.apiserver.request import Answer, AnyAnswer, Request, User, WatchAnswer
 from kube_actors.apiserver.server import Server
-from kube_actors.apiserver.target import Target
+from kube_actors.apiserver.target import Target, parse_target
 from kube_actors.debug import FaultRule
 
 Bring = Callable[[Request, User, Target], Awaitable[Request]]
@@ -32,7 +35,7 @@ _STATUSES: Mapping[int, StatusError] = {
 
 
 class Injector:
-    """One request that comes while rules stand; asked in the order of its methods."""
+    """One request while rules stand or somebody listens; asked in the order of its methods."""
 
     def __init__(self, book: RuleBook, server: Server, bring: Bring) -> None:
         self._book = book
@@ -40,21 +43,26 @@ class Injector:
         self._bring = bring
         self._lost = False
         self._cut = False
+        self._slow: Standing | None = None
+        self._asked: Subject | None = None
+        self._as_of = 0
 
     async def bring(self, request: Request, user: User, target: Target) -> Request:
         """Bring the body in, then let the rules strike; raises ``StatusError`` if one says so."""
         request = await self._bring(request, user, target)
         if not target.is_resource:
+            self._asked = subject_of(request, user.name, target, name=target.path, labels=None)
             return request
-        server, kind = self._server, target.kind
-        cache = server.cached(kind) if kind is not None else None
+        server = self._server
         subject = await self._subject(request, user, target)
-        possible = partial(is_possible, target=target, query=request.query, cache=cache)
+        self._asked = subject = attrs.evolve(subject, revision=server.cache.revision)
+        possible = partial(is_possible, target=target, query=request.query, server=server)
         for standing in self._book.striking(subject, possible):
-            rule = standing.rule
-            if rule.fault == "stale-read" and cache is not None:
-                revision = stale_revision(rule, target, request.query, cache)
-                request = attrs.evolve(request, as_of=revision or 0)
+            if standing.rule.fault == "stale-read":
+                self._as_of = stale_revision(standing.rule, target, request.query, server) or 0
+                request = attrs.evolve(request, as_of=self._as_of)
+            elif standing.rule.fault == "skew-clock":
+                request = await skewed(server, request, target, standing.rule.skew_s)
             else:
                 await self._strike(standing, request, target)
         return request
@@ -100,14 +108,60 @@ class Injector:
                 self._lost = True
             case "cut-answer":
                 self._cut = True
+            case "slow-answer":
+                self._slow = standing
 
-    def answered(self, answer: AnyAnswer, send: Send) -> Send:
+    def answered(self, request: Request, answer: AnyAnswer, send: Send) -> Send:
         """Return how the answer is to be sent; raises ``ConnectionAbortedError`` if not at all."""
+        if self._book.listeners:
+            self._trace(request, answer)
         if self._lost:
             if isinstance(answer, WatchAnswer):
                 answer.end()
             raise ConnectionAbortedError(INJECTED)
+        if self._slow is not None:
+            send = partial(_slowly, self._slow, send)
         return partial(cut_short, send) if self._cut else send
+
+    def _trace(self, request: Request, answer: AnyAnswer) -> None:
+        subject = self._asked or _refused(self._server, request)
+        code, revision = getattr(answer, "status", 200), self._server.cache.revision
+        name, version = subject.name, 0
+        if code < 300 and subject.verb == "list":
+            version = self._as_of or revision
+        elif code < 300 and subject.resource and isinstance(answer, Answer):
+            metadata = metadata_in(answer.body)
+            name, said = metadata.get("name") or name, str(metadata.get("resourceVersion"))
+            version = int(said) if said.isdecimal() else 0
+        newest = revision if self._as_of else 0
+        self._book.trace(subject, code=code, name=name, version=version, newest=newest)
+
+
+def _refused(server: Server, request: Request) -> Subject:
+    """Return what was asked by somebody who was not let in."""
+    watching = bool(request.query.flag("watch"))
+    target = parse_target(server.kinds, request.method, request.path, watching=watching)
+    name = target.name if target.is_resource else target.path
+    return subject_of(request, "", target, name=name, labels=None)
+
+
+def metadata_in(body: bytes) -> Mapping[str, Any]:
+    """Return the metadata of the one object in an answer or an event, as JSON or protobuf."""
+    try:
+        obj: Any = protobuf.decode(body) if body.startswith(b"k8s\0") else orjson.loads(body)
+        if obj.get("kind") == "Table" and obj.get("rows"):
+            obj = obj["rows"][0].get("object") or {}
+        return dict(obj.get("metadata") or {})
+    except (ValueError, TypeError, AttributeError, StatusError):
+        return {}
+
+
+async def _slowly(slow: Standing, send: Send, message: dict[str, Any]) -> None:
+    if body := message.get("body"):
+        await send({**message, "body": body[: len(body) // 2], "more_body": True})
+        await slow.hold()
+        message = {**message, "body": body[len(body) // 2 :]}
+    await send(message)
 
 
 async def cut_short(send: Send, message: dict[str, Any]) -> None:

@@ -27,16 +27,24 @@ async def watch(call: Call) -> WatchAnswer:
     since = None if initial or version in ("", "0") else parse_revision(version)
     if since is None or since >= resource.ring_start:
         call.warnings.extend(await catch_up(server, version))
-    if since is None and not initial:
-        since = server.cache.revision
+    state, revision = call.readable()
+    if since is None and (not initial or state is not resource):
+        since = revision
     call.confirm_kind()
     bookmarks, end = bool(query.flag("allowWatchBookmarks")), None
     if initial and bookmarks:
-        end = Bookmark(call.kind.api_version, call.kind.kind, server.cache.revision, True)
+        end = Bookmark(call.kind.api_version, call.kind.kind, revision, True)
     form = call.stream_form()
     watcher: Watcher | Refusal
     try:
-        watcher = resource.watch(chosen, form, since=since, bookmarks=bookmarks, initial_end=end)
+        watcher = resource.watch(
+            chosen,
+            form,
+            since=since,
+            bookmarks=bookmarks,
+            initial_end=end,
+            then=state if initial else None,
+        )
     except errors.StatusError as error:
         if call.output.style == "stored":
             raise

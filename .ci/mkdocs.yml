@@ -1,0 +1,13 @@
+site_name: kube_actors
+docs_dir: ../docs
+site_dir: ../build/docs
+use_directory_urls: false
+theme: {name: readthedocs, highlightjs: false}
+nav: [index.md, embedding.md, operators.md, consensus.md, recipes.md, reference.md]
+plugins:
+  - search
+  - mkdocstrings:
+      handlers:
+        python:
+          paths: [..]
+          options: {show_root_heading: true, show_source: false, inherited_members: true, filters: ["!^_"]}

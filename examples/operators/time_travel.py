@@ -1,0 +1,20 @@
+"""Deletes data by name when it hears that a Database goes: that may be an earlier one."""
+
+import asyncio
+
+from framework import MENDED, delete, hold, operate, part, read, unless
+
+
+async def reconcile(client, database):
+    if MENDED and not (database := await read(client, database)):
+        return
+    if "deletionTimestamp" in database["metadata"]:
+        await unless(404, delete(client, part(database, "data")))
+        await hold(client, database, False)
+    else:
+        await hold(client, database, True)
+        await unless(409, client.create(part(database, "data")))
+
+
+if __name__ == "__main__":
+    asyncio.run(operate(reconcile, version="0"))

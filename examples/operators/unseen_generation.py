@@ -1,0 +1,19 @@
+"""Says that it has dealt with the newest generation, though it has worked on an older one."""
+
+import asyncio
+
+from framework import MENDED, operate, read, settings
+
+
+async def reconcile(client, database):
+    database = await read(client, database)
+    if database and database.get("status", {}).get("done") != database["metadata"]["generation"]:
+        await client.apply(settings(database))
+        # Read anew to be spared a conflict: which was there to say just this.
+        database = database if MENDED else await read(client, database)
+        database["status"] = {"done": database["metadata"]["generation"]}
+        await client.update_status(database)
+
+
+if __name__ == "__main__":
+    asyncio.run(operate(reconcile))

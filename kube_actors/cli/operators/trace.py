@@ -1,0 +1,49 @@
+"""``kube-actors trace``: what HTTP clients ask of a running ``up``, and what they are told."""
+
+import json
+from fnmatch import fnmatchcase
+from pathlib import Path
+from threading import Event
+
+import click
+
+from kube_actors.cli.default_directory import kubeconfig_option
+
+_ASK_S = 0.2
+
+
+@click.command()
+@kubeconfig_option
+@click.option("-f", "--follow", is_flag=True, help="Go on until Ctrl-C.")
+@click.option("--client", default="*", help="A user, user agent or address, as in 'kubectl/*'.")
+@click.option("--stop", is_flag=True, help="Record no more.")
+@click.option("-o", "--output", type=click.Choice(["text", "json"]), default="text")
+def trace(kubeconfig: Path, follow: bool, client: str, stop: bool, output: str) -> None:
+    """Show requests, watch events and faults, with the versions that were seen and written.
+
+    The cluster records from the first call of this on, and keeps the last 10,000 lines.
+    """
+    from kube_actors.cli.remote import ask
+    from kube_actors.debug import REQUESTS, AskedTrace, Trace
+
+    after, first = 0, True
+    while True:
+        answer = REQUESTS.read(
+            Trace, ask(kubeconfig, "trace", REQUESTS.write(AskedTrace(after, stop)))
+        )
+        if first and not answer.end and not stop:
+            click.echo("recording; nothing has been asked yet", err=True)
+        if answer.missed:
+            click.echo(f"{answer.missed} lines are not kept any more", err=True)
+        for line in answer.lines:
+            if any(
+                fnmatchcase(each, client) for each in (line.user, line.user_agent, line.address)
+            ):
+                who = f"{line.user or '-'} {line.user_agent.partition(' ')[0]}"
+                # Clients choose these texts, and a terminal would obey them.
+                text = "".join(filter(str.isprintable, f"{line.at_s:9.3f}  {who}  {line}"))
+                click.echo(json.dumps(REQUESTS.write(line)) if output == "json" else text)
+        after, first = answer.end, False
+        if not answer.more and not follow:
+            return
+        Event().wait(0 if answer.more else _ASK_S)

@@ -1,0 +1,112 @@
+"""``kube-actors test``: one story with an operator, again and again with faults."""
+
+import os
+import sys
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+
+if TYPE_CHECKING:
+    from kube_actors.trials import Verdict
+
+_PATH = click.Path(exists=True, path_type=Path)
+_COUNT = click.IntRange(1)
+_SEEDS = 20
+
+
+@click.command()
+@click.option(
+    "--operator", metavar="COMMAND", help="Any program, in real time; it has $KUBECONFIG."
+)
+@click.option("--python", type=_PATH, help="Or a kopf or asyncio file as it is, on virtual time.")
+@click.option("--setup", multiple=True, type=_PATH, help="Manifests; custom objects are step 1.")
+@click.option("--step", "steps", multiple=True, help="Then: a manifest, or 'delete KIND/NAME'.")
+@click.option("--expect", multiple=True, type=_PATH, help="What must come true: YAML or Python.")
+@click.option("--always", multiple=True, type=_PATH, help="What must hold after every change.")
+@click.option(
+    "--seeds", type=click.IntRange(0), help=f"Runs with drawn faults [default: {_SEEDS}]."
+)
+@click.option("--explore", is_flag=True, help="Every fault at every place, one at a time.")
+@click.option("--seed", multiple=True, type=click.IntRange(0), help="This seed again.")
+@click.option("--place", multiple=True, type=_COUNT, help="This run of --explore again.")
+@click.option("--budget", default=1000, show_default=True, type=_COUNT, help="Runs at most.")
+@click.option("--findings", default=5, show_default=True, type=_COUNT, help="Stop at so many.")
+@click.option("--jobs", default=1, show_default=True, type=_COUNT, help="Runs at once.")
+@click.option("--fault", "faults", multiple=True, help="Only these; see --list.")
+@click.option("--without", multiple=True, metavar="ORACLE", help="Do not ask these; see --list.")
+@click.option("--ignore", multiple=True, metavar="FIELD", help="As in 'widgets.status.tries'.")
+@click.option("--account", metavar="NAMESPACE/NAME", help="Its service account, from --setup.")
+@click.option("--masters", type=int, help="1, 3 or 5 [default: 1].")
+@click.option("--nodes", type=int, help="Simulated nodes [default: 1].")
+@click.option("--quiet", "quiet_s", type=float, help="Seconds without a write that are rest.")
+@click.option("--settle", "settle_s", type=float, help="Seconds that it has to set things right.")
+@click.option("--pace", default=1.0, help="With --operator: the cluster's time is so much faster.")
+@click.option("--report", type=click.Path(file_okay=False, path_type=Path), help="Write it here.")
+@click.option("--list", "listing", is_flag=True, help="Say which faults and oracles there are.")
+def test(operator: str | None, python: Path | None, listing: bool, **said: Any) -> None:
+    """Look for an operator's bugs: with faults it must end as it does without.
+
+    Exit codes: 0 nothing found, 1 found, 2 wrong question, 130 stopped.
+    """
+    if python and "PYTHONHASHSEED" not in os.environ:
+        # The order of an operator's sets is part of a run, and is fixed when Python starts.
+        os.execve(
+            sys.executable,
+            [sys.executable, *sys.orig_argv[1:]],
+            os.environ | {"PYTHONHASHSEED": "0"},
+        )
+    from kube_actors import trials
+
+    if listing:
+        faults = (f"fault  {name:<17} {text} …" for name, text in trials.MISHAPS.items())
+        oracles = (f"oracle {name:<17} {text}" for name, text in trials.ORACLES.items())
+        click.echo("\n".join((*faults, *oracles)))
+        return
+    pace, report, shown = said.pop("pace"), said.pop("report"), _Progress()
+    if (operator is None) == (python is None) or (python and pace != 1):
+        raise click.UsageError(
+            "say either --operator COMMAND, perhaps with --pace, or --python FILE"
+        )
+    search = _search(said)
+    try:
+        if report:
+            report.mkdir(parents=True, exist_ok=True)
+        who = trials.Program(python) if python else trials.Command(operator or "", pace=pace)
+        trial = trials.Trial(who, **{k: v for k, v in said.items() if v not in (None, ())})
+        shown.verdict = trials.search(trial, progress=shown.hear, **search)
+    except (ValueError, OSError) as error:
+        raise click.UsageError(str(error)) from None
+    finally:
+        shown.say("")
+        if shown.verdict:
+            click.echo(shown.verdict)
+            if report:
+                click.echo(
+                    f"report: {trials.write_report(shown.verdict, report, str(python or operator))}"
+                )
+    sys.exit(bool(shown.verdict.findings))
+
+
+def _search(said: dict[str, Any]) -> dict[str, Any]:
+    seed, count, place, explore = map(said.pop, ("seed", "seeds", "place", "explore"))
+    if count is None:
+        count = 0 if place or explore else _SEEDS
+    return {
+        "seeds": seed or range(count),
+        "explore": place or explore,
+        "findings_max": said.pop("findings"),
+        **{name: said.pop(name) for name in ("budget", "jobs")},
+    }
+
+
+class _Progress:
+    verdict: "Verdict | None" = None
+
+    def hear(self, verdict: "Verdict", planned: int) -> None:
+        self.verdict = verdict
+        self.say(f"run {verdict.runs} of {planned}, {len(verdict.findings)} found")
+
+    def say(self, text: str) -> None:
+        if sys.stderr.isatty():
+            click.echo(f"\r\033[K{text}", err=True, nl=False)

@@ -1,0 +1,136 @@
+"""An actor that answers as an API server does, with what one answers it over HTTP."""
+
+import os
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, suppress
+from functools import partial
+from pathlib import Path
+
+import anyio
+import httpx
+import orjson
+
+from kube_actors.actor import (
+    Actor,
+    ActorSystem,
+    Blob,
+    Child,
+    Clock,
+    Delivery,
+    MemoryNetwork,
+    Supervisor,
+)
+from kube_actors.actor.loop import only
+from kube_actors.api import errors
+from kube_actors.client.client import Client
+from kube_actors.client.messages import (
+    STORED,
+    ApiRefused,
+    ApiRequest,
+    ApiResponse,
+    WatchBatch,
+    WatchEvent,
+)
+from kube_actors.client.remote.access import Access, find_access
+
+_ADDRESS = "apiserver/remote"
+_LOOK_S = 5.0
+
+
+@asynccontextmanager
+async def connect(kubeconfig: str | Path | None = None, context: str = "") -> AsyncIterator[Client]:
+    """``async with connect() as client:`` of $KUBECONFIG, of the pod's own cluster, or of a file.
+
+    The client acts as the file's user, whatever it is told, and has no ``exec``. A write whose
+    connection broke is a 504: nobody knows whether it happened. Raises BadKubeconfig.
+    """
+    access = find_access(kubeconfig, context)
+    seed = int.from_bytes(os.urandom(8))
+    try:
+        async with (
+            httpx.AsyncClient(
+                base_url=access.server,
+                verify=access.tls,
+                timeout=httpx.Timeout(None, connect=_LOOK_S),
+                limits=httpx.Limits(max_connections=None),
+                trust_env=False,
+            ) as http,
+            ActorSystem(MemoryNetwork(seed), Clock.of_machine(), seed) as system,
+            Supervisor(system, name="remote") as root,
+            system.client("client/remote") as actor,
+        ):
+            root.start(Child(_ADDRESS, partial(_serve, http, access)))
+            yield Client(actor, (_ADDRESS,))
+    except ExceptionGroup as group:
+        raise only(group) from None
+
+
+async def _serve(http: httpx.AsyncClient, access: Access, actor: Actor) -> None:
+    while True:
+        actor.spawn(_pass_on, http, access, await actor.receive())
+
+
+async def _pass_on(http: httpx.AsyncClient, access: Access, delivery: Delivery) -> None:
+    asked: ApiRequest = delivery.message
+    headers = {
+        "accept": "application/json" if asked.accept == STORED else asked.accept,
+        "content-type": asked.content_type,
+        "user-agent": "kube-actors",
+        **({"authorization": f"Bearer {token}"} if (token := access.token()) else {}),
+    }
+    answer = None
+    async with anyio.create_task_group() as tasks:
+        tasks.start_soon(_until_left, delivery, tasks.cancel_scope)
+        try:
+            async with http.stream(
+                asked.method,
+                asked.path,
+                params=asked.query,
+                headers=headers,
+                content=bytes(asked.body),
+            ) as response:
+                if delivery.expects == "stream" and response.is_success:
+                    await _relay(response, delivery)
+                else:
+                    answer = response.status_code, Blob(await response.aread())
+        except httpx.RequestError as error:
+            harmless = asked.method == "GET" or isinstance(error, httpx.ConnectError)
+            text = f"{access.server} does not answer: {error!r}"
+            failure = errors.service_unavailable(text) if harmless else errors.timeout(text)
+            answer = failure.code, Blob(orjson.dumps(failure.status()))
+        tasks.cancel_scope.cancel()
+    if answer and delivery.expects == "stream":
+        delivery.fail(ApiRefused(*answer))
+    elif answer:
+        delivery.reply(ApiResponse(*answer))
+
+
+async def _until_left(delivery: Delivery, scope: anyio.CancelScope) -> None:
+    while True:
+        await anyio.sleep(_LOOK_S)
+        if delivery.cancelled:
+            scope.cancel()
+
+
+async def _relay(response: httpx.Response, delivery: Delivery) -> None:
+    """Pass on whole events; a watch that breaks has ended, as any may."""
+    writer, pieces, rest = delivery.open(), response.aiter_bytes(), b""
+    with suppress(httpx.RequestError, anyio.BrokenResourceError):
+        try:
+            async for piece in pieces:
+                *lines, rest = (rest + piece).split(b"\n")
+                if events := tuple(map(_event, filter(None, lines))):
+                    await writer.send(WatchBatch(events))
+        finally:
+            # httpx's generators do not close those below them: only an exception ends them all.
+            with anyio.CancelScope() as ended:
+                ended.cancel()
+                async for _ in pieces:
+                    pass
+    writer.close()
+
+
+def _event(line: bytes) -> WatchEvent:
+    event = orjson.loads(line)
+    version = (event["object"].get("metadata") or {}).get("resourceVersion") or 0
+    return WatchEvent(event["type"], Blob(orjson.dumps(event["object"])), int(version))

@@ -1,0 +1,131 @@
+"""A connection in memory: an asyncio transport for the guest, a byte stream for who serves it."""
+
+import asyncio
+import math
+import socket
+from contextlib import suppress
+from typing import Any
+
+import anyio
+from anyio.abc import ByteStream
+
+
+class _NoSocket:
+    """What libraries find behind the transport; their options mean nothing here."""
+
+    family, type, proto = socket.AF_INET, socket.SOCK_STREAM, 0
+
+    def fileno(self) -> int:
+        return -1
+
+    def setsockopt(self, *_: Any) -> None:
+        pass
+
+    def getsockname(self) -> tuple[str, int]:
+        return "127.0.0.1", 1
+
+    getpeername = getsockname
+
+
+class Pipe(asyncio.Transport):
+    """The guest's end; ``far`` is the other. Bytes take ``latency_s`` each way, and keep order."""
+
+    def __init__(
+        self,
+        guest: asyncio.AbstractEventLoop,
+        host: asyncio.AbstractEventLoop,
+        protocol: Any,
+        latency_s: float,
+    ) -> None:
+        name = _NoSocket().getsockname()
+        super().__init__({"socket": _NoSocket(), "peername": name, "sockname": name})
+        self._guest, self._host, self._protocol, self._latency_s = guest, host, protocol, latency_s
+        self._unread: list[bytes] = []
+        self._reading, self._closing = True, False
+        self.far = _FarEnd(self)
+
+    def write(self, data: Any) -> None:
+        """Send it; there is always room."""
+        if data and not self._closing:
+            self._host.call_later(self._latency_s, self.far.arrived, bytes(data))
+
+    def write_eof(self) -> None:
+        """Say that no more comes."""
+        self._host.call_later(self._latency_s, self.far.arrived, b"")
+
+    def can_write_eof(self) -> bool:
+        """Yes."""
+        return True
+
+    def close(self) -> None:
+        """End it behind what was written."""
+        if not self._closing:
+            self._closing = True
+            self.write_eof()
+            self._guest.call_soon(self._protocol.connection_lost, None)
+
+    abort = close
+
+    def is_closing(self) -> bool:
+        """Say whether either side has ended it."""
+        return self._closing
+
+    def is_reading(self) -> bool:
+        """Say whether what arrives is passed on."""
+        return self._reading
+
+    def pause_reading(self) -> None:
+        """Keep what arrives."""
+        self._reading = False
+
+    def resume_reading(self) -> None:
+        """Pass it on again."""
+        self._reading = True
+        self._guest.call_soon(self._read)
+
+    def set_write_buffer_limits(self, high: int | None = None, low: int | None = None) -> None:
+        """Do nothing: nothing is buffered."""
+
+    def get_write_buffer_size(self) -> int:
+        """Nothing is buffered."""
+        return 0
+
+    def answer(self, data: bytes) -> None:
+        """Send from the far end; no bytes are its end."""
+        self._guest.call_later(self._latency_s, self._read, data)
+
+    def _read(self, *arrived: bytes) -> None:
+        self._unread += arrived
+        while self._unread and self._reading and not self._closing:
+            if data := self._unread.pop(0):
+                self._protocol.data_received(data)
+            elif not self._protocol.eof_received():
+                self.close()
+
+
+class _FarEnd(ByteStream):
+    def __init__(self, pipe: Pipe) -> None:
+        self._pipe = pipe
+        self._in, self._out = anyio.create_memory_object_stream[bytes](math.inf)
+        self._rest = b""
+
+    def arrived(self, data: bytes) -> None:
+        with suppress(anyio.ClosedResourceError):
+            self._in.send_nowait(data) if data else self._in.close()
+
+    async def receive(self, max_bytes: int = 65536) -> bytes:
+        data = self._rest or await self._out.receive()
+        self._rest = data[max_bytes:]
+        return data[:max_bytes]
+
+    async def send(self, item: bytes) -> None:
+        if item:
+            self._pipe.answer(bytes(item))
+
+    async def send_eof(self) -> None:
+        self._pipe.answer(b"")
+
+    async def aclose(self) -> None:
+        self._in.close()
+        self._out.close()
+        await self.send_eof()

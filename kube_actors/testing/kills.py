@@ -1,0 +1,56 @@
+"""When the operators of ``World.run`` die: faults of its schedule, which shrink as all others."""
+
+from collections.abc import Awaitable, Callable, Iterator, Sequence
+from contextlib import suppress
+from random import Random
+
+import anyio
+
+from kube_actors.actor import ActorError
+from kube_actors.api import StatusError
+from kube_actors.client import Client
+from kube_actors.simulation import Fault
+from kube_actors.simulation.cluster import ClusterWorld
+from kube_actors.testing.crashing_door import CrashingDoor
+
+KILL = "kill-operator"
+"""At its time; with an ``amount``, right after so many writes from then on."""
+RESTART_S = 0.5
+LIFE_S = 2.0
+LIFE_WRITES = 2.0
+
+
+def draw_kills(seed: int, name: str, seconds: float) -> Iterator[Fault]:
+    """Draw those of one operator; the first counts the writes from its very start."""
+    draw, at_s = Random(f"{seed}/{name}"), 0.0
+    while at_s < seconds:
+        writes = 1 + int(draw.expovariate(1 / LIFE_WRITES))
+        yield Fault(round(at_s, 3), KILL, (name,), amount=writes * (draw.random() < 0.7))
+        at_s += RESTART_S + draw.expovariate(1 / LIFE_S)
+
+
+async def live(
+    name: str,
+    operator: Callable[[Client], Awaitable[None]],
+    kills: Sequence[Fault],
+    world: ClusterWorld,
+) -> None:
+    """Run an operator, and start it again whatever ends it."""
+    begun_s, left = anyio.current_time(), [each for each in kills if name in each.targets]
+    while True:
+        async with world.client(name) as client:
+            with anyio.CancelScope() as life, suppress(StatusError, ActorError):
+                if left and left[0].amount:
+                    window = (begun_s + left[0].at_s, begun_s + world.plan.shape.faults_s)
+                    client.door = CrashingDoor(
+                        client.door, int(left[0].amount), window, life.cancel
+                    )
+                timed = next((each for each in left if not each.amount), None)
+                life.deadline = begun_s + timed.at_s if timed else life.deadline
+                await operator(client)
+        now_s, network = anyio.current_time(), world.network
+        if life.cancel_called:
+            del left[: left.index(timed) + 1 if timed and now_s >= life.deadline else 1]
+            if network.recording is not None:
+                network.recording.window(name, now_s, now_s + RESTART_S, KILL)
+        await anyio.sleep(RESTART_S)

@@ -1,0 +1,64 @@
+"""A search for an operator's bugs as one line of a test, under pytest's options."""
+
+import re
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Any
+
+from attrs import frozen
+
+from kube_actors.trials import (
+    Command,
+    OperatorBroken,
+    Program,
+    Trial,
+    Verdict,
+    search,
+    write_report,
+)
+
+
+@frozen
+class Trying:
+    """What the command line says goes before what the ``test`` says."""
+
+    test: str = ""
+    seeds: Iterable[int] | None = None
+    explore: bool = False
+    place: int | None = None
+    reports: Path | None = None
+
+    @property
+    def folder(self) -> Path | None:
+        """Where this test's report goes, if any is wanted."""
+        return self.reports and self.reports / re.sub(r"\W+", "-", self.test)
+
+    def __call__(
+        self,
+        operator: Any,
+        *,
+        seeds: int | Iterable[int] = 5,
+        explore: bool = False,
+        **options: Any,
+    ) -> Verdict:
+        """Try a command, a ``Command`` or a ``Program``, with what ``Trial`` and ``search`` take.
+
+        Raises OperatorBroken with all that was found, BadTrial.
+        """
+        __tracebackhide__ = True
+        limits = {n: options.pop(n) for n in ("budget", "findings_max", "jobs") if n in options}
+        who = operator if isinstance(operator, Command | Program) else Command(operator)
+        if self.place or self.seeds is not None:
+            seeds, explore = self.seeds or (), False
+        verdict = search(
+            Trial(who, **options),
+            seeds=range(seeds) if isinstance(seeds, int) else seeds,
+            explore=(self.place,) if self.place else explore or self.explore,
+            option=f"python -m pytest {self.test} --world-",
+            **limits,
+        )
+        if self.folder:
+            write_report(verdict, self.folder, self.test)
+        if verdict.findings:
+            raise OperatorBroken(verdict)
+        return verdict

@@ -1,0 +1,33 @@
+"""Finds the bug in any operator: one story, told without faults and then again and again with some.
+
+The faultless run is the oracle and the map, as for Sieve (Sun et al., OSDI 2022): every other run
+must end as it did, and each of its requests and events is a place where something can go wrong.
+The operator is a ``Command`` in any language, in real time, or a Python ``Program`` as it is, on
+virtual time. Nothing happens to it that Kubernetes does not allow.
+"""
+
+from kube_actors.trials.mishaps import MISHAPS, Mishap
+from kube_actors.trials.operators import Command, Program
+from kube_actors.trials.record import ORACLES, Record
+from kube_actors.trials.report import write_report
+from kube_actors.trials.run import live_through
+from kube_actors.trials.search import search
+from kube_actors.trials.trial import BadTrial, Trial
+from kube_actors.trials.verdict import Finding, OperatorBroken, Verdict
+
+__all__ = [
+    "MISHAPS",
+    "ORACLES",
+    "BadTrial",
+    "Command",
+    "Finding",
+    "Mishap",
+    "OperatorBroken",
+    "Program",
+    "Record",
+    "Trial",
+    "Verdict",
+    "live_through",
+    "search",
+    "write_report",
+]

@@ -1,0 +1,120 @@
+"""Keeps the record of a run as it goes: what is in the store, and since when nothing happens."""
+
+import hashlib
+from base64 import b64decode
+from collections import Counter
+from collections.abc import Callable
+from contextlib import suppress
+
+import anyio
+from attrs import evolve
+
+from kube_actors.actor import ActorError
+from kube_actors.api import Object
+from kube_actors.apiserver.objects import PREFIX, decode_value, prefix_end, split_key
+from kube_actors.debug import Traced
+from kube_actors.store import Store
+from kube_actors.store.messages import KeyValue, Watch
+from kube_actors.trials.checks import failure
+from kube_actors.trials.record import NOISE, Change, Key, Moment, Record, Remark, is_write
+from kube_actors.trials.trial import Trial
+
+_WRITES_MAX, _READS_MAX = 100, 2000
+"""Of one object in one step: more is a loop, whose end need not be waited for."""
+_SECRET_MIN = 8
+_AGAIN_S = 0.1
+
+
+class Ledger:
+    """``state`` is ``objects`` with hashes for the values of Secrets; nothing is noted before
+    ``step`` is 0. ``story`` is cancelled when there is no use in going on. ``relent`` ends the
+    faults that last, and says whether there were any.
+    """
+
+    def __init__(self, trial: Trial, record: Record) -> None:
+        self._trial, self._record = trial, record
+        self.objects: dict[Key, Object] = {}
+        self.state: dict[Key, Object] = {}
+        self.secrets: dict[str, Key] = {}
+        self.revision, self.step = 1, -1
+        self.story = anyio.CancelScope()
+        self.relent: Callable[[], bool] = bool
+        self._began_s = self.stirred_s = anyio.current_time()
+        self._asked: Counter[tuple[int, str]] = Counter()
+
+    def breach(self, oracle: str, text: str) -> None:
+        """End the story with ``text``, unless that is empty or the oracle is not asked."""
+        if text and oracle not in self._trial.without and not self._record.breaches:
+            self._record.breaches[oracle] = text
+            self.story.cancel()
+
+    def remark(self, who: str, text: str) -> None:
+        """Note what happens outside of the API."""
+        self._note(Remark(who, text), stirs=True)
+
+    def note(self, text: str) -> None:
+        """Note in what this run is not as a real one would be."""
+        self._note(Remark("note", text), stirs=False)
+
+    def hear(self, line: Traced) -> None:
+        """Note what has passed the API's door."""
+        self._note(evolve(line, user_agent=""), stirs=is_write(line))
+        self._asked[self.step, line.about] += line.resource not in NOISE and bool(line.code)
+        times = self._asked[self.step, line.about]
+        if times == _WRITES_MAX // 5 and is_write(line):
+            self.relent()
+        elif times == (_WRITES_MAX if is_write(line) else _READS_MAX):
+            self.restless(f"`{line.about}` came {times} times in one step")
+
+    def restless(self, text: str) -> None:
+        """To try again and again is right for as long as a fault lasts: then that ends instead."""
+        if self.relent():
+            self._asked.clear()
+        else:
+            self.breach("rest", text)
+
+    async def follow(self, store: Store) -> None:
+        """Hear of every change until cancelled, whichever masters die."""
+        while True:
+            with suppress(ActorError):
+                async with store.watch(
+                    Watch(PREFIX, prefix_end(PREFIX), self.revision + 1)
+                ) as news:
+                    async for batch in news:
+                        for event in batch.events:
+                            self._changed(event.kv)
+            await anyio.sleep(_AGAIN_S)
+
+    def _changed(self, kv: KeyValue) -> None:
+        self.revision = kv.mod_revision
+        parts = split_key(kv.key)
+        if parts is None:
+            return
+        key = Key(*parts)
+        before = self.state.pop(key, None)
+        self.objects.pop(key, None)
+        if kv.value:
+            obj = self.objects[key] = decode_value(kv.value, 0)
+            obj["metadata"].pop("managedFields", None)
+            self.state[key] = self._hashed(key, obj) if key[:2] == ("", "secrets") else obj
+        if key.resource not in NOISE and self.step >= 0:
+            self._note(Change(kv.mod_revision, key, before, self.state.get(key)), stirs=True)
+            if self.step <= len(self._trial.steps):
+                self.breach("always", failure(self._trial.always, self.objects))
+
+    def _hashed(self, key: Key, secret: Object) -> Object:
+        def hashes(values: dict[str, str]) -> dict[str, str]:
+            return {n: f"#{hashlib.sha256(v.encode()).hexdigest()[:8]}" for n, v in values.items()}
+
+        for value in (data := secret.get("data") or {}).values():
+            if len(plain := b64decode(value).decode(errors="replace")) >= _SECRET_MIN:
+                self.secrets[plain] = self.secrets[value] = key
+        # kubectl and kopf keep a copy of the whole object there.
+        notes = {"annotations": hashes(secret["metadata"].get("annotations") or {})}
+        return {**secret, "data": hashes(data), "metadata": secret["metadata"] | notes}
+
+    def _note(self, what: Traced | Change | Remark, *, stirs: bool) -> None:
+        now_s = anyio.current_time()
+        self._record.moments.append(Moment(round(now_s - self._began_s, 4), self.step, what))
+        if stirs:
+            self.stirred_s = now_s

@@ -1,0 +1,110 @@
+"""An operator as a process: any language, over HTTPS, in real time."""
+
+import asyncio
+import os
+import selectors
+import shlex
+import signal
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from contextlib import closing
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import anyio
+
+from kube_actors.node.runtimes.process import GroupWatch, ProcessGroup, behind_shell, group_members
+from kube_actors.trials.operators.protocol import Life, Stage
+
+
+class Command:
+    """A line for the shell, or words; ``env`` is added to ours, and so is $KUBECONFIG.
+
+    The cluster's time goes ``pace`` times as fast as the operator's: leases, CronJobs, back-offs.
+    """
+
+    quiet_s, settle_s = 1.0, 30.0
+
+    def __init__(
+        self,
+        command: str | Sequence[str | Path],
+        env: Mapping[str, str] | None = None,
+        pace: float = 1.0,
+    ) -> None:
+        if not command or not 1 <= pace <= 100:
+            raise ValueError("an operator is a command, and its cluster's pace is from 1 to 100")
+        self._line = command if isinstance(command, str) else shlex.join(map(str, command))
+        self._env, self.pace = dict(env or {}), pace
+
+    def drive(self, main: Callable[[], Awaitable[None]], seed: int) -> None:
+        """Run ``main`` on the machine's clock, or a multiple of it."""
+        anyio.run(main, backend_options={"loop_factory": partial(_HurriedLoop, self.pace)})
+
+    def cluster_options(self, seed: int) -> dict[str, Any]:
+        """None: the keys of a cluster that listens must not follow from a seed."""
+        return {}
+
+    def life(self, stage: Stage) -> Life:
+        """Make a process group, which dies with this process at the latest."""
+        # Clients prefer the cluster that they run in, and a test must never reach that one.
+        ours = {k: v for k, v in os.environ.items() if not k.startswith("KUBERNETES_")}
+        config = {"KUBECONFIG": stage.kubeconfig(stage.cluster.url), "PYTHONUNBUFFERED": "1"}
+        return _Process(self._line, ours | self._env | config, stage)
+
+    def lines_missed(self) -> str:
+        """Nothing: its own language has the tools."""
+        return ""
+
+
+class _Process:
+    def __init__(self, line: str, env: Mapping[str, str], stage: Stage) -> None:
+        self._spawn = behind_shell(("/bin/sh", "-c", line), Path.cwd(), env)
+        self._output = stage.output
+        self._code, self._last = 0, ""
+
+    async def run(self) -> str:
+        with closing(GroupWatch()) as watch, anyio.CancelScope() as self._scope:
+            self._group = ProcessGroup(self._spawn)
+            watch.admit(self._group, self._said, self._ended)
+            await watch.run()
+        return f"exit code {self._code}: {self._last}".rstrip(": ")
+
+    def _said(self, stream: str, data: bytes) -> None:
+        self._output.write(text := data.decode(errors="replace"))
+        self._last = text.strip().rpartition("\n")[2][:300] or self._last
+
+    def _ended(self, code: int) -> None:
+        self._code = code
+        self._scope.cancel()
+
+    def kill(self) -> None:
+        self._group.signal(signal.SIGKILL)
+
+    def busy(self) -> bool:
+        return any(map(_wants_to_run, group_members(self._group.pid)))
+
+
+def _wants_to_run(pid: int) -> bool:
+    try:
+        threads = Path(f"/proc/{pid}/task").iterdir()
+        return any((each / "stat").read_text().rpartition(") ")[2][0] in "RD" for each in threads)
+    except OSError:
+        # It has just ended, and who waited for that goes on.
+        return True
+
+
+class _HurriedSelector(selectors.DefaultSelector):
+    pace = 1.0
+
+    def select(self, timeout: float | None = None) -> Any:
+        return super().select(timeout and timeout / self.pace)
+
+
+class _HurriedLoop(asyncio.SelectorEventLoop):
+    def __init__(self, pace: float) -> None:
+        selector = _HurriedSelector()
+        self._pace = selector.pace = pace
+        super().__init__(selector)
+
+    def time(self) -> float:
+        return super().time() * self._pace

@@ -1,0 +1,81 @@
+"""What a run asks of whatever sort of operator, and what it gives one."""
+
+import io
+from collections.abc import Awaitable, Callable
+from pathlib import Path
+from typing import Any, Protocol
+
+from anyio.abc import TaskGroup
+from attrs import field, frozen
+
+from kube_actors.apiserver.who import kubeconfig
+from kube_actors.cluster import Cluster, write_kubeconfig
+
+OUTPUT_MAX = 4 << 20
+
+
+class Output(io.StringIO):
+    """What the operator says in all its lives, up to about ``OUTPUT_MAX`` characters."""
+
+    def write(self, text: str) -> int:
+        """Keep it while there is room."""
+        return super().write(text) if self.tell() < OUTPUT_MAX else len(text)
+
+
+@frozen
+class Stage:
+    """One run as its operator meets it; ``tasks`` and ``directory`` end with it.
+
+    ``note`` takes a word about what is otherwise here than in a real cluster.
+    """
+
+    cluster: Cluster
+    tasks: TaskGroup
+    directory: Path
+    namespace: str
+    token: str = field(repr=False)
+    output: Output
+    note: Callable[[str], None]
+
+    def kubeconfig(self, server: str) -> str:
+        """Write the operator's own and return its path."""
+        authority = self.cluster.keys.authority.certificate_pem
+        config = kubeconfig(
+            server, authority, token=self.token, user="operator", namespace=self.namespace
+        )
+        return str(write_kubeconfig(self.directory / "kubeconfig", config))
+
+
+class Life(Protocol):
+    """The operator from one start to its end."""
+
+    async def run(self) -> str:
+        """Start it and say how it ended; nothing of it outlives this, also when cancelled."""
+
+    def kill(self) -> None:
+        """From now on nothing of it reaches the cluster."""
+
+    def busy(self) -> bool:
+        """Say whether it computes right now, or waits for a processor."""
+
+
+class Operator(Protocol):
+    """``quiet_s`` and ``settle_s`` suit it unless a trial says otherwise; they are its own seconds,
+    of which each is ``pace`` of the cluster's.
+    """
+
+    quiet_s: float
+    settle_s: float
+    pace: float
+
+    def drive(self, main: Callable[[], Awaitable[None]], seed: int) -> None:
+        """Run ``main`` in an event loop with the sort of time that it needs."""
+
+    def cluster_options(self, seed: int) -> dict[str, Any]:
+        """Return what it needs of ``Cluster``."""
+
+    def life(self, stage: Stage) -> Life:
+        """Make a new one that remembers nothing."""
+
+    def lines_missed(self) -> str:
+        """Say which of its lines never ran, if somebody counts them."""

@@ -1,0 +1,116 @@
+"""What happened in one run, as data that holds no secret."""
+
+import hashlib
+from collections.abc import Mapping
+from typing import NamedTuple
+
+import orjson
+from attrs import Factory, define, frozen
+
+from kube_actors.api import Object
+from kube_actors.debug import WRITES, Traced
+
+ORACLES: Mapping[str, str] = {
+    "expect": "what is expected comes true once the faults have stopped",
+    "always": "what must always hold does so after every change",
+    "same-end": "it ends as it does without faults",
+    "no-loss": "the operator deletes nothing that stays more often than without faults",
+    "rest": "the operator stops writing when nothing changes",
+    "idempotent": "an operator that starts again changes nothing",
+    "finalizers": "what is deleted goes",
+    "no-leak": "what the operator made for something goes with it",
+    "no-secret-logged": "no value of a Secret is in the operator's output",
+    "alive": "the operator starts, and does not end again and again",
+    "ours": "kube_actors does not crash: our promise, not your operator's; please report it",
+}
+NOISE = ("events", "leases")
+"""Resources that are written though nothing happens."""
+
+
+class Key(NamedTuple):
+    """Where an object lies; ``group`` and ``namespace`` may be empty."""
+
+    group: str
+    resource: str
+    namespace: str
+    name: str
+
+    def __str__(self) -> str:
+        return f"{self.resource} {'/'.join(filter(None, self[2:]))}"
+
+
+State = Mapping[Key, Object]
+
+
+def key_of(line: Traced) -> Key:
+    """Name the object that a request or an event is about."""
+    resource = line.resource.partition("/")[0]
+    return Key(line.group, resource, "" if resource == "namespaces" else line.namespace, line.name)
+
+
+def is_write(line: Traced) -> bool:
+    """Say whether it is an answered write that means something."""
+    return line.verb in WRITES and bool(line.code) and line.resource not in NOISE
+
+
+@frozen
+class Change:
+    """An object in the store; ``before`` or ``after`` is None where there was none."""
+
+    revision: int
+    key: Key
+    before: Object | None
+    after: Object | None
+
+
+@frozen
+class Remark:
+    """What the ``user``, the ``operator`` or a ``fault`` did outside of the API; or a ``note``."""
+
+    who: str
+    text: str
+
+
+class Moment(NamedTuple):
+    """``step`` is that of the story: 0 while the operator starts, one more than it has after it."""
+
+    at_s: float
+    step: int
+    what: Traced | Change | Remark
+
+
+@define
+class Record:
+    """``end`` is the state when story and faults were over; ``breaches`` are texts by oracle.
+
+    ``happened`` are the positions of those of its mishaps that found their place.
+    """
+
+    seed: int
+    moments: list[Moment] = Factory(list)
+    end: State = Factory(dict)
+    breaches: dict[str, str] = Factory(dict)
+    happened: set[int] = Factory(set)
+    log: str = ""
+    lasted_s: float = 0.0
+
+    @property
+    def lines(self) -> list[Traced]:
+        """What passed between the operator and the API."""
+        return [each.what for each in self.moments if isinstance(each.what, Traced)]
+
+    @property
+    def changes(self) -> list[Change]:
+        """What changed in the store, whoever did it."""
+        return [each.what for each in self.moments if isinstance(each.what, Change)]
+
+    @property
+    def struck(self) -> list[str]:
+        """The faults that happened, each with what it hit."""
+        remarks = (each.what for each in self.moments if isinstance(each.what, Remark))
+        return [each.text for each in remarks if each.who == "fault"]
+
+    @property
+    def digest(self) -> str:
+        """A hash of every moment: one for each seed on virtual time."""
+        return hashlib.sha256(orjson.dumps(list(map(repr, self.moments)))).hexdigest()

@@ -1,0 +1,112 @@
+"""What is tried: an operator, a story of what its user does, and what must come of it."""
+
+import re
+from collections.abc import Awaitable, Callable, Collection, Iterable, Sequence
+from pathlib import Path
+from typing import Any
+
+from attrs import frozen
+
+from kube_actors.api import Object, StatusError
+from kube_actors.client import Client, objects_of
+from kube_actors.trials.checks import read_checks
+from kube_actors.trials.mishaps import MISHAPS
+from kube_actors.trials.operators import Operator
+from kube_actors.trials.record import ORACLES
+
+_DELETE = re.compile(r"delete (\S+)/(\S+)(?: -n (\S+))?")
+
+
+class BadTrial(ValueError):
+    """It cannot be tried as it is said; the message says what to change."""
+
+
+@frozen
+class Step:
+    """One thing that the user does; what is ``deleted`` is a kind, a name and a namespace."""
+
+    text: str
+    applied: Sequence[Object] = ()
+    deleted: tuple[str, str, str | None] | None = None
+    done: Callable[[Client], Awaitable[object]] | None = None
+
+
+class Trial:
+    """The operator starts when ``setup`` is applied; each of ``steps`` follows when all is at rest.
+
+    A step is a manifest, ``"delete KIND/NAME [-n NAMESPACE]"`` or an async function of a client;
+    custom objects in ``setup`` are the first. ``expect`` and ``always`` are what ``read_checks``
+    takes. ``faults`` are names of ``MISHAPS``, ``without`` of ``ORACLES`` that are not asked;
+    ``ignore`` are fields that may end otherwise, as ``widgets.status.attempts``, with ``*``.
+
+    Rest is ``quiet_s`` seconds without a write; after ``settle_s`` all must be as it should. The
+    operator is the service ``account`` NAMESPACE/NAME of ``setup``, or one that may do anything.
+    Raises BadTrial.
+    """
+
+    def __init__(
+        self,
+        operator: Operator,
+        *,
+        setup: Any = (),
+        steps: Sequence[Any] = (),
+        expect: Any = (),
+        always: Any = (),
+        faults: Iterable[str] = tuple(MISHAPS),
+        without: Iterable[str] = (),
+        ignore: Iterable[str] = (),
+        masters: int = 1,
+        nodes: int = 1,
+        account: str = "",
+        quiet_s: float | None = None,
+        settle_s: float | None = None,
+    ) -> None:
+        self.operator, self.masters, self.nodes, self.account = operator, masters, nodes, account
+        self.quiet_s = operator.quiet_s if quiet_s is None else quiet_s
+        self.settle_s = operator.settle_s if settle_s is None else settle_s
+        if not 0 < self.quiet_s < self.settle_s:
+            raise BadTrial("the time of quiet must be above 0, and below the time to settle")
+        if account and account.count("/") != 1:
+            raise BadTrial(f"account takes NAMESPACE/NAME, not {account!r}")
+        self.faults = _among("faults", faults, MISHAPS)
+        self.without = _among("without", without, ORACLES)
+        self.ignore = tuple(_several(ignore))
+        self.expect = _read("expect", read_checks, expect)
+        self.always = _read("always", read_checks, always)
+        objects: list[Object] = _read("setup", objects_of, setup)
+        definitions = [each for each in objects if each["kind"] == "CustomResourceDefinition"]
+        groups = {each.get("spec", {}).get("group") for each in definitions}
+        custom = [each for each in objects if each["apiVersion"].partition("/")[0] in groups]
+        self.setup = Step("setup", [each for each in objects if each not in custom])
+        story = [*([custom] if custom else ()), *_several(steps)]
+        self.steps: list[Step] = [_read("steps", _step, each) for each in story]
+
+
+def _several(given: Any) -> Iterable[Any]:
+    return [given] if isinstance(given, str | Path | dict) or callable(given) else given
+
+
+def _among(name: str, given: Iterable[str], known: Collection[str]) -> frozenset[str]:
+    chosen = frozenset(_several(given))
+    if unknown := sorted(chosen.difference(known)):
+        raise BadTrial(f"{name} takes some of {', '.join(known)}, not {unknown[0]!r}")
+    return chosen
+
+
+def _read(name: str, read: Callable[[Any], Any], given: Any) -> Any:
+    try:
+        return read(given)
+    except (ValueError, TypeError, OSError, StatusError) as error:
+        raise BadTrial(f"{name}: {error}") from None
+
+
+def _step(given: Any) -> Step:
+    if callable(given):
+        return Step(getattr(given, "__name__", "a function"), done=given)
+    if isinstance(given, str) and given.startswith("delete "):
+        if not (match := _DELETE.fullmatch(given)):
+            raise ValueError(f"say 'delete KIND/NAME [-n NAMESPACE]', not {given!r}")
+        return Step(given, deleted=(match[1], match[2], match[3]))
+    objects = objects_of(given)
+    names = (f"{o['kind'].lower()}/{o.get('metadata', {}).get('name', '')}" for o in objects)
+    return Step(f"apply {', '.join(names)}", objects)

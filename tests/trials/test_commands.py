@@ -1,0 +1,70 @@
+"""``kube-actors test``, and operators as real processes over HTTPS."""
+
+import sys
+from pathlib import Path
+from typing import Any
+
+import psutil
+import pytest
+
+from kube_actors.trials import Command, OperatorBroken, Trial, live_through
+from tests.cluster.test_up import kube_actors
+from tests.trials.corpus import FOLDER, SETUP
+
+KUBECTL = f"{Path(sys.executable).with_name('kubectl')} --cache-dir=$KUBECONFIG.cache"
+HALF_DONE = f"""
+{KUBECTL} get databases --watch -o name | while read -r _; do
+  {KUBECTL} create configmap first && {KUBECTL} create configmap second
+done
+"""
+
+
+def test_a_shell_script_is_killed_between_its_two_writes(kube_actors_test: Any) -> None:
+    before = set(psutil.Process().children(recursive=True))
+    with pytest.raises(OperatorBroken, match="Map second: there is none") as broken:
+        kube_actors_test(
+            HALF_DONE,
+            setup=SETUP,
+            expect="{kind: ConfigMap, metadata: {name: second}}",
+            explore=True,
+            faults="crash-after",
+            without=("no-leak", "idempotent"),
+            budget=1,
+            settle_s=4,
+        )
+    (struck,) = broken.value.verdict.findings[0].record.struck
+    assert struck.endswith("dies just after `create configmaps default/first`")
+    assert set(psutil.Process().children(recursive=True)) <= before
+
+
+def test_what_ran_on_virtual_time_runs_as_a_process_beside_a_hurried_cluster() -> None:
+    command = Command([sys.executable, FOLDER / "hot_loop.py"], {"MENDED": "1"}, pace=2)
+    expect = "{kind: Database, status: {size: 1}}"
+    record = live_through(Trial(command, setup=SETUP, expect=expect, without="idempotent"), 0)
+    assert record.breaches == {}
+    assert {line.user for line in record.lines} == {"system:serviceaccount:default:operator"}
+
+
+def test_the_command_explores_in_two_processes_and_writes_its_report(tmp_path: Path) -> None:
+    story = ("--python", str(FOLDER / "client_half_done.py"), "--setup", str(SETUP))
+    search = ("--explore", "--fault", "crash-after", "--jobs", "2", "--settle", "5")
+    done = kube_actors("test", *story, *search, "--report", "out", cwd=tmp_path, timeout_s=500)
+    assert (done.returncode, done.stderr) == (1, "")
+    assert "fails in 1 of 2 runs" in done.stdout
+    assert '"fault":"lose-answer"' in (tmp_path / "out" / "finding-1.jsonl").read_text()
+
+
+@pytest.mark.parametrize(
+    ("arguments", "code", "said"),
+    [
+        ((), 2, "say either --operator"),
+        (("--operator", "true", "--masters", "2"), 2, "use 1, 3 or 5"),
+        (("--operator", "./nothing"), 1, "exit code 127"),
+        (("--list",), 0, "time-travel"),
+    ],
+)
+def test_the_command_says_what_is_wrong(
+    tmp_path: Path, arguments: tuple[str, ...], code: int, said: str
+) -> None:
+    done = kube_actors("test", *arguments, cwd=tmp_path)
+    assert (done.returncode, said in done.stdout + done.stderr) == (code, True)
