@@ -4,16 +4,24 @@ The map: ``cluster`` builds a cluster inside your async program; ``actor`` is ho
 talk; ``raft`` how a value is agreed (usable alone); ``api`` what may be said; ``store`` what is
 remembered; ``client`` how components see the cluster; ``apiserver``, ``controllers``,
 ``scheduler``, ``node`` and ``proxy`` are its components; ``etcd`` is the store on etcd's wire;
-``simulation`` finds the seed that breaks a promise, ``testing`` is its pytest fixture; ``boundary``
-reads data at rest; ``cli`` is the command line.
+``simulation`` finds the seed that breaks a promise, ``trials`` an operator's bug, ``testing`` is
+both for pytest; ``boundary`` reads data at rest; ``cli`` is the command line.
 """
 
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from kube_actors.cluster import Cluster, FaultRule, InvalidConfig, NodeSpec, NotReady, Timings
+    from kube_actors.cluster import (
+        Cluster,
+        FaultRule,
+        Image,
+        InvalidConfig,
+        NodeSpec,
+        NotReady,
+        Timings,
+    )
 
-__all__ = ["Cluster", "FaultRule", "InvalidConfig", "NodeSpec", "NotReady", "Timings"]
+__all__ = ["Cluster", "FaultRule", "Image", "InvalidConfig", "NodeSpec", "NotReady", "Timings"]
 
 
 def __getattr__(name: str) -> Any:

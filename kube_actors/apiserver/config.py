@@ -55,6 +55,8 @@ class ApiServerConfig:
     static_tokens: Mapping[str, StaticToken] = attrs.field(factory=dict, repr=False)
     token_issuers: tuple[TokenIssuer, ...] = ()
     anonymous: bool = True
+    unenforced: Mapping[str, str] = attrs.field(factory=dict)
+    """Warnings for who creates objects of these built-in resources: nothing here follows them."""
     toleration_s: int = attrs.field(default=300, validator=ge(0))
     body_bytes_max: int = attrs.field(default=3 * 1024 * 1024, validator=gt(0))
     anonymous_body_bytes_max: int = attrs.field(default=64 * 1024, validator=gt(0))

@@ -136,26 +136,32 @@ def _api(command: Any) -> Any:
     return command
 
 
-_isolation = click.option(
-    "--isolation",
-    type=click.Choice(["auto", "none"]),
-    default="auto",
-    show_default=True,
-    help="Give containers mounts of their own where the kernel lets it, or none.",
-)
+def _runtime(command: Any) -> Any:
+    """What runs the containers."""
+    runtimes = click.Choice(["process", "simulated", "oci", "runc", "crun", "cri"])
+    for name, kind, default, meaning in (
+        ("cri-socket", str, "/run/containerd/containerd.sock", "Where the runtime cri listens."),
+        ("isolation", click.Choice(["auto", "none"]), "auto", "Namespaces for processes, if any."),
+        ("runtime", runtimes, "process", "Processes, nothing, images by runc or crun, containerd."),
+    ):
+        option = click.option(
+            f"--{name}", type=kind, default=default, show_default=True, help=meaning
+        )
+        command = option(command)
+    return command
 
 
 @main.command()
 @click.option("--masters", default=3, show_default=True, help="1, 3 or 5.")
 @click.option("--nodes", default=3, show_default=True, help="How many nodes.")
+@_runtime
 @click.option(
-    "--runtime",
-    type=click.Choice(["process", "simulated"]),
-    default="process",
+    "--pod-network",
+    type=click.Choice(["loopback", "namespaces"]),
+    default="loopback",
     show_default=True,
-    help="Real processes on loopback addresses, or simulated pods.",
+    help="Addresses of this machine, or a network of the cluster's own, with nftables.",
 )
-@_isolation
 @click.option(
     "--data-dir",
     type=click.Path(file_okay=False, path_type=Path),
@@ -284,14 +290,7 @@ def master(**options: Any) -> None:
     type=click.Path(file_okay=False, path_type=Path),
     help="Where pods keep their files; without it they are gone when the node ends.",
 )
-@click.option(
-    "--runtime",
-    type=click.Choice(["process", "simulated"]),
-    default="process",
-    show_default=True,
-    help="Real processes on loopback addresses, or simulated pods.",
-)
-@_isolation
+@_runtime
 def node(**options: Any) -> None:
     """Run one node in this process, joined to the masters of `kube-actors master`."""
     from kube_actors.cli.node import run_node_process
@@ -370,10 +369,11 @@ def status(kubeconfig: Path, output: str, watch: bool) -> None:
 
 
 from kube_actors.cli.chaos import chaos  # noqa: E402  (their options need nothing heavy)
+from kube_actors.cli.images import images  # noqa: E402
 from kube_actors.cli.looking import top  # noqa: E402
 from kube_actors.cli.operators import test, trace  # noqa: E402
 from kube_actors.cli.sim import sim  # noqa: E402
 from kube_actors.cli.store import store  # noqa: E402
 
-for _command in (chaos, sim, store, test, top, trace):
+for _command in (chaos, images, sim, store, test, top, trace):
     main.add_command(_command)

@@ -21,6 +21,7 @@ def run_node_process(*, backend: str, **given: Any) -> None:
             pki=PkiDirectory(given["pki"]),
             data_dir=given["data_dir"],
             runtime=given["runtime"],
+            cri_socket=given["cri_socket"],
             isolation=given["isolation"],
             timings=Timings.quick() if given["quick"] else Timings(),
         )

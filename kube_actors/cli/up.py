@@ -21,7 +21,7 @@ from kube_actors.cli.etcd import EtcdDoor, EtcdListen, store_engine
 from kube_actors.cli.log_lines import begin_log
 from kube_actors.cli.memory_guard import end_without_memory
 from kube_actors.cli.options import audit_of, issuers_of, quota_of, scheduler_of
-from kube_actors.cluster import Cluster, InvalidConfig, NotReady, Timings, sweep_scratch
+from kube_actors.cluster import Cluster, InvalidConfig, NodeSpec, NotReady, Timings, sweep_scratch
 
 
 def run_up(*, backend: str, **options: Any) -> None:
@@ -61,11 +61,14 @@ async def _up(options: dict[str, Any]) -> None:
     if listen and engine:
         raise click.UsageError("--etcd-listen serves our own store: it cannot go with --store")
     sweep_scratch()
+    node = NodeSpec(
+        options["runtime"], isolation=options["isolation"], cri_socket=options["cri_socket"]
+    )
+    count = options["nodes"]
     cluster = Cluster(
         masters=options["masters"],
-        nodes=options["nodes"],
-        runtime=options["runtime"],
-        isolation=options["isolation"],
+        nodes=[node] * count if count > 0 else count,
+        pod_network=options["pod_network"],
         data_dir=data_dir,
         listen=options["listen"],
         engine=engine or None,

@@ -13,6 +13,7 @@ from kube_actors.cluster.life import NotRunning, RunsAlready
 from kube_actors.cluster.master import Engine
 from kube_actors.cluster.readiness import NotReady
 from kube_actors.debug import FaultRule
+from kube_actors.node.images import Image
 
 __all__ = [
     "ADMIN_GROUP",
@@ -23,6 +24,7 @@ __all__ = [
     "Engine",
     "FaultRule",
     "Faults",
+    "Image",
     "InvalidConfig",
     "NoFreeBlock",
     "NodeSpec",

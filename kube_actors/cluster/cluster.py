@@ -23,14 +23,7 @@ from kube_actors.apiserver.http import serve
 from kube_actors.apiserver.oidc import TokenIssuer
 from kube_actors.apiserver.who import kubeconfig, server_context
 from kube_actors.client import Client, wait_for
-from kube_actors.cluster.addresses import (
-    AddressPlan,
-    claimed_plan,
-    dns_place,
-    dns_sockets,
-    pods_dns,
-    run_cluster_dns,
-)
+from kube_actors.cluster.addresses import Wiring, dns_place, wired
 from kube_actors.cluster.answers import ChaosDone, plain
 from kube_actors.cluster.config import (
     QUOTA_BYTES,
@@ -54,12 +47,13 @@ from kube_actors.cluster.keys import (
     write_kubeconfig,
 )
 from kube_actors.cluster.life import Life
-from kube_actors.cluster.looking import Page, Recorder, history, rows
+from kube_actors.cluster.looking import Lookout, Page
 from kube_actors.cluster.master import Engine, MasterPlan, run_master
 from kube_actors.cluster.node import open_runtime, plan_node, run_node
 from kube_actors.cluster.readiness import master_states, node_states, wait_ready
 from kube_actors.cluster.store_administration import StoreAdministration
 from kube_actors.debug import REQUESTS, ChaosVerb, ClusterStatus, Nothing
+from kube_actors.node.images import Image
 from kube_actors.scheduler import SchedulerConfiguration
 from kube_actors.store import Disk, Store, StoreClient, disks_from_snapshot
 
@@ -71,7 +65,7 @@ class Cluster(Life):
     """Masters, nodes and everything between them: ``async with`` it, or ``start`` and ``stop`` it.
 
     ``masters`` is 1, 3 or 5. ``nodes`` is a count or ``NodeSpec``s; ``runtime`` ("process": real
-    processes on loopback addresses, or "simulated") and ``isolation`` go for a count. ``data_dir``
+    processes; "simulated"; "oci" or "cri": images) and ``isolation`` go for a count. ``data_dir``
     keeps the store on disk there; without it everything is in memory. ``listen`` ("127.0.0.1:0" by
     default, None for no socket) is the HTTPS address. ``images`` maps image names to commands for
     the process runtime. ``seed``, ``network`` and ``clock`` decide randomness, links and wall time;
@@ -86,7 +80,7 @@ class Cluster(Life):
     is damaged. Over ``quota_bytes`` the store takes nothing more (0: no limit). ``audit`` says what
     of the API is audited, and where to; ``token_issuers`` are whose users may log in; ``scheduler``
     is what ``read_scheduler`` makes of a KubeSchedulerConfiguration. ``dns`` False leaves the
-    cluster's names unanswered.
+    cluster's names unanswered. ``pod_network`` is "loopback", or "namespaces" of its own.
     """
 
     # There from the moment the cluster begins.
@@ -100,6 +94,7 @@ class Cluster(Life):
     system: ActorSystem
     app: FrontDoor
     page: Page
+    wiring: Wiring
     _files: Path
 
     def __init__(
@@ -112,7 +107,7 @@ class Cluster(Life):
         data_dir: str | Path | None = None,
         listen: str | None = "127.0.0.1:0",
         timings: Timings | None = None,
-        images: Mapping[str, Sequence[str]] | None = None,
+        images: Mapping[str, Sequence[str] | Image] | None = None,
         seed: int | None = None,
         network: MemoryNetwork | None = None,
         clock: Clock | None = None,
@@ -125,6 +120,7 @@ class Cluster(Life):
         token_issuers: Sequence[TokenIssuer] = (),
         scheduler: SchedulerConfiguration | None = None,
         dns: bool = True,
+        pod_network: str = "loopback",
     ) -> None:
         self.config = ClusterConfig(
             masters=masters,
@@ -139,6 +135,7 @@ class Cluster(Life):
             token_issuers=token_issuers,
             scheduler=SchedulerConfiguration() if scheduler is None else scheduler,
             dns=dns,
+            pod_network=pod_network,
         )
         waits = isinstance(ready_timeout_s, int | float)
         taken(waits, "ready_timeout_s", "a number of seconds", ready_timeout_s)
@@ -207,7 +204,11 @@ class Cluster(Life):
         masters = master_states(self.faults, self.health.serving)
         nodes = await node_states(self.client, self.faults.is_up)
         return ClusterStatus(
-            self.health.describe(), masters, nodes, dns_place(self._dns), self.faults.partitions
+            self.health.describe(),
+            masters,
+            nodes,
+            dns_place(self.wiring.dns),
+            self.faults.partitions,
         ).plain()
 
     # How it is built.
@@ -226,16 +227,10 @@ class Cluster(Life):
         clock = self._clock or Clock(time.time())
         network = self._network or MemoryNetwork(self._seed)
         self.url = f"https://{host}:{port}" if listener is not None else ""
-        with (
-            claimed_plan(self.config, self._seed) as plan,
-            dns_sockets(plan, wanted=self.config.dns) as self._dns,
-        ):
-            self.keys = self._keys((host, plan.api_address), clock)
+        async with wired(self.config, self._seed, (host, port)) as self.wiring:
+            self.keys = self._keys((host, self.wiring.plan.api_address), clock)
             self.app = FrontDoor(ADMIN_GROUP, self.keys.admin_token, self._debug)
-            self.page, self._recorder = (
-                Page(self.app, self.keys.admin_token),
-                Recorder(self.app.faults),
-            )
+            self.page = Page(self.app, self.keys.admin_token)
             async with (
                 ActorSystem(network, clock, self._seed) as system,
                 Supervisor(system, name="cluster", intensity=RESTARTS_MAX) as root,
@@ -245,16 +240,17 @@ class Cluster(Life):
                 self.system = system
                 self.actor = embedder
                 self.faults = Faults(root, network, self.app.faults)
-                self._start_machines(system, root, plan, self._api_config(plan, host, port))
+                self._start_machines(system, root, self._api_config())
                 self.client = Client(
                     embedder, self._every("apiserver"), user=ADMIN_USER, groups=(ADMIN_GROUP,)
                 )
                 engine = self._engine(embedder) if self._engine else None
                 self.store = engine or StoreClient(embedder, self._every("store"))
                 self.health = Health(embedder, self.config.masters, self.app, engine)
-                if listener is not None:
+                self._lookout = Lookout(embedder, self.app, engine)
+                for each in filter(None, (listener, self.wiring.listener)):
                     tls = server_context(self.keys.server, self.keys.authority.certificate_pem)
-                    tasks.start_soon(partial(serve, self.app, listener, tls=tls))
+                    tasks.start_soon(partial(serve, self.app, each, tls=tls))
                 await wait_ready(
                     self.config,
                     self.client,
@@ -265,21 +261,18 @@ class Cluster(Life):
                     engine=self._engine is not None,
                 )
                 tasks.start_soon(self.health.run)
-                if self._dns is not None:
-                    tasks.start_soon(run_cluster_dns, root, self.client, self._dns)
+                self.wiring.start(tasks, root, self.client, self.faults)
                 yield
                 tasks.cancel_scope.cancel()
 
     def _every(self, part: str) -> tuple[Address, ...]:
         return tuple(Address(f"{part}/{n}") for n in range(1, self.config.masters + 1))
 
-    def _start_machines(
-        self, system: ActorSystem, root: Supervisor, plan: AddressPlan, api: ApiServerConfig
-    ) -> None:
+    def _start_machines(self, system: ActorSystem, root: Supervisor, api: ApiServerConfig) -> None:
         for number in range(1, self.config.masters + 1):
             self._start_master(system, root, number, api)
         for number, spec in enumerate(self.config.nodes, 1):
-            self._start_node(system, root, number, spec, plan)
+            self._start_node(system, root, number, spec)
 
     def _keys(self, hosts: tuple[str, ...], clock: Clock) -> ClusterKeys:
         entropy: Callable[[int], bytes] = (
@@ -287,12 +280,13 @@ class Cluster(Life):
         )
         return keys_for(self.config.data_dir, hosts, now_s=clock.now(), entropy=entropy)
 
-    def _api_config(self, plan: AddressPlan, host: str, port: int) -> ApiServerConfig:
+    def _api_config(self) -> ApiServerConfig:
         return ApiServerConfig(
             stores=(Address("store/1"),),
-            service_cidr=plan.services,
-            advertise_address=host,
-            advertise_port=port,
+            service_cidr=self.wiring.plan.services,
+            advertise_address=self.wiring.api[0],
+            advertise_port=self.wiring.api[1],
+            unenforced=self.wiring.unenforced,
             authority_pem=self.keys.authority.certificate_pem,
             service_account_key_pem=self.keys.service_account_key_pem,
             static_tokens={self.keys.admin_token: StaticToken(ADMIN_USER, (ADMIN_GROUP,))},
@@ -323,14 +317,13 @@ class Cluster(Life):
         root.start(Child(plan.name, run))
 
     def _start_node(
-        self, system: ActorSystem, root: Supervisor, number: int, spec: NodeSpec, plan: AddressPlan
+        self, system: ActorSystem, root: Supervisor, number: int, spec: NodeSpec
     ) -> None:
-        dns = pods_dns(self._dns)
-        node = plan_node(spec, number, plan, self._every("apiserver"), self.config.timings, dns)
+        node = plan_node(spec, number, self.wiring, self._every("apiserver"), self.config.timings)
         machine = self.faults.machines[node.name] = Machine(node.name)
 
         async def run(actor: Actor) -> None:
-            opened = partial(open_runtime, spec, actor, self._files, self.config.images)
+            opened = partial(open_runtime, node, actor, self._files, self.config.images)
             await run_node(system, node, machine, opened)
 
         root.start(Child(node.name, run))
@@ -356,15 +349,8 @@ class Cluster(Life):
         if what == "status":
             REQUESTS.read(Nothing, asked)
             return await self.status()
-        if what in ("rows", "history"):
-            # A member that is cut off would show the past for ever.
-            best = [Address(f"store/{number}") for number in self.app.masters()[:1]]
-            store = self.store if self._engine or not best else StoreClient(self.actor, best)
-            return await (rows if what == "rows" else history)(store, asked)
-        if what == "trace":
-            return self._recorder.answer(asked)
-        if what == "traffic":
-            return {"requests": self.app.forwarded}
+        if what in Lookout.QUESTIONS:
+            return await self._lookout.answer(what, asked)
         if what == "chaos/api":
             return self.faults.answer_api(asked)
         if what == "chaos":

@@ -1,6 +1,8 @@
 """What a cluster is made of, said in one frozen value and checked before anything starts."""
 
+import os
 from collections.abc import Callable, Mapping, Sequence
+from importlib.util import find_spec
 from pathlib import Path
 from typing import Any
 
@@ -12,11 +14,14 @@ from kube_actors.apiserver.oidc import TokenIssuer
 from kube_actors.client import ElectionTimes
 from kube_actors.controllers import NODE_MONITOR_GRACE_S, NODE_MONITOR_PERIOD_S
 from kube_actors.node import Script
+from kube_actors.node.images import Image
+from kube_actors.node.runtimes.process import oci_program
 from kube_actors.scheduler import SchedulerConfiguration
 
 MASTER_COUNTS = (1, 3, 5)
-RUNTIMES = ("process", "simulated")
+RUNTIMES = ("process", "simulated", "oci", "runc", "crun", "cri")
 ISOLATIONS = ("auto", "none")
+CRI_SOCKET = "/run/containerd/containerd.sock"
 
 
 class InvalidConfig(ValueError):
@@ -61,14 +66,15 @@ def _labels(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> None:
     taken(right, attribute.name, "a dict of texts", value)
 
 
-def _commands(value: Any) -> dict[str, tuple[str, ...]]:
+def _commands(value: Any) -> dict[str, Image | tuple[str, ...]]:
     """Read a catalogue of images; a command is several texts, for no shell takes it apart."""
     words = "a dict of image names and their commands, such as {'mine': ('python', '-m', 'mine')}"
     taken(isinstance(value, Mapping), "images", words, value)
-    for argv in value.values():
-        right = isinstance(argv, Sequence) and not isinstance(argv, str | bytes)
-        taken(right and all(isinstance(one, str) for one in argv), "images", words, value)
-    return {name: tuple(argv) for name, argv in value.items()}
+    for each in value.values():
+        for argv in (each.entrypoint, each.arguments) if isinstance(each, Image) else (each,):
+            right = isinstance(argv, Sequence) and not isinstance(argv, str | bytes)
+            taken(right and all(isinstance(one, str) for one in argv), "images", words, value)
+    return {name: each if isinstance(each, Image) else tuple(each) for name, each in value.items()}
 
 
 def _tuple(value: Any) -> Any:
@@ -139,7 +145,8 @@ class NodeSpec:
     """One node: its runtime and what it offers. Amounts are Kubernetes quantities.
 
     ``isolation`` is for real processes: "auto" gives containers mounts of their own where the
-    kernel lets it, "none" never does.
+    kernel lets it, "none" never does. The runtime "oci" is "runc" or "crun", whichever is there;
+    "cri" is whatever listens at ``cri_socket``.
     ``script`` says how the containers of a simulated node behave, ``image_scripts`` how those of
     some images do, with or without a tag; a pod's annotations win over both.
     """
@@ -155,6 +162,19 @@ class NodeSpec:
     image_scripts: Mapping[str, Script] = attrs.field(
         factory=dict, validator=_is("a dict of image names and their Scripts", dict)
     )
+    cri_socket: str = attrs.field(default=CRI_SOCKET, validator=_is("a path as text", str))
+
+    def check_machine(self) -> None:
+        """Raise InvalidConfig if this machine lacks what its runtime takes."""
+        if self.runtime in ("oci", "runc", "crun") and oci_program(self.runtime) is None:
+            wanted = self.runtime.replace("oci", "runc or crun")
+            raise InvalidConfig(f"the runtime {self.runtime} needs {wanted}: install it")
+        if self.runtime == "cri" and find_spec("h2") is None:
+            raise InvalidConfig("the runtime cri needs the extra kube-actors[cri]")
+        if self.runtime == "cri" and not os.access(self.cri_socket, os.W_OK):
+            raise InvalidConfig(
+                f"{self.cri_socket} is no socket for this user: does containerd run?"
+            )
 
 
 @attrs.frozen
@@ -173,7 +193,7 @@ class ClusterConfig:
     )
     timings: Timings = attrs.field(factory=Timings, validator=_is("Timings", Timings))
     seed: int | None = attrs.field(default=None, validator=_is("an integer", int, type(None)))
-    images: Mapping[str, tuple[str, ...]] = attrs.field(factory=dict, converter=_commands)
+    images: Mapping[str, Image | tuple[str, ...]] = attrs.field(factory=dict, converter=_commands)
     quota_bytes: int = attrs.field(default=QUOTA_BYTES, validator=_is("a number of bytes", int))
     audit: AuditConfig | None = attrs.field(
         default=None, validator=_is("an AuditConfig", AuditConfig, type(None))
@@ -188,8 +208,19 @@ class ClusterConfig:
         validator=_is("what read_scheduler gives", SchedulerConfiguration),
     )
     dns: bool = attrs.field(default=True, validator=_is("True or False", bool))
+    pod_network: str = "loopback"
 
     def __attrs_post_init__(self) -> None:
+        apart = self.pod_network == "namespaces"
+        taken(
+            apart or self.pod_network == "loopback",
+            "pod_network",
+            "loopback or namespaces",
+            self.pod_network,
+        )
+        real = [node for node in self.nodes if node.runtime != "simulated"]
+        if apart and (not real or any(n.runtime == "cri" or n.isolation == "none" for n in real)):
+            raise InvalidConfig("the pod network namespaces is for isolated process and oci nodes")
         if self.masters not in MASTER_COUNTS:
             raise InvalidConfig(masters_refused(self.masters))
         if self.listen is not None:
@@ -205,6 +236,7 @@ class ClusterConfig:
                 raise InvalidConfig(
                     f"unknown isolation {node.isolation!r}: use one of {', '.join(ISOLATIONS)}"
                 )
+            node.check_machine()
             own = restricted_labels(node.labels)
             if own:
                 raise InvalidConfig(

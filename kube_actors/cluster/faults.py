@@ -88,6 +88,8 @@ class Faults:
         self._killed: dict[str, None] = {}
         self._paused: dict[str, None] = {}
         self.partitions: tuple[tuple[tuple[str, ...], ...], ...] = ()
+        self._lossy: dict[str, float] = {}
+        self.links_changed: Callable[[], None] = lambda: None
 
     def is_up(self, machine: str) -> bool:
         """Whether a machine, by ``master/NUMBER`` or ``node/NAME``, is there and runs."""
@@ -192,12 +194,37 @@ class Faults:
         for position, first in enumerate(sets):
             for second in sets[position + 1 :]:
                 self._network.partition(first, second)
+        self.links_changed()
+
+    def lose(self, target: str, probability: float) -> None:
+        """Lose so much of what goes between a target and all the rest, until it is healed.
+
+        Raises ValueError for what is no probability.
+        """
+        ours = self._addresses(target)
+        others = [each for each in self._everything() if each not in ours]
+        self._network.set_fault(ours, others, drop=probability)
+        self._network.set_fault(others, ours, drop=probability)
+        self._lossy[target] = probability
+        self.links_changed()
+
+    def loss(self, one: str, other: str) -> float:
+        """Say how much is lost between two whole machines; all of it across a partition."""
+        for sides in self.partitions:
+            where = {
+                next((n for n, side in enumerate(sides) if each in side), -1)
+                for each in (one, other)
+            }
+            if len(where) == 2 and (len(sides) == 1 or -1 not in where):
+                return 1.0
+        return max(self._lossy.get(one, 0.0), self._lossy.get(other, 0.0))
 
     def heal(self) -> None:
         """Mend every link, end rules at the door, resume what is paused, revive what was killed."""
         self._api.heal_all()
         self._network.heal()
-        self.partitions = ()
+        self.partitions, self._lossy = (), {}
+        self.links_changed()
         for address in list(self._paused):
             self._paused.pop(address)
             supervisor = self._holding(address)

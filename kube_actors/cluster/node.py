@@ -9,10 +9,12 @@ import attrs
 
 from kube_actors.actor import Actor, ActorError, ActorSystem, Address, Child, Supervisor
 from kube_actors.client import ShutDown
-from kube_actors.cluster.addresses import SIMULATED_PLAN, AddressPlan
+from kube_actors.cluster.addresses import SIMULATED_PLAN, Wiring, pods_dns
 from kube_actors.cluster.config import NodeSpec, Timings
 from kube_actors.cluster.faults import Machine
+from kube_actors.network import NodeNetwork
 from kube_actors.node import KubeletConfig, run_kubelet
+from kube_actors.node.images import Image
 from kube_actors.node.runtimes import ContainerRuntime, ProcessRuntime, SimulatedRuntime
 from kube_actors.proxy import ProxyConfig, run_proxy
 
@@ -34,6 +36,7 @@ class NodePlan:
     timings: Timings
     real: bool
     dns: tuple[str, ...] = ()
+    network: NodeNetwork | None = None
 
     @property
     def name(self) -> str:
@@ -44,14 +47,13 @@ class NodePlan:
 def plan_node(
     spec: NodeSpec,
     number: int,
-    addresses: AddressPlan,
+    wiring: Wiring,
     apiservers: tuple[Address, ...],
     timings: Timings,
-    dns: tuple[str, ...],
 ) -> NodePlan:
     """Plan node ``number``, from 1; a simulated one has addresses that exist nowhere."""
-    real = spec.runtime == "process"
-    plan = addresses if real else SIMULATED_PLAN
+    real = spec.runtime != "simulated"
+    plan = wiring.plan if real else SIMULATED_PLAN
     first = number % len(apiservers)
     return NodePlan(
         spec=spec,
@@ -60,7 +62,8 @@ def plan_node(
         apiservers=(*apiservers[first:], *apiservers[:first]),
         timings=timings,
         real=real,
-        dns=dns if real else (),
+        dns=pods_dns(wiring.dns) if real else (),
+        network=wiring.nodes.get(spec.name),
     )
 
 
@@ -103,13 +106,20 @@ async def _until_shut_down(system: ActorSystem, plan: NodePlan, machine: Machine
 
 
 async def open_runtime(
-    spec: NodeSpec, actor: Actor, directory: Path, images: Mapping[str, tuple[str, ...]]
+    plan: NodePlan, actor: Actor, directory: Path, images: Mapping[str, Image | tuple[str, ...]]
 ) -> ContainerRuntime:
     """Open what a node runs its containers with; its files are below ``directory``."""
+    spec = plan.spec
     if spec.runtime == "simulated":
         return SimulatedRuntime(lambda: actor.random, spec.script, spec.image_scripts)
     root = directory / "nodes" / spec.name
-    return await ProcessRuntime.open(root, images=images, isolation=spec.isolation)
+    if spec.runtime == "cri":
+        from kube_actors.node.runtimes.cri import CriRuntime
+
+        return await CriRuntime.open(root, spec.cri_socket)
+    return ProcessRuntime(
+        root, images=images, isolation=spec.isolation, handler=spec.runtime, network=plan.network
+    )
 
 
 def _children(plan: NodePlan, runtime: ContainerRuntime) -> list[Child]:
@@ -122,6 +132,7 @@ def _children(plan: NodePlan, runtime: ContainerRuntime) -> list[Child]:
             apiservers=plan.apiservers,
             node_address=plan.address,
             bind=plan.real,
+            network=plan.network,
         )
         await run_proxy(actor, config)
 

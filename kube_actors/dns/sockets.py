@@ -7,6 +7,7 @@ have asked meanwhile.
 import logging
 import socket
 from collections.abc import Awaitable, Callable
+from functools import partial
 from typing import Any, Protocol
 
 import anyio
@@ -50,23 +51,22 @@ class DnsSockets:
         self.tcp.close()
 
 
-def open_sockets(address: str) -> DnsSockets:
+def open_sockets(address: str, make: Callable[[int], socket.socket] | None = None) -> DnsSockets:
     """Listen on port 53, or on a high one where that is not allowed or not free.
 
-    Raises OSError when the address cannot be had at all.
+    ``make`` gives a socket of a type from elsewhere. Raises OSError when there is no such address.
     """
     for port in (PORT, UNPRIVILEGED_PORT):
         try:
-            return _open(address, port)
+            return _open(address, port, make)
         except OSError as error:
             logger.debug("DNS not on %s:%d: %s", address, port, error)
-    return _open(address, 0)
+    return _open(address, 0, make)
 
 
-def _open(address: str, port: int) -> DnsSockets:
+def _open(address: str, port: int, make: Callable[[int], socket.socket] | None) -> DnsSockets:
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
-    udp = socket.socket(family, socket.SOCK_DGRAM)
-    tcp = socket.socket(family, socket.SOCK_STREAM)
+    udp, tcp = map(make or partial(socket.socket, family), (socket.SOCK_DGRAM, socket.SOCK_STREAM))
     try:
         tcp.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         tcp.bind((address, port))

@@ -1,7 +1,6 @@
 """etcd v3's messages as a table: names and numbers from its api/mvccpb, authpb and etcdserverpb.
 
-A line is ``package NAME``, ``enum NAME VALUE…`` (numbered from 0), ``message NAME``, or a field of
-the message above it: ``name number type [repeated | oneof's name]``.
+See ``grpc.messages_of`` for what a line is.
 """
 
 TABLE = """

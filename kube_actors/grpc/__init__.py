@@ -1,8 +1,8 @@
 """gRPC over HTTP/2 on anyio byte streams: framing without IO, then a server and a channel.
 
 ``h2`` speaks HTTP/2; what gRPC adds is here. It runs on asyncio and trio, on virtual time over
-in-memory streams, and every wait can be cancelled. Messages are bytes; only ``health`` knows
-protobuf. Wire format: https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md
+in-memory streams, and every wait can be cancelled. Messages are bytes; ``health`` and ``tables``
+know protobuf. Wire format: https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md
 """
 
 from kube_actors.grpc import health
@@ -19,6 +19,7 @@ from kube_actors.grpc.server import (
     common_name,
 )
 from kube_actors.grpc.status import Code, GrpcError, Headers
+from kube_actors.grpc.tables import messages_of
 
 __all__ = [
     "Answers",
@@ -39,4 +40,5 @@ __all__ = [
     "common_name",
     "dial_tcp",
     "health",
+    "messages_of",
 ]

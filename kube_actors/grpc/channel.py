@@ -19,6 +19,7 @@ from kube_actors.grpc.call import Call
 from kube_actors.grpc.connection import Connection
 from kube_actors.grpc.framing import format_timeout
 from kube_actors.grpc.status import Code, GrpcError, Headers
+from kube_actors.network import connect_tcp
 
 MESSAGE_BYTES_MAX = 1 << 31
 DIAL_TIMEOUT_S = 3.0
@@ -44,7 +45,7 @@ Dial = Callable[[Endpoint], Awaitable[ByteStream]]
 
 async def dial_tcp(endpoint: Endpoint) -> ByteStream:
     """Connect, and shake hands if the endpoint has TLS; raises OSError."""
-    stream: ByteStream = await anyio.connect_tcp(endpoint.host, endpoint.port)
+    stream: ByteStream = await connect_tcp(endpoint.host, endpoint.port)
     if endpoint.tls is None:
         return stream
     try:

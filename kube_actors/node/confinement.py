@@ -7,9 +7,11 @@ one above it and never through a link (``openat`` with ``O_NOFOLLOW``).
 
 import errno
 import os
+import shutil
 import stat
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
+from itertools import filterfalse
 from pathlib import Path, PurePosixPath
 
 _DIRECTORY = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
@@ -49,10 +51,15 @@ def opened(base: Path, parts: Sequence[str], *, make: bool = False) -> Iterator[
     descriptor = os.open(base, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
         for part in parts:
+            made = False
             if make:
                 with suppress(FileExistsError):
-                    os.mkdir(part, 0o755, dir_fd=descriptor)
+                    os.mkdir(part, 0o700, dir_fd=descriptor)
+                    made = True
             below = _step(base, part, descriptor)
+            if made:
+                # Whoever may use a volume may use its parts, whatever the umask.
+                os.fchmod(below, stat.S_IMODE(os.fstat(descriptor).st_mode))
             os.close(descriptor)
             descriptor = below
         yield descriptor
@@ -132,6 +139,17 @@ def inside_of(base: Path, parts: Sequence[str]) -> Path:
     if not real.exists():
         make_directory(root, real.relative_to(root).parts)
     return base.joinpath(*parts)
+
+
+def remove_tree(path: Path) -> None:
+    """Remove what can be removed, also directories that their owner has closed to himself."""
+    shutil.rmtree(path, ignore_errors=True)
+    if os.geteuid() != 0 and path.exists():
+        for above, names, _ in os.walk(path):
+            for each in filterfalse(Path.is_symlink, (Path(above, name) for name in names)):
+                with suppress(OSError):
+                    each.chmod(0o700)
+        shutil.rmtree(path, ignore_errors=True)
 
 
 def _step(base: Path, part: str, descriptor: int) -> int:

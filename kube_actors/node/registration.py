@@ -9,6 +9,7 @@ from typing import Any
 
 from kube_actors.api import Object
 from kube_actors.node.config import KUBELET_VERSION, KubeletConfig
+from kube_actors.node.images import ARCHITECTURE
 from kube_actors.node.timestamps import format_micro_timestamp, format_timestamp
 
 LEASE_NAMESPACE = "kube-node-lease"
@@ -33,12 +34,17 @@ _TROUBLES = {
 }
 
 
+def _architecture(config: KubeletConfig) -> str:
+    """A simulated node is the same on every machine."""
+    return ARCHITECTURE if config.runtime.uses_files else "amd64"
+
+
 def node_labels(config: KubeletConfig) -> dict[str, str]:
     """The well-known labels, then the configured ones."""
     known = {
-        "beta.kubernetes.io/arch": "amd64",
+        "beta.kubernetes.io/arch": _architecture(config),
         "beta.kubernetes.io/os": "linux",
-        "kubernetes.io/arch": "amd64",
+        "kubernetes.io/arch": _architecture(config),
         "kubernetes.io/hostname": config.node_name,
         "kubernetes.io/os": "linux",
         "kube-actors.dev/runtime": config.runtime.name,
@@ -108,7 +114,7 @@ def node_status(
         ],
         "daemonEndpoints": {"kubeletEndpoint": {"Port": 10250}},
         "nodeInfo": {
-            "architecture": "amd64",
+            "architecture": _architecture(config),
             "bootID": config.node_name,
             "containerRuntimeVersion": f"{runtime.name}://{runtime.version}",
             "kernelVersion": "kube-actors",

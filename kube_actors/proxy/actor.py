@@ -6,7 +6,7 @@ addresses exist nowhere) it only gives addresses and watches nothing. Either way
 which addresses one before it gave, so that none is given twice.
 """
 
-import logging
+from functools import partial
 
 import anyio
 import attrs
@@ -19,31 +19,19 @@ from kube_actors.client import (
     AssignAddress,
     Client,
     EventRecorder,
-    Informer,
     NoAddress,
     ReleaseAddress,
 )
+from kube_actors.network import NodeNetwork
 from kube_actors.proxy.addresses import AddressesExhausted, PodAddresses
-from kube_actors.proxy.frontends import Frontends
+from kube_actors.proxy.frontends import Frontends, tell_refused
 from kube_actors.proxy.limits import Limits
-from kube_actors.proxy.routing import (
-    Frontend,
-    Route,
-    ServiceInfo,
-    SliceInfo,
-    make_routes,
-    project_service,
-    project_slice,
-)
-
-logger = logging.getLogger(__name__)
+from kube_actors.proxy.nftables import Nftables
+from kube_actors.proxy.table import RoutingTable
 
 USER = "system:kube-proxy"
 GROUPS = ("system:authenticated",)
 NODE_GROUPS = ("system:nodes", "system:authenticated")
-SETTLE_S = 0.005
-OURS = "!service.kubernetes.io/service-proxy-name,!service.kubernetes.io/headless"
-"""What kube-proxy selects: Services that no other proxy serves."""
 _SYNC = "kubeproxy_sync_proxy_rules_duration_seconds"
 MEANINGS = {_SYNC: "Time to open and route the ports of services anew after a change."}
 SYNC_SECONDS = tuple(0.001 * 2**power for power in range(15))
@@ -53,7 +41,8 @@ SYNC_SECONDS = tuple(0.001 * 2**power for power in range(15))
 class ProxyConfig:
     """``node_address`` is where node ports are opened; "" opens none.
 
-    A port that cannot be bound is tried again every ``rebind_s`` seconds.
+    A port that cannot be bound is tried again every ``rebind_s`` seconds. In a ``network`` of
+    the node's own the kernel carries the traffic, by nftables.
     """
 
     node: str
@@ -63,6 +52,7 @@ class ProxyConfig:
     bind: bool = True
     rebind_s: float = 5.0
     limits: Limits = attrs.field(factory=Limits)
+    network: NodeNetwork | None = None
 
 
 async def run_proxy(actor: Actor, config: ProxyConfig) -> None:
@@ -79,7 +69,6 @@ class _Proxy:
         self._client = Client(
             actor, config.apiservers, user=USER, groups=GROUPS, metrics=self._metrics
         )
-        self._changed: anyio.Event | None = None
 
     async def run(self) -> None:
         await self._recover()
@@ -127,75 +116,30 @@ class _Proxy:
                 delivery.reply(self._metrics.message())
 
     async def _serve_services(self) -> None:
-        services = Informer(self._client, "services", project=project_service, label_selector=OURS)
-        slices = Informer(
-            self._client,
-            "endpointslices",
-            project=project_slice,
-            label_selector=OURS,
-            indexes={"service": lambda s: (f"{s.namespace}/{s.service}",)},
-        )
-        services.subscribe(self._on_change)
-        slices.subscribe(self._on_change)
+        table = RoutingTable(self._client, self._config.node, self._config.node_address)
+        kernel = Nftables(self._config.network) if self._config.network else None
         events = EventRecorder(self._client, "kube-proxy", self._actor.clock)
-
-        def refused(frontend: Frontend, route: Route, error: OSError) -> None:
-            text = (
-                f"cannot open {frontend.protocol} {frontend.address}:{frontend.port} "
-                f"for service {route.service}: {error.strerror or error}"
-            )
-            logger.debug("%s: %s", self._actor.address, text)
-            namespace, _, name = route.service.partition("/")
-            if route.service != "default/kubernetes":
-                reference = {
-                    "apiVersion": "v1",
-                    "kind": "Service",
-                    "namespace": namespace,
-                    "name": name,
-                }
-                events.record(reference, "Warning", "PortNotOpened", text)
 
         async with anyio.create_task_group() as tasks:
             tasks.start_soon(events.run)
-            tasks.start_soon(services.run)
-            tasks.start_soon(slices.run)
-            await services.wait_synced()
-            await slices.wait_synced()
+            await table.start(tasks, zones=kernel is not None)
             frontends = Frontends(
                 tasks,
                 self._actor.random,
                 self._actor.clock.monotonic,
-                refused,
+                partial(tell_refused, events),
                 self._config.limits,
             )
             tasks.start_soon(self._rebind, frontends)
             while True:
-                changed = self._changed = anyio.Event()
                 began_s = self._actor.clock.monotonic()
-                frontends.apply(self._routes(services, slices))
+                if kernel is None:
+                    frontends.apply(table.routes())
+                else:
+                    await kernel.apply(table.routes())
                 took_s = self._actor.clock.monotonic() - began_s
                 self._metrics.histogram(_SYNC, (), SYNC_SECONDS).observe(took_s)
-                await changed.wait()
-                # A rollout changes slices in bursts: one table serves the whole burst.
-                await anyio.sleep(SETTLE_S)
-
-    def _routes(
-        self, services: Informer[ServiceInfo], slices: Informer[SliceInfo]
-    ) -> dict[Frontend, Route]:
-        slices_of: dict[tuple[str, str], list[SliceInfo]] = {}
-        for endpoint_slice in slices.values():
-            key = (endpoint_slice.namespace, endpoint_slice.service)
-            slices_of.setdefault(key, []).append(endpoint_slice)
-        return make_routes(
-            services.values(),
-            slices_of,
-            node=self._config.node,
-            node_address=self._config.node_address,
-        )
-
-    def _on_change(self, old: object, new: object) -> None:
-        if old != new and self._changed is not None:
-            self._changed.set()
+                await table.changed()
 
     async def _rebind(self, frontends: Frontends) -> None:
         while True:

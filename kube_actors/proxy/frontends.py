@@ -12,6 +12,7 @@ from random import Random
 import anyio
 from anyio.abc import TaskGroup
 
+from kube_actors.client import EventRecorder
 from kube_actors.proxy.balancer import Balancer
 from kube_actors.proxy.limits import Limits
 from kube_actors.proxy.routing import Frontend, Route
@@ -19,6 +20,18 @@ from kube_actors.proxy.tcp import serve_tcp
 from kube_actors.proxy.udp import serve_udp
 
 Refused = Callable[[Frontend, Route, OSError], None]
+
+
+def tell_refused(events: EventRecorder, frontend: Frontend, route: Route, error: OSError) -> None:
+    """Tell a Service that its port cannot be opened; but for the API's, which only root can."""
+    text = (
+        f"cannot open {frontend.protocol} {frontend.address}:{frontend.port} "
+        f"for service {route.service}: {error.strerror or error}"
+    )
+    namespace, _, name = route.service.partition("/")
+    if route.service != "default/kubernetes":
+        about = {"apiVersion": "v1", "kind": "Service", "namespace": namespace, "name": name}
+        events.record(about, "Warning", "PortNotOpened", text)
 
 
 class Frontends:

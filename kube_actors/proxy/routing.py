@@ -5,7 +5,7 @@ terminating but still serve do (KEP-1669); a ``Local`` traffic policy keeps to t
 headless and ExternalName services have no route.
 """
 
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 
 import attrs
 
@@ -28,7 +28,7 @@ class ServiceInfo:
 
     ``cluster_ips`` is empty for headless and ExternalName services. ``affinity_s`` is how long a
     client keeps its backend while idle, 0 without affinity. ``internal_local`` and
-    ``external_local`` keep traffic to this node's pods.
+    ``external_local`` keep traffic to this node's pods; ``distribution`` prefers near ones.
     """
 
     namespace: str
@@ -40,6 +40,7 @@ class ServiceInfo:
     affinity_s: float
     internal_local: bool
     external_local: bool
+    distribution: str = ""
 
 
 @attrs.frozen
@@ -64,7 +65,7 @@ class SliceInfo:
     endpoints: tuple[EndpointInfo, ...]
 
 
-@attrs.frozen(order=True)
+@attrs.frozen(order=True, cache_hash=True)
 class Frontend:
     """Where clients connect: one bound socket."""
 
@@ -105,6 +106,7 @@ def project_service(service: Object) -> ServiceInfo:
         affinity_s=float(config.get("timeoutSeconds", 10800)) if sticky else 0.0,
         internal_local=spec.get("internalTrafficPolicy") == "Local",
         external_local=spec.get("externalTrafficPolicy") == "Local",
+        distribution=spec.get("trafficDistribution") or "",
     )
 
 
@@ -140,9 +142,14 @@ def project_slice(endpoint_slice: Object) -> SliceInfo:
 
 
 def _backends(
-    port: ServicePort, slices: Iterable[SliceInfo], node: str, *, local: bool
+    port: ServicePort,
+    slices: Iterable[SliceInfo],
+    node: str,
+    nearer: Iterable[Container[str]],
+    *,
+    local: bool,
 ) -> tuple[tuple[str, int], ...]:
-    ready: dict[tuple[str, int], None] = {}
+    ready: dict[tuple[str, int], str] = {}
     leaving: dict[tuple[str, int], None] = {}
     for endpoint_slice in slices:
         for name, protocol, number in endpoint_slice.ports:
@@ -152,9 +159,12 @@ def _backends(
                 if local and endpoint.node != node:
                     continue
                 if endpoint.ready:
-                    ready[(endpoint.address, number)] = None
+                    ready[(endpoint.address, number)] = endpoint.node
                 elif endpoint.serving and endpoint.terminating:
                     leaving[(endpoint.address, number)] = None
+    for nodes in nearer:
+        if near := tuple(backend for backend, where in ready.items() if where in nodes):
+            return near
     return tuple(ready or leaving)
 
 
@@ -164,23 +174,25 @@ def make_routes(
     *,
     node: str,
     node_address: str,
+    zone: Container[str] = (),
 ) -> dict[Frontend, Route]:
     """Build this node's whole table; the first service by name wins a disputed frontend.
 
     ``slices_of`` maps (namespace, service name) to its slices. ``node_address`` "" means that no
-    node ports are opened.
+    node ports are opened. ``zone`` has the nodes of this one's zone.
     """
     routes: dict[Frontend, Route] = {}
     for service in sorted(services, key=lambda s: (s.namespace, s.name)):
         slices = slices_of.get((service.namespace, service.name), [])
         key = f"{service.namespace}/{service.name}"
+        nearer = {"": (), "PreferSameNode": ((node,), zone)}.get(service.distribution, (zone,))
         for port in service.ports:
             if port.protocol not in ("TCP", "UDP"):
                 continue
             inner = Route(
                 key,
                 port.name,
-                _backends(port, slices, node, local=service.internal_local),
+                _backends(port, slices, node, nearer, local=service.internal_local),
                 service.affinity_s,
             )
             for address in service.cluster_ips:
@@ -188,7 +200,7 @@ def make_routes(
             outer = Route(
                 key,
                 port.name,
-                _backends(port, slices, node, local=service.external_local),
+                _backends(port, slices, node, nearer, local=service.external_local),
                 service.affinity_s,
             )
             for address in service.external_ips:

@@ -15,6 +15,7 @@ import anyio
 from anyio.abc import ByteStream, SocketAttribute, SocketStream, TaskGroup
 
 from kube_actors.actor.tcp import accept_stream, seldom
+from kube_actors.network import connect_tcp
 from kube_actors.proxy.balancer import Balancer
 from kube_actors.proxy.limits import Limits
 from kube_actors.proxy.routing import Frontend, Route
@@ -107,7 +108,7 @@ async def _carry(
 async def _connect(backend: tuple[str, int], timeout_s: float) -> SocketStream | None:
     try:
         with anyio.fail_after(timeout_s):
-            return await anyio.connect_tcp(*backend)
+            return await connect_tcp(*backend)
     except (OSError, TimeoutError):
         return None
 

@@ -10,6 +10,7 @@ from collections.abc import Callable
 import anyio
 from anyio.abc import ConnectedUDPSocket, TaskGroup, UDPSocket
 
+from kube_actors.network import connect_udp
 from kube_actors.proxy.balancer import Backend, Balancer
 from kube_actors.proxy.limits import Limits
 from kube_actors.proxy.routing import Frontend, Route
@@ -86,7 +87,7 @@ async def _session(
         return None
     host, port = order[0]
     try:
-        upstream = await anyio.create_connected_udp_socket(host, port)
+        upstream = await connect_udp(host, port)
     except OSError:
         return None
     balancer.used(route, client[0], order[0], clock())

@@ -38,15 +38,6 @@ async def test_a_sub_path_may_not_lead_out_even_after_expansion_or_through_a_lin
     assert list(outside.iterdir()) == []
 
 
-async def test_who_asks_for_another_user_is_told_why_not(tmp_path: Path) -> None:
-    async with open_process_node(tmp_path) as node:
-        other = shell("exec sleep 100", securityContext={"runAsUser": 12345})
-        node.add_pod("other", containers=other)
-        await node.wait_waiting("other", "CreateContainerConfigError")
-        message = node.container("other")["state"]["waiting"]["message"]
-        assert message.startswith("runAsUser 12345: containers of this node run as its own user")
-
-
 async def test_files_of_volumes_have_the_modes_that_were_asked_for(tmp_path: Path) -> None:
     volumes = [
         {

@@ -79,7 +79,7 @@ async def test_a_node_says_once_that_its_kernel_refuses(
 ) -> None:
     script = tmp_path / "refusing.py"
     script.write_text("import os; os.write(0, b'refused: Operation not permitted')")
-    monkeypatch.setattr(launching, "_SCRIPT", str(script))
+    monkeypatch.setattr(launching, "_SCRIPT", script.read_text())
     async with open_process_node(tmp_path / "node") as node:
         for name in ("a", "b"):
             node.add_pod(name, containers=shell("exec sleep 100"))

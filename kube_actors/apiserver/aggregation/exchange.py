@@ -10,6 +10,7 @@ from anyio.abc import ByteStream
 from anyio.streams.tls import TLSStream
 
 from kube_actors.apiserver.webhooks import told
+from kube_actors.network import connect_tcp
 
 
 class Away(Exception):
@@ -89,7 +90,7 @@ async def exchange(
     Without a ``context`` nothing is encrypted.
     """
     try:
-        plain = await anyio.connect_tcp(host, port)
+        plain = await connect_tcp(host, port)
     except OSError as error:
         raise Away(told(error, host, port)) from None
     stream: ByteStream = plain

@@ -142,6 +142,8 @@ async def _prepared(call: Call, obj: Object) -> Object:
     uid = server.uid()
     made = await call.aside(partial(rules.admitted, call.kind, obj, uid=uid, timestamp=timestamp))
     call.warnings.extend(await call.aside(partial(warnings_on_write, call.kind, made)))
+    if not call.kind.custom and call.kind.plural in server.config.unenforced:
+        call.warnings.append(server.config.unenforced[call.kind.plural])
     await admitting.judged(call, "CREATE", made)
     return made
 

@@ -8,6 +8,8 @@ import httptools
 from anyio.abc import ByteStream, SocketAttribute
 from anyio.streams.tls import TLSStream
 
+from kube_actors.network import connect_tcp
+
 _CLOSE_S = 1.0
 
 
@@ -97,7 +99,7 @@ class Connection:
     @classmethod
     async def open(cls, host: str, port: int, name: str, context: ssl.SSLContext) -> "Connection":
         """Connect to ``host`` and verify that it is ``name``; raises OSError and anyio's errors."""
-        plain = await anyio.connect_tcp(host, port)
+        plain = await connect_tcp(host, port)
         stream: TLSStream | None = None
         try:
             stream = await TLSStream.wrap(

@@ -1,7 +1,5 @@
 """``kube-actors demo``: a real application is run, broken and healed, and each step is checked."""
 
-import os
-import signal
 import sys
 from collections.abc import Awaitable, Callable
 from functools import partial
@@ -105,7 +103,8 @@ class _Story:
     async def kill_process(self) -> str:
         pod = (await self.steps.until(self.all_ready))[0]
         page = await self.steps.until(partial(get, pod["status"]["podIP"], 8080))
-        os.kill(int(page["pid"]), signal.SIGKILL)
+        # The number is its own container's: out here it is somebody else's.
+        await self.client.exec("default", name(pod), ["sh", "-c", f"kill -9 {int(page['pid'])}"])
 
         async def restarted() -> str | None:
             again = await self.client.get("pods", name(pod), "default")
@@ -113,9 +112,9 @@ class _Story:
             if container["restartCount"] < 1 or not container["ready"]:
                 return None
             code = container["lastState"]["terminated"]["exitCode"]
-            new = await get(again["status"]["podIP"], 8080)
+            await get(again["status"]["podIP"], 8080)
             return (
-                f"{name(pod)}: process {page['pid']} died ({code}), {new['pid']} serves; "
+                f"{name(pod)}: its process died ({code}), a new one serves; "
                 f"restartCount {container['restartCount']}"
             )
 

@@ -6,6 +6,8 @@ from typing import Any
 import anyio
 import attrs
 
+from kube_actors.network import connect_tcp
+
 
 class RequestFailed(Exception):
     """No whole answer with status 200."""
@@ -15,7 +17,7 @@ async def get(host: str, port: int, path: str = "/", timeout_s: float = 5.0) -> 
     """Fetch a JSON page over a new connection; raises RequestFailed."""
     try:
         with anyio.fail_after(timeout_s):
-            async with await anyio.connect_tcp(host, port) as stream:
+            async with await connect_tcp(host, port) as stream:
                 request = f"GET {path} HTTP/1.1\r\nHost: {host}:{port}\r\nConnection: close\r\n\r\n"
                 await stream.send(request.encode())
                 answer = b""

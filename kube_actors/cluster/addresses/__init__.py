@@ -19,12 +19,14 @@ from kube_actors.cluster.addresses.plan import (
     real_plan,
     reclaim_block,
 )
+from kube_actors.cluster.addresses.wiring import Wiring, wired
 
 __all__ = [
-    "SIMULATED_PLAN",
     "AddressPlan",
     "BlockClaim",
     "NoFreeBlock",
+    "SIMULATED_PLAN",
+    "Wiring",
     "announce_dns",
     "claim_block",
     "claimed_plan",
@@ -36,4 +38,5 @@ __all__ = [
     "reclaim_block",
     "run_api_endpoint",
     "run_cluster_dns",
+    "wired",
 ]

@@ -8,10 +8,14 @@ from kube_actors.cluster.addresses.plan import (
     SIMULATED_PLAN,
     AddressPlan,
     claim_block,
+    real_plan,
     reclaim_block,
 )
-from kube_actors.cluster.config import ClusterConfig
+from kube_actors.cluster.config import ClusterConfig, InvalidConfig
 from kube_actors.cluster.directory import keep_number, kept_number
+
+# 240.0.0.0/4 is reserved, and Linux routes it: nobody out there has such an address.
+_FIRST = {"loopback": 127, "namespaces": 240}
 
 
 @contextmanager
@@ -25,10 +29,18 @@ def claimed_plan(config: ClusterConfig, seed: int) -> Iterator[AddressPlan]:
         return
     # Stored Services keep their addresses: so does the cluster that finds them.
     kept = kept_number(config.data_dir, "block")
+    first = _FIRST[config.pod_network]
+    if (
+        kept is not None
+        and (kept_number(config.data_dir, "network") or _FIRST["loopback"]) != first
+    ):
+        raise InvalidConfig(f"{config.data_dir} was made with the other pod network: keep to that")
     claim = claim_block(Random(seed).randrange(200)) if kept is None else reclaim_block(kept)
     if kept is None:
+        if config.pod_network != "loopback":
+            keep_number(config.data_dir, "network", first)
         keep_number(config.data_dir, "block", claim.block)
     try:
-        yield claim.plan
+        yield real_plan(claim.block, first)
     finally:
         claim.close()

@@ -7,6 +7,7 @@ between, which would open a socket for every question. ``service-proxy-name`` te
 import logging
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
+from functools import partial
 
 import anyio
 
@@ -15,6 +16,7 @@ from kube_actors.api import Object, StatusError
 from kube_actors.client import Client
 from kube_actors.cluster.addresses.plan import AddressPlan
 from kube_actors.dns import PORT, DnsConfig, DnsSockets, machine_servers, open_sockets, run_dns
+from kube_actors.network import Fabric
 
 NAME = "kube-dns"
 AGAIN_S = 1.0
@@ -22,13 +24,17 @@ logger = logging.getLogger(__name__)
 
 
 @contextmanager
-def dns_sockets(plan: AddressPlan, *, wanted: bool) -> Iterator[DnsSockets | None]:
+def dns_sockets(
+    plan: AddressPlan, fabric: Fabric | None = None, *, wanted: bool
+) -> Iterator[DnsSockets | None]:
     """Hold the port for as long as the cluster lives; None where no address can be bound."""
     if not wanted or not plan.real:
         yield None
         return
     try:
-        sockets = open_sockets(plan.dns_address)
+        sockets = open_sockets(
+            plan.dns_address, partial(fabric.socket, fabric.number) if fabric else None
+        )
     except OSError as error:
         logger.warning("the cluster's names are not answered: %s: %s", plan.dns_address, error)
         yield None
@@ -63,10 +69,10 @@ async def run_cluster_dns(root: Supervisor, client: Client, sockets: DnsSockets)
 async def announce_dns(client: Client, address: str, port: int) -> None:
     """Bring the API's objects of cluster DNS to this address."""
     for wanted in dns_objects(address, port):
-        await _put(client, wanted)
+        await insist(client, wanted)
 
 
-async def _put(client: Client, wanted: Object) -> None:
+async def insist(client: Client, wanted: Object) -> None:
     """Try until the API takes it; what it refuses for good is told, and the others go on."""
     name, namespace = wanted["metadata"]["name"], wanted["metadata"].get("namespace")
     replaced = False
@@ -83,7 +89,7 @@ async def _put(client: Client, wanted: Object) -> None:
                 continue
             if 400 <= error.code < 500 and error.code not in (408, 409, 429):
                 logger.warning(
-                    "cluster DNS goes without its %s %s: %s", wanted["kind"], name, error
+                    "the cluster goes without its %s %s: %s", wanted["kind"], name, error
                 )
                 return
         except ActorError:

@@ -66,11 +66,10 @@ class AddressPlan:
 SIMULATED_PLAN = AddressPlan("10.0.0.0/16", "10.1.0.0/16", "10.64.0.0", 24, real=False)
 
 
-def real_plan(block: int) -> AddressPlan:
-    """Plan a cluster's addresses in 127.``block``.0.0/16, where real processes listen."""
-    return AddressPlan(
-        f"127.{block}.0.0/20", f"127.{block}.16.0/20", f"127.{block}.32.0", 25, real=True
-    )
+def real_plan(block: int, first: int = 127) -> AddressPlan:
+    """Plan a cluster's addresses in ``first``.``block``.0.0/16, where real processes listen."""
+    own = f"{first}.{block}"
+    return AddressPlan(f"{own}.0.0/20", f"{own}.16.0/20", f"{own}.32.0", 25, real=True)
 
 
 class BlockClaim:

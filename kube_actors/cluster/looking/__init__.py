@@ -4,8 +4,7 @@ Whoever looks asks again and again for what has changed; so nothing is kept for 
 that nobody looks at does nothing for this.
 """
 
+from kube_actors.cluster.looking.lookout import Lookout
 from kube_actors.cluster.looking.page import Page
-from kube_actors.cluster.looking.recorder import Recorder
-from kube_actors.cluster.looking.rows import history, rows
 
-__all__ = ["Page", "Recorder", "history", "rows"]
+__all__ = ["Lookout", "Page"]

@@ -29,14 +29,13 @@ from kube_actors.api import StatusError
 from kube_actors.client import Client
 from kube_actors.cluster.addresses import SIMULATED_PLAN, real_plan
 from kube_actors.cluster.cluster import RESTARTS_MAX
-from kube_actors.cluster.config import InvalidConfig, NodeSpec, Timings
+from kube_actors.cluster.config import CRI_SOCKET, InvalidConfig, NodeSpec, Timings
 from kube_actors.cluster.directory import cluster_directory, sweep_scratch
 from kube_actors.cluster.faults import Machine
-from kube_actors.cluster.node import NodePlan, run_node
+from kube_actors.cluster.node import NodePlan, open_runtime, run_node
 from kube_actors.cluster.processes.join import Join
 from kube_actors.cluster.processes.pki_directory import PkiDirectory
 from kube_actors.cluster.processes.refusals import refusals
-from kube_actors.node.runtimes import ContainerRuntime, ProcessRuntime, SimulatedRuntime
 
 READY_POLL_S = 0.05
 
@@ -50,6 +49,7 @@ class NodeOptions:
     pki: PkiDirectory
     data_dir: Path | None = None
     runtime: str = "process"
+    cri_socket: str = attrs.field(default=CRI_SOCKET, kw_only=True)
     isolation: str = "auto"
     timings: Timings = attrs.field(factory=Timings)
 
@@ -127,7 +127,7 @@ class NodeProcess:
                 async def run(actor: Actor) -> None:
                     await self.network.wait_for(*plan.apiservers)
                     await run_node(
-                        system, plan, machine, partial(self._open_runtime, actor, directory)
+                        system, plan, machine, partial(open_runtime, plan, actor, directory, {})
                     )
 
                 root.start(Child(plan.name, run))
@@ -136,21 +136,22 @@ class NodeProcess:
     def _plan(self) -> NodePlan:
         options = self.options
         number = options.pki.number(options.name)
-        real = options.runtime == "process"
+        spec = NodeSpec(
+            options.runtime,
+            options.name,
+            isolation=options.isolation,
+            cri_socket=options.cri_socket,
+        )
+        spec.check_machine()
+        real = options.runtime != "simulated"
         addresses = real_plan(options.pki.block()) if real else SIMULATED_PLAN
         masters = len(options.join.names)
         order = [(number + offset) % masters + 1 for offset in range(masters)]
         return NodePlan(
-            spec=NodeSpec(runtime=options.runtime, name=options.name),
+            spec=spec,
             address=addresses.node_address(number),
             pod_cidr=addresses.pod_cidr(number),
             apiservers=tuple(Address(f"apiserver/{each}") for each in order),
             timings=options.timings,
             real=real,
         )
-
-    async def _open_runtime(self, actor: Actor, directory: Path) -> ContainerRuntime:
-        if self.options.runtime == "simulated":
-            return SimulatedRuntime(lambda: actor.random, None)
-        root = directory / "nodes" / self.options.name
-        return await ProcessRuntime.open(root, isolation=self.options.isolation)

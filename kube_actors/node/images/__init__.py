@@ -1,10 +1,27 @@
-"""Programs that ship with the package and stand in for container images on process nodes.
+"""Images: programs of the machine that stand in for them, and real ones.
 
-A ``Catalogue`` maps image names, with or without a tag, to what is executed; nothing is pulled from
-anywhere. An image without an entry runs only in a container that brings a command of its own.
+A ``Catalogue`` maps image names, with or without a tag, to what is executed. Real images are
+loaded from files or pulled from registries into the machine's ``ImageStore``.
 """
 
 from kube_actors.node.images.catalogue import BUILTIN_IMAGES, PYTHON, Catalogue, Image, split_name
+from kube_actors.node.images.layers import BadImage
 from kube_actors.node.images.logins import logins_for
+from kube_actors.node.images.manifests import ARCHITECTURE, load
+from kube_actors.node.images.registry import pull
+from kube_actors.node.images.store import ImageStore, StoredImage
 
-__all__ = ["BUILTIN_IMAGES", "Catalogue", "Image", "PYTHON", "logins_for", "split_name"]
+__all__ = [
+    "ARCHITECTURE",
+    "BUILTIN_IMAGES",
+    "BadImage",
+    "Catalogue",
+    "Image",
+    "ImageStore",
+    "PYTHON",
+    "StoredImage",
+    "load",
+    "logins_for",
+    "pull",
+    "split_name",
+]

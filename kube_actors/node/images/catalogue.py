@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
-from attrs import field, frozen
+from attrs import evolve, field, frozen
 
 PYTHON = os.path.abspath(sys.executable)
 """Without the ``..`` that it may have been called by, which leads elsewhere inside a container."""
@@ -25,12 +25,16 @@ while :; do read -r _ <&3; done
 
 @frozen
 class Image:
-    """``entrypoint`` is replaced by a container's command, ``arguments`` by its args."""
+    """``entrypoint`` is replaced by a container's command, ``arguments`` by its args.
+
+    ``directories`` of this machine are there read-only, by their paths in the container.
+    """
 
     entrypoint: tuple[str, ...] = ()
     arguments: tuple[str, ...] = ()
     env: Mapping[str, str] = field(factory=dict, repr=False)
     working_dir: str = ""
+    directories: Mapping[str, str | Path] = field(factory=dict)
 
 
 BUILTIN_IMAGES: Mapping[str, Image] = {
@@ -60,12 +64,7 @@ class Catalogue:
         for candidate in (name, bare, bare.removeprefix("docker.io/").removeprefix("library/")):
             image = self.images.get(candidate)
             if image is not None:
-                return Image(
-                    image.entrypoint,
-                    image.arguments,
-                    {"VERSION": tag, **image.env},
-                    image.working_dir,
-                )
+                return evolve(image, env={"VERSION": tag, **image.env})
         return None
 
 
@@ -75,3 +74,14 @@ def split_name(name: str) -> tuple[str, str]:
     path, slash, last = name.rpartition("/")
     bare, _, tag = last.partition(":")
     return path + slash + bare, tag or digest or "latest"
+
+
+def full_name(name: str) -> str:
+    """``nginx`` is ``docker.io/library/nginx:latest``; a digest goes before a tag."""
+    bare, tag = split_name(name)
+    host, slash, path = bare.partition("/")
+    if not slash or not ("." in host or ":" in host or host == "localhost"):
+        host, path = "docker.io", bare
+    path = f"library/{path}" if host == "docker.io" and "/" not in path else path
+    digest = name.partition("@")[2]
+    return f"{host}/{path}@{digest}" if digest else f"{host}/{path}:{tag}"

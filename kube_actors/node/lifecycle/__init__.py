@@ -29,15 +29,14 @@ from kube_actors.node.lifecycle.observation import (
     recover_runs,
 )
 from kube_actors.node.lifecycle.restarts import Role, definition_of, roles
+from kube_actors.node.lifecycle.security import limits_of, security_of, unenforced, with_namespaces
 from kube_actors.node.lifecycle.status import compute_status
-from kube_actors.node.lifecycle.users import NodeUser, unenforced, user_refused
 
 __all__ = [
     "Action",
     "Eviction",
     "Finish",
     "GRACE_S_MIN",
-    "NodeUser",
     "Observed",
     "Offer",
     "Patience",
@@ -58,11 +57,13 @@ __all__ = [
     "definition_of",
     "grace_period_s",
     "image_of",
+    "limits_of",
     "offer_of",
     "recover_runs",
     "roles",
+    "security_of",
     "share_of",
     "unenforced",
     "unsuited",
-    "user_refused",
+    "with_namespaces",
 ]

@@ -13,6 +13,7 @@ from kube_actors.node.confinement import segment
 from kube_actors.node.env import Reference
 from kube_actors.node.pods.entry import PodEntry
 from kube_actors.node.pods.referenced_objects import ReferencedObjects
+from kube_actors.node.volumes import make_volume
 
 
 class Unclaimed(Exception):
@@ -47,7 +48,7 @@ async def claimed_place(
     annotations = volume["metadata"].get("annotations") or {}
     if annotations.get(PROVISIONED_BY) == LOCAL_PROVISIONER:
         place = root / "claims" / segment(name)
-        place.mkdir(0o700, parents=True, exist_ok=True)
+        make_volume(place)
         return place
     source = volume["spec"].get("hostPath") or volume["spec"].get("local")
     if source is None:

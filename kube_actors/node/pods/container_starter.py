@@ -4,7 +4,6 @@ What stands in the way becomes the container's ``Problem`` with the reason its s
 tried again after ``retry_s``.
 """
 
-import os
 from typing import Any
 
 from kube_actors.api import Object, containers_of, device_claims_of
@@ -12,7 +11,6 @@ from kube_actors.node.backoff import BackoffPolicy, grow
 from kube_actors.node.env import MissingReference, Reference, Sources, environment, references
 from kube_actors.node.images import logins_for
 from kube_actors.node.lifecycle import (
-    NodeUser,
     Observed,
     Patience,
     Problem,
@@ -21,15 +19,22 @@ from kube_actors.node.lifecycle import (
     Start,
     definition_of,
     grace_period_s,
+    limits_of,
     roles,
-    user_refused,
+    security_of,
 )
 from kube_actors.node.pods.context import NodeContext
 from kube_actors.node.pods.entry import PodEntry
 from kube_actors.node.pods.mounter import VolumeMounter, VolumeProblem
 from kube_actors.node.pods.referenced_objects import ReferencedObjects, ReferencesUnavailable
 from kube_actors.node.probes import ProbeFailed, perform
-from kube_actors.node.runtimes import ContainerConfig, Origin, RuntimeRefused
+from kube_actors.node.runtimes import (
+    ContainerConfig,
+    ContainerState,
+    Limiting,
+    Origin,
+    RuntimeRefused,
+)
 
 HOOK_S_MAX = 600.0
 
@@ -53,16 +58,14 @@ class ContainerStarter:
         self._patience = patience
         self._volumes = volumes
         self._referenced = referenced
-        self._own: NodeUser | None = None
-        if self._runtime.uses_files:
-            groups = frozenset((os.getegid(), *os.getgroups()))
-            self._own = NodeUser(os.geteuid(), os.getegid(), groups)
+        self._limiting = self._runtime if isinstance(self._runtime, Limiting) else None
 
-    async def check_prerequisites(self, entry: PodEntry, pod: Object) -> None:
+    async def check_prerequisites(self, entry: PodEntry, pod: Object) -> str:
         """See that the pod is for this runtime, and that its devices are its own to use.
 
-        Raises MissingReference or ReferencesUnavailable.
+        Returns its RuntimeClass's handler. Raises MissingReference or ReferencesUnavailable.
         """
+        handler = ""
         if name := pod["spec"].get("runtimeClassName"):
             handler = (await self._needed(entry, "RuntimeClass", name))["handler"]
             if not self._runtime.handles(handler):
@@ -73,6 +76,7 @@ class ContainerStarter:
                 raise MissingReference(
                     f"pod {entry.name} is not allowed to use ResourceClaim {name}"
                 )
+        return handler
 
     async def _needed(self, entry: PodEntry, kind: str, name: str) -> Object:
         wanted = Reference(kind, name)
@@ -113,9 +117,6 @@ class ContainerStarter:
         except (MissingReference, VolumeProblem, ReferencesUnavailable) as error:
             self._failed(entry, action.name, "CreateContainerConfigError", str(error))
             return
-        if self._own is not None and (text := user_refused(pod, container, self._own)):
-            self._failed(entry, action.name, "CreateContainerConfigError", text)
-            return
         image = container.get("image", "")
         present = f'Container image "{image}" already present on machine'
         if f"image/{action.name}" not in (entry.backoffs or {}):
@@ -149,6 +150,7 @@ class ContainerStarter:
         self, entry: PodEntry, pod: Object, container: dict[str, Any], action: Start, ip: str
     ) -> ContainerConfig:
         env: dict[str, str] = {}
+        real: dict[str, Any] = {}
         if self._runtime.uses_files:
             sources = Sources(
                 await self._referenced.objects(entry, references(container)),
@@ -159,6 +161,7 @@ class ContainerStarter:
                 self._volumes.env_files(entry, container),
             )
             env = environment(pod, container, sources)
+            real = {"security": security_of(pod, container), "limits": limits_of(container)}
             # A kubelet before this one may have mounted them.
             await self._volumes.find_claimed(entry, pod)
         role = next(role for each, role in roles(pod["spec"]) if each is container)
@@ -176,6 +179,7 @@ class ContainerStarter:
             managed=self._volumes.managed(entry, pod, container, ip),
             termination_message_path=container.get("terminationMessagePath")
             or "/dev/termination-log",
+            target=container.get("targetContainerName", ""),
             stdin=bool(container.get("stdin")),
             stdin_once=bool(container.get("stdinOnce")),
             tty=bool(container.get("tty")),
@@ -183,7 +187,19 @@ class ContainerStarter:
             init=role is Role.INIT,
             of_job=role is Role.APP and any(owner["kind"] == "Job" for owner in owners),
             message_from_log=container.get("terminationMessagePolicy") == "FallbackToLogsOnError",
+            **real,
         )
+
+    async def resize(self, entry: PodEntry, pod: Object) -> None:
+        """Give running containers the limits that they have been allocated."""
+        if self._limiting is None:
+            return
+        for run in self._runtime.containers(entry.uid):
+            try:
+                if run.state is ContainerState.RUNNING:
+                    await self._limiting.limit(run.id, limits_of(container_of(pod, run.name)))
+            except RuntimeRefused as error:
+                self._events.record(entry, "Warning", "ResizeError", error.message, run.name)
 
     def hook(self, pod: Object, name: str, which: str) -> dict[str, Any] | None:
         """Return its ``postStart`` or ``preStop``; without a process only one that sleeps."""

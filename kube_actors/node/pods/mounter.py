@@ -27,6 +27,7 @@ from kube_actors.node.volumes import (
     contents,
     has_files,
     is_supported,
+    make_volume,
     references,
     tokens,
     write_volume,
@@ -86,8 +87,9 @@ class VolumeMounter:
                 await anyio.to_thread.run_sync(_check_host_path, volume)
             else:
                 empty.append(place)
+        group = (pod["spec"].get("securityContext") or {}).get("fsGroup")
         if wanted or empty:
-            await anyio.to_thread.run_sync(_write, wanted, empty)
+            await anyio.to_thread.run_sync(_write, wanted, empty, group)
 
     async def find_claimed(self, entry: PodEntry, pod: Object) -> None:
         """Find the directories behind the pod's claims, unless they are known from before.
@@ -155,7 +157,8 @@ class VolumeMounter:
                 place = _sub_path(place, part)
             # What comes from the API is written by the node alone, whatever the mount says.
             read_only = bool(mount.get("readOnly")) or has_files(volume)
-            mounts.append(Mount(mount["mountPath"], place, read_only, volume_place))
+            follows = mount.get("mountPropagation", "None") != "None"
+            mounts.append(Mount(mount["mountPath"], place, read_only, volume_place, follows))
         return tuple(mounts)
 
     def env_files(self, entry: PodEntry, container: dict[str, Any]) -> dict[tuple[str, str], bytes]:
@@ -200,11 +203,12 @@ class VolumeMounter:
             shutil.rmtree(directory, ignore_errors=True)
 
 
-def _write(wanted: Mapping[Path, Mapping[str, File]], empty: list[Path]) -> None:
-    for place in empty:
-        place.mkdir(parents=True, exist_ok=True)
+def _write(wanted: Mapping[Path, Mapping[str, File]], empty: list[Path], group: int | None) -> None:
+    for place in (*empty, *wanted):
+        make_volume(place, group)
+    shared = 0 if group is None else 0o440
     for place, files in wanted.items():
-        write_volume(place, files)
+        write_volume(place, {path: File(f.data, f.mode | shared) for path, f in files.items()})
 
 
 def _check_host_path(volume: dict[str, Any]) -> None:

@@ -35,6 +35,7 @@ from kube_actors.node.lifecycle import (
     image_of,
     recover_runs,
     unenforced,
+    with_namespaces,
 )
 from kube_actors.node.name_files import hostname_of
 from kube_actors.node.pods.allocator import Allocator
@@ -133,6 +134,7 @@ class PodWorker:
             return False
         now = self._clock.now()
         pod = self._allocator.allocated(entry, entry.object())
+        await self._starter.resize(entry, pod)
         observed = self._observe(entry, pod, now)
         plan = decide(pod, observed, self._patience, now)
         if not plan.actions or isinstance(plan.actions[0], Finish):
@@ -230,7 +232,7 @@ class PodWorker:
         """Address, volumes, sandbox; what is missing is tried again later."""
         reason = "FailedCreatePodSandBox"
         try:
-            await self._starter.check_prerequisites(entry, pod)
+            handler = await self._starter.check_prerequisites(entry, pod)
             if pod["spec"].get("hostNetwork"):
                 entry.ip = self._config.node_ip
             else:
@@ -261,14 +263,27 @@ class PodWorker:
             tuple(annotations),
             hostname_of(pod, self._config.cluster_domain, self._config.node_name),
             self._volumes.in_memory(entry, pod),
+            handler,
         )
-        await self._runtime.run_sandbox(config, self._clock.now())
         if self._runtime.uses_files:
-            for warning in resolver_of(pod, self._config).warnings:
-                self._events.record(entry, "Warning", *warning)
-            if fields := unenforced(pod):
-                text = f"a node of processes does not enforce {', '.join(fields)}"
-                self._events.record(entry, "Warning", "NotEnforced", text)
+            await self._run_real_sandbox(entry, pod, with_namespaces(config, pod["spec"]))
+        else:
+            await self._runtime.run_sandbox(config, self._clock.now())
+
+    async def _run_real_sandbox(self, entry: PodEntry, pod: Object, config: SandboxConfig) -> None:
+        try:
+            await self._runtime.run_sandbox(config, self._clock.now())
+        except OSError as error:
+            self._sandbox_failed(entry, "FailedCreatePodSandBox", str(error))
+            return
+        made = self._runtime.sandbox(entry.uid)
+        assert made is not None
+        entry.ip = made.ip
+        for warning in resolver_of(pod, self._config).warnings:
+            self._events.record(entry, "Warning", *warning)
+        if fields := unenforced(pod["spec"], config, made.enforces):
+            text = f"this node does not enforce {', '.join(fields)}"
+            self._events.record(entry, "Warning", "NotEnforced", text)
         if (text := self._runtime.shortcoming()) != self._shortcoming:
             self._shortcoming = text
             name = self._config.node_name

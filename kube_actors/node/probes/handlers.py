@@ -11,6 +11,7 @@ import anyio
 import anyio.streams.tls
 from anyio.abc import ByteStream
 
+from kube_actors.network import connect_tcp
 from kube_actors.node.runtimes import ContainerRuntime
 
 BODY_BYTES_MAX = 10240
@@ -89,7 +90,7 @@ async def _grpc(target: dict[str, Any], pod_ip: str, timeout_s: float) -> None:
 
 async def _tcp(host: str, port: int) -> None:
     try:
-        stream = await anyio.connect_tcp(host, port)
+        stream = await connect_tcp(host, port)
     except OSError as error:
         raise ProbeFailed(f"dial tcp {host}:{port}: connect: {_reason(error)}") from None
     await stream.aclose()
@@ -116,7 +117,7 @@ async def _http(target: dict[str, Any], container: dict[str, Any], pod_ip: str) 
 
 async def _ask(host: str, port: int, request: bytes, *, secure: bool) -> int:
     """Return the status code; 0 when what came is no HTTP."""
-    plain = await anyio.connect_tcp(host, port)
+    plain = await connect_tcp(host, port)
     async with plain:
         stream: ByteStream = plain
         if secure:

@@ -10,6 +10,7 @@ from kube_actors.node.runtimes.protocol import (
     ImageSpec,
     ImageState,
     ImageStatus,
+    Limiting,
     LogQuery,
     MemoryVolume,
     Mount,
@@ -20,6 +21,7 @@ from kube_actors.node.runtimes.protocol import (
     SandboxState,
     SandboxStatus,
 )
+from kube_actors.node.runtimes.security import Limits, Security
 from kube_actors.node.runtimes.session import Session, SessionConfig
 from kube_actors.node.runtimes.simulated import Script, SimulatedRuntime, Stage, simulated_usage
 
@@ -32,6 +34,8 @@ __all__ = [
     "ImageSpec",
     "ImageState",
     "ImageStatus",
+    "Limiting",
+    "Limits",
     "LogQuery",
     "MemoryVolume",
     "Mount",
@@ -43,6 +47,7 @@ __all__ = [
     "SandboxState",
     "SandboxStatus",
     "Script",
+    "Security",
     "Session",
     "SessionConfig",
     "SimulatedRuntime",

@@ -10,10 +10,12 @@ from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequenc
 from contextlib import AbstractAsyncContextManager
 from enum import StrEnum
 from pathlib import Path
-from typing import Protocol
+from typing import Protocol, runtime_checkable
 
 from attrs import field, frozen
 
+from kube_actors.network import HostPort
+from kube_actors.node.runtimes.security import Limits, Security
 from kube_actors.node.runtimes.session import Session, SessionConfig
 
 Listener = Callable[[str], None]
@@ -73,7 +75,8 @@ class MemoryVolume:
 class SandboxConfig:
     """One pod's place: its address, its directory and what scripts may look at.
 
-    ``hostname`` is what its containers are called; "" means the pod's name.
+    ``hostname`` is what its containers are called; "" means the pod's name. ``handler`` is its
+    RuntimeClass's. ``of_node`` are the namespaces that it shares with its node: net, pid, ipc.
     """
 
     pod_uid: str
@@ -85,11 +88,21 @@ class SandboxConfig:
     annotations: tuple[tuple[str, str], ...] = ()
     hostname: str = ""
     memory: tuple[MemoryVolume, ...] = ()
+    handler: str = ""
+    of_node: tuple[str, ...] = ()
+    shares_processes: bool = False
+    privileged: bool = False
+    fs_group: int | None = None
+    sysctls: tuple[tuple[str, str], ...] = ()
+    ports: tuple[HostPort, ...] = ()
 
 
 @frozen
 class SandboxStatus:
-    """A pod's place as the runtime knows it; ``created_at`` is in unix seconds."""
+    """A pod's place as the runtime knows it; ``created_at`` is in unix seconds.
+
+    ``enforces`` names the fields of a pod that not every runtime follows, and this one does here.
+    """
 
     pod_uid: str
     namespace: str
@@ -97,6 +110,7 @@ class SandboxStatus:
     ip: str
     state: SandboxState
     created_at: float
+    enforces: frozenset[str] = frozenset()
 
 
 @frozen
@@ -122,13 +136,15 @@ class ImageStatus:
 class Mount:
     """``host_path`` appears at ``container_path`` inside the container.
 
-    ``volume`` is the directory that it must not leave, whatever links are planted there.
+    ``volume`` is the directory that it must not leave, whatever links are planted there. If it
+    ``follows``, what the machine mounts there later appears too.
     """
 
     container_path: str
     host_path: Path
     read_only: bool = False
     volume: Path | None = None
+    follows: bool = False
 
 
 @frozen
@@ -150,7 +166,8 @@ class ContainerConfig:
     ``managed`` are the kubelet's own files (/etc/hosts …), for runtimes that can put them there.
     ``stdin`` stays open for who attaches, until the first is done with it if ``stdin_once``.
     ``init`` containers and those ``of_job`` are meant to end. With ``message_from_log``
-    a run that fails without a termination message has the end of its log as one.
+    a run that fails without a termination message has the end of its log as one. ``target`` is the
+    container whose processes it is to see.
     """
 
     pod_uid: str
@@ -171,6 +188,9 @@ class ContainerConfig:
     init: bool = False
     of_job: bool = False
     message_from_log: bool = False
+    security: Security = field(default=Security())
+    limits: Limits = field(default=Limits())
+    target: str = ""
 
 
 @frozen
@@ -230,6 +250,14 @@ class LogQuery:
     since: float = field(default=-1.0)
 
 
+@runtime_checkable
+class Limiting(Protocol):
+    """A runtime whose containers have real limits."""
+
+    async def limit(self, container_id: str, limits: Limits) -> None:
+        """See that a running container has these. Raises RuntimeRefused."""
+
+
 class ContainerRuntime(Protocol):
     """Everything a kubelet needs; see the module for what commands promise.
 
@@ -284,7 +312,10 @@ class ContainerRuntime(Protocol):
         """Let everything happen that is due; listeners are called for what changed."""
 
     async def run_sandbox(self, config: SandboxConfig, now: float) -> None:
-        """Begin to make the pod's place; it may be STARTING for a while."""
+        """Begin to make the pod's place; it may be STARTING for a while.
+
+        It may get another address than it was to have. Raises OSError.
+        """
 
     async def stop_sandbox(self, pod_uid: str, now: float) -> None:
         """Kill what runs in the pod at once; its status stays until it is removed."""

@@ -1,6 +1,6 @@
 """What is in a pod's volumes, and its files on disk: all of an update is seen, or nothing of it."""
 
-from kube_actors.node.volumes.files import write_volume
+from kube_actors.node.volumes.files import make_volume, write_volume
 from kube_actors.node.volumes.sources import (
     File,
     Token,
@@ -17,6 +17,7 @@ __all__ = [
     "contents",
     "has_files",
     "is_supported",
+    "make_volume",
     "references",
     "tokens",
     "write_volume",

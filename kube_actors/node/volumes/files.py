@@ -9,13 +9,30 @@ import re
 import shutil
 import stat
 from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
 
-from kube_actors.node.confinement import parts_below, write_new
+from kube_actors.boundary import make_private_directory
+from kube_actors.node.confinement import make_directory, parts_below, write_new
 from kube_actors.node.volumes.sources import File
 
 _DATA = "..data"
 _GENERATION = re.compile(r"\.\.([0-9]{1,18})", re.ASCII)
+
+
+def make_volume(directory: Path, group: int | None = None) -> None:
+    """Make one that every user of a pod may write; what is made in it belongs to ``group``.
+
+    The directories above it keep out everybody else.
+    """
+    if not directory.exists():
+        make_private_directory(directory)
+        directory.chmod(0o777)
+        if group is not None:
+            # Only root can give files away; the pod is told where fsGroup is not enforced.
+            with suppress(OSError):
+                os.chown(directory, -1, group)
+                directory.chmod(0o777 | stat.S_ISGID)
 
 
 def write_volume(directory: Path, files: Mapping[str, File]) -> bool:
@@ -31,7 +48,7 @@ def write_volume(directory: Path, files: Mapping[str, File]) -> bool:
         target.unlink()
     elif target.exists():
         shutil.rmtree(target)
-    target.mkdir()
+    make_directory(directory, (target.name,))
     for path, file in files.items():
         write_new(target, parts_below(path), file.data, file.mode)
     staged = directory / "..data_tmp"

@@ -12,11 +12,12 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from attrs import evolve
 
 from kube_actors.node.runtimes import MemoryVolume, Mount, RuntimeRefused, SandboxConfig
 from kube_actors.node.runtimes.process.place import launching
 from tests.node.runtimes.namespaces import namespaces_refused
-from tests.node.runtimes.test_process import IP, Bench, open_bench
+from tests.node.runtimes.test_process import IP, UID, Bench, open_bench
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
 
@@ -179,7 +180,7 @@ async def test_containers_of_a_pod_share_what_lies_in_memory_and_no_more_of_it_t
     shared = volume(tmp_path, "shared")
     async with open_bench(tmp_path / "node") as bench:
         memory = (MemoryVolume(shared, 65536),)
-        pod = SandboxConfig("m", "default", "m", IP, "n1", tmp_path / "node/pods/m", memory=memory)
+        pod = SandboxConfig(UID, "default", "m", IP, "n1", tmp_path / "node/pods/m", memory=memory)
         await bench.runtime.run_sandbox(pod, time.time())
         mounts = (Mount("/m", shared),)
         script = "stat -f -c %T /m; echo x > /m/x; head -c 99999 /dev/zero > /m/y || echo full"
@@ -187,7 +188,8 @@ async def test_containers_of_a_pod_share_what_lies_in_memory_and_no_more_of_it_t
         assert await said(bench, "cat /m/x", name="d", mounts=mounts) == ["x"]
         # Nothing of it is on the machine, and nothing is left when the pod is gone.
         assert list(shared.iterdir()) == []
-        await bench.runtime.remove_sandbox("m")
+        await bench.runtime.remove_sandbox(UID)
+        await bench.runtime.run_sandbox(evolve(pod, memory=()), time.time())
         assert await said(bench, "ls /m", name="e", mounts=mounts) == []
 
 
@@ -195,7 +197,7 @@ async def test_containers_of_a_pod_share_what_lies_in_memory_and_no_more_of_it_t
 async def test_a_killed_launcher_is_started_again(tmp_path: Path) -> None:
     async with open_bench(tmp_path) as bench:
         container = await bench.start("sleep", "100")
-        launcher = bench.runtime._isolation._launcher
+        launcher = bench.runtime._isolation.launcher
         assert launcher is not None
         assert launcher._popen is not None
         launcher._popen.send_signal(signal.SIGKILL)
@@ -237,7 +239,7 @@ async def test_where_the_kernel_refuses_it_says_so_and_goes_on_without(
 ) -> None:
     script = tmp_path / "refusing.py"
     script.write_text("import os; os.write(0, b'refused: Operation not permitted')")
-    monkeypatch.setattr(launching, "_SCRIPT", str(script))
+    monkeypatch.setattr(launching, "_SCRIPT", script.read_text())
     async with open_bench(tmp_path / "node") as bench:
         assert "(Operation not permitted)" in bench.runtime.shortcoming()
         assert (await said(bench, "pwd"))[0].startswith(str(tmp_path / "node"))

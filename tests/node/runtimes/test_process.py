@@ -155,7 +155,7 @@ async def test_what_outstays_its_grace_is_killed_with_all_its_children(tmp_path:
 
 
 async def test_the_children_of_a_program_that_ended_end_too(tmp_path: Path) -> None:
-    async with open_bench(tmp_path) as bench:
+    async with open_bench(tmp_path, "none") as bench:
         container = await bench.start("sh", "-c", "sleep 100 & echo $!")
         log = bench.runtime.read_log(container, LogQuery(follow=True))
         child = int(await anext(log))
@@ -244,7 +244,7 @@ async def test_pods_of_another_cluster_with_the_same_seed_are_left_alone(tmp_pat
 
 async def test_leaving_kills_even_what_fled_its_group(tmp_path: Path) -> None:
     fled: list[int] = []
-    async with open_bench(tmp_path) as bench:
+    async with open_bench(tmp_path, "none") as bench:
         for number in range(5):
             script = "setsid sh -c 'echo $$$$; exec sleep 100' & exec sleep 100"
             container = await bench.start("sh", "-c", script, name=f"c{number}")

@@ -1,11 +1,24 @@
-"""Containers as real processes: no root, no images, no daemon.
+"""Containers as real processes: no root, no daemon, and images only if they are wanted.
 
 Each runs in a session and group of its own below its own directory, is watched through one epoll
 descriptor, and dies with the process that owns it, however that dies.
 """
 
 from kube_actors.node.runtimes.process.group import ProcessGroup, behind_shell, group_members
+from kube_actors.node.runtimes.process.log_files import FILE_BYTES_MAX, last_words, read_log
+from kube_actors.node.runtimes.process.place import Volumes, oci_program
 from kube_actors.node.runtimes.process.runtime import ProcessRuntime
 from kube_actors.node.runtimes.process.watch import GroupWatch
 
-__all__ = ["GroupWatch", "ProcessGroup", "ProcessRuntime", "behind_shell", "group_members"]
+__all__ = [
+    "FILE_BYTES_MAX",
+    "GroupWatch",
+    "ProcessGroup",
+    "ProcessRuntime",
+    "Volumes",
+    "behind_shell",
+    "group_members",
+    "last_words",
+    "oci_program",
+    "read_log",
+]

@@ -6,10 +6,12 @@ from attrs import evolve
 
 from kube_actors.node.env import expand_all
 from kube_actors.node.images import Image
-from kube_actors.node.runtimes.process.group import ProcessGroup, Stdin
+from kube_actors.node.runtimes.process.cgroups import Cgroup
+from kube_actors.node.runtimes.process.group import ProcessGroup, Stdin, family
 from kube_actors.node.runtimes.process.log_files import LogFile, last_words
-from kube_actors.node.runtimes.process.place import Place
+from kube_actors.node.runtimes.process.place import BundlePlace, Place
 from kube_actors.node.runtimes.process.session import AttachedSession
+from kube_actors.node.runtimes.process.watch import REAP_S_MAX
 from kube_actors.node.runtimes.protocol import (
     ContainerConfig,
     ContainerState,
@@ -17,6 +19,7 @@ from kube_actors.node.runtimes.protocol import (
     RuntimeRefused,
     SandboxConfig,
 )
+from kube_actors.node.runtimes.security import Limits
 
 START_FAILED = 128
 
@@ -32,6 +35,7 @@ class ProcessContainer:
         place: Place,
         base_env: Mapping[str, str],
         status: ContainerStatus,
+        cgroup: Cgroup,
         clock: Callable[[], float],
     ) -> None:
         assert sandbox.directory is not None
@@ -39,6 +43,7 @@ class ProcessContainer:
         self.image = image
         self.place = place
         self.status = status
+        self.cgroup = cgroup
         self.group: ProcessGroup | None = None
         self.attached: list[AttachedSession] = []
         self.pid_file = sandbox.directory / "containers" / config.name / f"{config.attempt}.pid"
@@ -55,18 +60,23 @@ class ProcessContainer:
     def argv(self) -> list[str]:
         """The program and its arguments. Raises RuntimeRefused when there is none to run."""
         config, image = self.config, self.image
-        command = config.command or image.entrypoint
-        arguments = config.args or (() if config.command else image.arguments)
-        argv = list(expand_all((*command, *arguments), self.env))
+        command = expand_all(config.command, self.env) or self._its(image.entrypoint)
+        given = expand_all(config.args, self.env)
+        argv = [*command, *(given or (() if config.command else self._its(image.arguments)))]
         if not argv:
             raise RuntimeRefused("RunContainerError", "no command specified")
         return argv
+
+    def _its(self, words: tuple[str, ...]) -> Sequence[str]:
+        """The catalogue's commands may name variables as a pod's do; a real image's do not."""
+        return words if isinstance(self.place, BundlePlace) else expand_all(words, self.env)
 
     def spawn(self) -> ProcessGroup:
         """Start the group behind its gate and put it on record."""
         stdin = Stdin.PIPE if self.config.stdin else Stdin.NOTHING
         stdin = Stdin.TERMINAL if self.config.tty else stdin
-        self.group = group = self.place.start(self.argv(), self._env(stdin), stdin)
+        self.cgroup.limit(self.config.limits)
+        self.group = group = self._limited(self.place.start(self.argv(), self._env(stdin), stdin))
         self.pid_file.write_text(f"{group.pid} {group.started_ticks}\n")
         return group
 
@@ -78,7 +88,23 @@ class ProcessContainer:
         """
         if self.group is None:
             raise RuntimeRefused("ExecError", "container is not running")
-        return self.place.start_beside(argv, self._env(stdin), self.group, stdin)
+        return self._limited(self.place.start_beside(argv, self._env(stdin), self.group, stdin))
+
+    def limit(self, limits: Limits) -> None:
+        """Change the limits of what runs. Raises OSError."""
+        group, had_none = self.group, self.cgroup.limits == Limits()
+        self.cgroup.limit(limits)
+        for pid in family(group.pid) if group and had_none else ():
+            self.cgroup.take(pid)
+
+    def _limited(self, group: ProcessGroup) -> ProcessGroup:
+        try:
+            self.cgroup.take(group.pid)
+        except OSError:
+            group.kill_and_reap(REAP_S_MAX)
+            group.close()
+            raise
+        return group
 
     def _env(self, stdin: Stdin) -> Mapping[str, str]:
         return {"TERM": "xterm", **self.env} if stdin is Stdin.TERMINAL else self.env
@@ -96,6 +122,7 @@ class ProcessContainer:
     def ended(self, exit_code: int, now: float, reason: str = "", message: str = "") -> None:
         """Note the end; the message is what the program left in its termination log."""
         self.log.end()
+        reason = reason or ("OOMKilled" if exit_code and self.cgroup.has_killed() else "")
         message = message or self.place.termination_message()
         if not message and exit_code and self.config.message_from_log:
             message = last_words(self.log)
@@ -116,5 +143,6 @@ class ProcessContainer:
         """End the log and take the container's root and log files off the disk."""
         self.log.end()
         self.place.remove()
+        self.cgroup.remove()
         self.log.path.unlink(missing_ok=True)
         self.log.path.with_suffix(".log.1").unlink(missing_ok=True)

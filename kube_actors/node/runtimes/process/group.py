@@ -95,7 +95,10 @@ class ProcessGroup:
     """``outputs`` maps the read ends of its pipes to ``stdout`` and ``stderr``.
 
     ``input`` is where its input is written, -1 without one. With a terminal all it says is stdout.
+    A leader that ``stands_in`` for its children, as runc does, has them in groups of their own.
     """
+
+    stands_in = False
 
     def __init__(self, spawn: Spawn, stdin: Stdin = Stdin.NOTHING) -> None:
         """Spawn it behind its gate. Raises what ``spawn`` raises, OSError."""
@@ -147,8 +150,14 @@ class ProcessGroup:
 
     def signal(self, number: int) -> None:
         """Send a signal to the whole group; no-op when it is gone."""
-        with contextlib.suppress(ProcessLookupError, PermissionError):
-            os.killpg(self.pid, number)
+        for group in (*(_children(self.pid) if self.stands_in else ()), self.pid):
+            with contextlib.suppress(ProcessLookupError, PermissionError):
+                os.killpg(group, number)
+
+    def kill(self) -> None:
+        """Kill the group, unless it is reaped: its number may be another's by then."""
+        if self.pidfd >= 0:
+            self.signal(signal.SIGKILL)
 
     def terminate(self) -> None:
         """Ask the leader, and only the leader, to end: as a container's first process is asked."""
@@ -203,6 +212,22 @@ def start_ticks(pid: int) -> int:
     except (FileNotFoundError, ProcessLookupError):
         return 0
     return int(stat.rpartition(")")[2].split()[19])
+
+
+def family(pid: int) -> list[int]:
+    """Return a process and all that descend from it."""
+    found = [pid]
+    for each in found:
+        found.extend(_children(each))
+    return found
+
+
+def _children(pid: int) -> list[int]:
+    found: list[int] = []
+    with contextlib.suppress(OSError):
+        for thread in Path(f"/proc/{pid}/task").iterdir():
+            found += map(int, (thread / "children").read_text().split())
+    return found
 
 
 def group_members(pgid: int) -> list[int]:

@@ -1,9 +1,9 @@
 """What a node that was killed has left in its directory, and running."""
 
-import shutil
 from pathlib import Path
 
 from kube_actors.boundary import make_private_directory
+from kube_actors.node.confinement import remove_tree
 from kube_actors.node.runtimes.process.group import start_ticks
 from kube_actors.node.runtimes.process.keeper import kill_group
 
@@ -18,5 +18,5 @@ def clear_leftovers(root_dir: Path) -> None:
         words = pid_file.read_text().split()
         if len(words) == 2 and words[1] == str(start_ticks(int(words[0]))):
             kill_group(int(words[0]))
-    shutil.rmtree(pods, ignore_errors=True)
+    remove_tree(pods)
     make_private_directory(pods)

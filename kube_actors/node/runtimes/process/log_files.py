@@ -10,6 +10,7 @@ import os
 from collections import deque
 from collections.abc import AsyncGenerator, Callable, Iterator
 from pathlib import Path
+from typing import Protocol
 
 import anyio
 from attrs import field, frozen
@@ -22,6 +23,20 @@ LINE_BYTES_MAX = 16384
 FILE_BYTES_MAX = 10 * 1024 * 1024
 CHUNK_BYTES = 65536
 _APPENDING = os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_NOFOLLOW
+
+
+class Log(Protocol):
+    """A log as its readers know it, whoever writes it; ``generation`` counts its rotations."""
+
+    path: Path
+    generation: int
+
+    @property
+    def ended(self) -> bool:
+        """Whether nothing more can come."""
+
+    async def wait_changed(self) -> None:
+        """Wait until there may be more."""
 
 
 class LogFile:
@@ -141,7 +156,7 @@ class _Renderer:
         return text
 
 
-async def read_log(log: LogFile, query: LogQuery) -> AsyncGenerator[bytes, None]:
+async def read_log(log: Log, query: LogQuery) -> AsyncGenerator[bytes, None]:
     """Yield the log's text in chunks; with ``follow`` until the container has ended."""
     render = _Renderer(query)
     generation = log.generation
@@ -164,7 +179,7 @@ async def read_log(log: LogFile, query: LogQuery) -> AsyncGenerator[bytes, None]
         kept.extend(line for line in fresh if render.selects(line))
 
 
-def last_words(log: LogFile) -> str:
+def last_words(log: Log) -> str:
     """Return the end of a log as a termination message: 80 lines or 2,048 bytes, what is less."""
     try:
         offset = max(0, log.path.stat().st_size - CHUNK_BYTES)

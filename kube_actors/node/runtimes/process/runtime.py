@@ -1,43 +1,44 @@
-"""Containers as real processes: no root, no images, no daemon.
+"""Containers as real processes: no root, no daemon, and images only if they are wanted.
 
 Each container is a process group of its own (``group``) in a root of its own (``place``), with
-the pod's loopback address in ``POD_IP`` and its output in CRI-format files (``log_files``). One
+the pod's address in ``POD_IP`` and its output in CRI-format files (``log_files``). One
 task watches all of them through one epoll descriptor, so a container costs no task and no thread.
 Closing the runtime, also when cancelled, kills and reaps every group; if this process is killed
 itself, the ``keeper`` does, and the next start clears what a pid file still names.
 """
 
-import hashlib
-import os
-import shutil
 import signal
 from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
 from contextlib import asynccontextmanager
 from functools import partial
+from importlib.util import find_spec
 from pathlib import Path
 
 import anyio
 from attrs import evolve
 
 from kube_actors.boundary import make_private_directory
-from kube_actors.node.images import PYTHON, Catalogue, Image
+from kube_actors.network import NodeNetwork
+from kube_actors.node.confinement import remove_tree
+from kube_actors.node.images import Catalogue, Image
+from kube_actors.node.runtimes.process.cgroups import find_parents
 from kube_actors.node.runtimes.process.container import START_FAILED, ProcessContainer
 from kube_actors.node.runtimes.process.exec import ProcessExec
 from kube_actors.node.runtimes.process.group import kill_marked
 from kube_actors.node.runtimes.process.leftovers import clear_leftovers
 from kube_actors.node.runtimes.process.log_files import read_log
-from kube_actors.node.runtimes.process.place import Isolation
+from kube_actors.node.runtimes.process.place import Isolation, PodNamespaces, oci_program
+from kube_actors.node.runtimes.process.pod import ProcessPod
+from kube_actors.node.runtimes.process.pulls import Pulls
 from kube_actors.node.runtimes.process.sessions import attach, beside, talk
 from kube_actors.node.runtimes.process.stats import tree_stats
 from kube_actors.node.runtimes.process.watch import REAP_S_MAX, GroupWatch
 from kube_actors.node.runtimes.protocol import (
     ContainerConfig,
-    ContainerState,
     ContainerStats,
     ContainerStatus,
     ExecResult,
     ImageSpec,
-    ImageState,
     ImageStatus,
     Listener,
     LogQuery,
@@ -48,6 +49,7 @@ from kube_actors.node.runtimes.protocol import (
     SandboxStatus,
     ScriptedProbe,
 )
+from kube_actors.node.runtimes.security import Limits
 from kube_actors.node.runtimes.session import Session, SessionConfig
 
 _INF = float("inf")
@@ -58,35 +60,36 @@ class ProcessRuntime:
     """A ``ContainerRuntime`` below ``root_dir``, which must be one node's own.
 
     Whoever makes it closes it: ``aclose`` (or leaving ``async with``) leaves no process. ``images``
-    are added to the built-in ones. Raises OSError when the directory cannot be made.
+    are added to the built-in ones. ``handler`` is for pods without a RuntimeClass: "process", or
+    "oci", "runc" or "crun" for real images. With a ``network`` each pod has a namespace in it.
+    Raises OSError when the directory cannot be made.
     """
 
-    name = "process"
     version = "0.1.0"
     uses_files = True
 
     def __init__(
-        self, root_dir: Path, *, images: Images | None = None, isolation: str = "auto"
+        self,
+        root_dir: Path,
+        *,
+        images: Images | None = None,
+        isolation: str = "auto",
+        handler: str = "process",
+        network: NodeNetwork | None = None,
     ) -> None:
-        root_dir = root_dir.absolute()
-        self.root_dir: Path | None = root_dir
-        self._isolation = Isolation(isolation, root_dir)
+        self.root_dir = root_dir = root_dir.absolute()
+        self.name, self._network = handler, network
+        self._isolation = Isolation(isolation, network.fabric.inside if network else ())
         self.catalogue = Catalogue().with_images(images or {})
         self._now: Callable[[], float] = float
         self._listener: Listener | None = None
-        self._sandboxes: dict[str, tuple[SandboxConfig, SandboxStatus]] = {}
+        self._pods: dict[str, ProcessPod] = {}
         self._containers: dict[str, ProcessContainer] = {}
-        self._failed_pulls: dict[tuple[str, ImageSpec], ImageStatus] = {}
+        self._pulls = Pulls(self.catalogue)
+        self._cgroups = find_parents()
         self._watch = GroupWatch()
         self._closed = False
         clear_leftovers(root_dir)
-
-    @classmethod
-    async def open(
-        cls, root_dir: Path, *, images: Images | None = None, isolation: str = "auto"
-    ) -> "ProcessRuntime":
-        """Make one; a cancellation never loses a half-made runtime."""
-        return cls(root_dir, images=images, isolation=isolation)
 
     async def __aenter__(self) -> "ProcessRuntime":
         return self
@@ -95,8 +98,10 @@ class ProcessRuntime:
         self.close()
 
     async def aclose(self) -> None:
-        """Kill and reap everything."""
+        """Kill and reap everything, and leave the network."""
         self.close()
+        if self._network:
+            await self._network.detach_all()
 
     # Facts
 
@@ -114,8 +119,8 @@ class ProcessRuntime:
         )
 
     def handles(self, handler: str) -> bool:
-        """Only its own name: who asks for a sandbox of another make must not get a process."""
-        return handler == self.name
+        """What the machine has: who asks for a sandbox of another make must not get a process."""
+        return handler == "process" or oci_program(handler) is not None
 
     def next_due(self) -> float:
         """Never: the ends of processes are not known in advance."""
@@ -126,22 +131,21 @@ class ProcessRuntime:
 
     def sandboxes(self) -> Sequence[SandboxStatus]:
         """Return the pods that have a directory here, also stopped ones."""
-        return [status for _, status in self._sandboxes.values()]
+        return [pod.status for pod in self._pods.values()]
 
     def sandbox(self, pod_uid: str) -> SandboxStatus | None:
         """Return the pod's sandbox or None; one that is STOPPED stays until it is removed."""
-        found = self._sandboxes.get(pod_uid)
-        return found[1] if found else None
+        pod = self._pods.get(pod_uid)
+        return pod.status if pod else None
 
     def containers(self, pod_uid: str) -> Sequence[ContainerStatus]:
         """Return the pod's runs in the order in which they were created."""
-        return [c.status for c in self._containers.values() if c.config.pod_uid == pod_uid]
+        pod = self._pods.get(pod_uid)
+        return [each.status for each in pod.containers] if pod else []
 
     def image(self, pod_uid: str, image: ImageSpec) -> ImageStatus:
-        """What the catalogue has is always present, and so is any where the pod has a command."""
-        if image.has_command or self.catalogue.find(image.image) is not None:
-            return ImageStatus(ImageState.PRESENT, ref=f"process://{image.image}")
-        return self._failed_pulls.get((pod_uid, image), ImageStatus(ImageState.ABSENT))
+        """Look into the catalogue, and for pods of real images into the machine's store."""
+        return self._pulls.status(self._pods.get(pod_uid), image)
 
     def scripted_probe(
         self, container_id: str, kind: ProbeKind, now: float
@@ -166,105 +170,120 @@ class ProcessRuntime:
     # Commands
 
     async def run_sandbox(self, config: SandboxConfig, now: float) -> None:
-        """Make the pod's directory; the sandbox is ready at once. Raises OSError."""
+        """Make the pod's directory and network; the sandbox is ready then. Raises OSError."""
         assert config.directory is not None
         make_private_directory(config.directory)
-        await self._open_isolation()
-        self._isolation.remember(config)
+        await self._isolation.open()
+        launcher, oci = self._isolation.launcher, oci_program(config.handler or self.name)
+        if launcher is None and (oci or self._network):
+            why = self._isolation.refused or "isolation is none"
+            raise OSError(f"images and a network of pods need namespaces: {why}")
+        network = self._network.path if self._network else ""
+        if self._network and "net" not in config.of_node:
+            network = await self._network.attach(config.pod_uid, config.ip, config.ports)
+        if oci:
+            # Nothing else would end a container whose runtime is killed.
+            config = evolve(config, of_node=tuple(set(config.of_node) - {"pid"}))
         status = SandboxStatus(
-            config.pod_uid, config.namespace, config.name, config.ip, SandboxState.READY, now
+            config.pod_uid,
+            config.namespace,
+            config.name,
+            config.ip,
+            SandboxState.READY,
+            now,
+            self._enforces(oci),
         )
-        self._sandboxes[config.pod_uid] = (config, status)
+        namespaces = PodNamespaces(launcher, config, network) if launcher else None
+        self._pods[config.pod_uid] = ProcessPod(config, status, namespaces, oci, self.root_dir)
         self._changed(config.pod_uid)
+
+    def _enforces(self, oci: str | None) -> frozenset[str]:
+        given = {
+            "limits": self._cgroups,
+            "hostPID": not oci,
+            "seccompProfile": oci or (self._isolation.launcher and find_spec("pyseccomp")),
+            **dict.fromkeys(("hostPort", "net sysctls"), self._network),
+        }
+        return self._isolation.enforces.union(filter(given.get, given))
 
     async def stop_sandbox(self, pod_uid: str, now: float) -> None:
         """Kill the pod's groups without grace; their ends are noted when they are reaped."""
-        self._kill_pod(pod_uid)
-        found = self._sandboxes.get(pod_uid)
-        if found is not None:
-            stopped = evolve(found[1], state=SandboxState.STOPPED)
-            self._sandboxes[pod_uid] = (found[0], stopped)
+        if pod := self._pods.get(pod_uid):
+            pod.kill()
+            if self._network:
+                await self._network.detach(pod_uid)
+            pod.status = evolve(pod.status, state=SandboxState.STOPPED)
             self._changed(pod_uid)
 
     async def remove_sandbox(self, pod_uid: str) -> None:
         """Kill, wait up to ``REAP_S_MAX`` for the ends, then remove directory and logs.
 
-        Processes that left their group are found by their environment and killed as well.
+        Without a namespace, processes that left their group are found by their environment.
         """
+        pod = self._pods.get(pod_uid)
+        if pod is None or pod.config.directory is None:
+            return
         await self.stop_sandbox(pod_uid, self._now())
         with anyio.move_on_after(REAP_S_MAX):
-            while any(c.group is not None for c in self._of_pod(pod_uid)):
+            while pod.alive:
                 await self._watch.wait_end()
-        found = self._sandboxes.get(pod_uid)
-        if found is not None and self._of_pod(pod_uid):
+        if pod.containers and not (pod.namespaces and pod.namespaces.has_pids):
             # By directory, not by uid: clusters with the same seed have the same uids.
-            marker = f"KUBE_ACTORS_POD_DIR={found[0].directory}"
-            await anyio.to_thread.run_sync(kill_marked, marker)
-        for container in self._of_pod(pod_uid):
-            container.remove()
-            del self._containers[container.status.id]
-        for key in [key for key in self._failed_pulls if key[0] == pod_uid]:
-            del self._failed_pulls[key]
-        found = self._sandboxes.pop(pod_uid, None)
-        if found is not None and found[0].directory is not None:
-            self._isolation.forget(found[0])
-            shutil.rmtree(found[0].directory, ignore_errors=True)
+            await anyio.to_thread.run_sync(
+                kill_marked, f"KUBE_ACTORS_POD_DIR={pod.config.directory}"
+            )
+        if pod.namespaces:
+            await anyio.to_thread.run_sync(pod.namespaces.forget)
+        pod.release()
+        for container in pod.containers:
+            self._containers.pop(container.status.id, None)
+        self._pods.pop(pod_uid, None)
+        remove_tree(pod.config.directory)
 
     async def pull_image(
         self, pod_uid: str, image: ImageSpec, now: float, logins: Sequence[str] = ()
     ) -> None:
-        """Nothing is pulled: what the catalogue lacks has FAILED, and the message says why."""
-        if self.image(pod_uid, image).state is not ImageState.PRESENT:
-            text = (
-                f'"{image.image}" is not in the image catalogue of this process node: give the '
-                "container a command, or add the image to the catalogue, or run the pod on a "
-                "node of another runtime"
-            )
-            self._failed_pulls[pod_uid, image] = ImageStatus(
-                ImageState.FAILED, reason="ErrImagePull", message=text, failed_at=now
-            )
+        """Begin to; for a pod without real images, what the catalogue lacks has FAILED at once."""
+        self._pulls.begin(self._pods[pod_uid], image, logins, now)
         self._changed(pod_uid)
 
     async def create_container(self, config: ContainerConfig, now: float) -> str:
         """Build the container's root with its mounts; nothing runs yet."""
-        found = self._sandboxes.get(config.pod_uid)
-        if found is None or found[1].state is not SandboxState.READY:
+        pod = self._pods.get(config.pod_uid)
+        if pod is None or pod.status.state is not SandboxState.READY:
             raise RuntimeRefused("CreateContainerError", "the pod's sandbox is not ready")
-        sandbox = found[0]
-        key = f"{config.pod_uid}/{config.name}/{config.attempt}/{found[1].created_at}"
-        container_id = f"process://{hashlib.sha256(key.encode()).hexdigest()}"
-        ref = f"process://{config.image}"
-        status = ContainerStatus(
-            container_id, config.pod_uid, config.name, config.attempt,
-            ContainerState.CREATED, config.image, ref, created_at=now, origin=config.origin,
-        )  # fmt: skip
-        image = self.catalogue.find(config.image) or Image()
-        try:
-            place = self._isolation.place(config, sandbox, image)
-            container = ProcessContainer(
-                config, sandbox, image, place, self._base_env(sandbox), status, self._now
-            )
-        except OSError as error:
-            raise RuntimeRefused("CreateContainerError", str(error)) from error
-        self._containers[container_id] = container
-        return container_id
+        container = pod.create(config, self.catalogue, self._cgroups, now, self._now)
+        self._containers[container.status.id] = container
+        return container.status.id
 
     async def start_container(self, container_id: str, now: float) -> None:
         """Spawn the group, put it on record with the keeper, then let it begin."""
         container = self._containers[container_id]
-        await self._open_isolation()
+        namespaces = self._pods[container.config.pod_uid].namespaces
+        await self._isolation.open()
         try:
             # In a thread: on a busy machine this takes longer than the loop may stand still. It is
             # not left alone when this task is cancelled, so no process is lost.
             group = await anyio.to_thread.run_sync(container.spawn)
         except (RuntimeRefused, OSError) as error:
             text = error.message if isinstance(error, RuntimeRefused) else str(error)
-            container.ended(START_FAILED, now, "StartError", text)
-            self._changed(container.config.pod_uid)
+            self._ended(container, START_FAILED, "StartError", text)
             raise RuntimeRefused("RunContainerError", text) from error
+        finally:
+            while namespaces and namespaces.unwatched:
+                self._watch.admit(namespaces.unwatched.pop(0))
         container.begun(now)
         self._watch.admit(group, container.write, partial(self._ended, container))
         self._changed(container.config.pod_uid)
+
+    async def limit(self, container_id: str, limits: Limits) -> None:
+        """Change a container's control group, where there are any."""
+        container = self._containers[container_id]
+        try:
+            if self._cgroups and limits != container.cgroup.limits:
+                await anyio.to_thread.run_sync(container.limit, limits)
+        except OSError as error:
+            raise RuntimeRefused("ResizeError", f"its limits stay: {error.strerror}") from error
 
     async def stop_container(self, container_id: str, grace_s: float, now: float) -> None:
         """Send SIGTERM to its first process and, after ``grace_s``, SIGKILL to all."""
@@ -278,6 +297,7 @@ class ProcessRuntime:
         container = self._containers.get(container_id)
         if container is not None and container.group is None:
             container.remove()
+            self._pods[container.config.pod_uid].containers.remove(container)
             del self._containers[container_id]
 
     async def exec(self, container_id: str, argv: Sequence[str], timeout_s: float) -> ExecResult:
@@ -331,8 +351,10 @@ class ProcessRuntime:
     # Ends
 
     async def run(self) -> None:
-        """Move the containers' output and note their ends until cancelled."""
-        await self._watch.run()
+        """Move the containers' output, note their ends and pull images until cancelled."""
+        async with anyio.create_task_group() as tasks:
+            tasks.start_soon(self._pulls.run, self._changed, self._now)
+            await self._watch.run()
 
     def close(self) -> None:
         """Kill and reap everything; synchronous, so that no cancellation can interrupt it."""
@@ -345,37 +367,15 @@ class ProcessRuntime:
             kill_marked(f"KUBE_ACTORS_NODE_DIR={self.root_dir}")
         self._watch.close()
         self._isolation.close()
-        for container in self._containers.values():
-            container.log.end()
+        for pod in self._pods.values():
+            pod.release()
 
-    def _ended(self, container: ProcessContainer, code: int) -> None:
+    def _ended(self, container: ProcessContainer, code: int, *why: str) -> None:
         container.group = None
-        container.ended(code, self._now())
+        container.ended(code, self._now(), *why)
+        if (pod := self._pods.get(container.config.pod_uid)) and pod.namespaces:
+            pod.namespaces.end(container.config)
         self._changed(container.config.pod_uid)
-
-    async def _open_isolation(self) -> None:
-        await self._isolation.open([config for config, _ in self._sandboxes.values()])
-
-    def _kill_pod(self, pod_uid: str) -> None:
-        for container in self._of_pod(pod_uid):
-            if container.group is not None:
-                container.group.signal(signal.SIGKILL)
-
-    def _of_pod(self, pod_uid: str) -> list[ProcessContainer]:
-        return [c for c in self._containers.values() if c.config.pod_uid == pod_uid]
-
-    def _base_env(self, sandbox: SandboxConfig) -> Mapping[str, str]:
-        path = os.environ.get("PATH", os.defpath)
-        return {
-            "PATH": f"{Path(PYTHON).parent}:{path}",
-            "HOSTNAME": sandbox.name,
-            "KUBE_ACTORS_NODE_DIR": str(self.root_dir),
-            "KUBE_ACTORS_POD_DIR": str(sandbox.directory),
-            "POD_IP": sandbox.ip,
-            "POD_NAME": sandbox.name,
-            "POD_NAMESPACE": sandbox.namespace,
-            "NODE_NAME": sandbox.node_name,
-        }
 
     def _changed(self, pod_uid: str) -> None:
         if self._listener is not None:

@@ -21,7 +21,7 @@ def beside(container: ProcessContainer, config: SessionConfig) -> ProcessGroup:
 def talk(group: ProcessGroup, watch: GroupWatch) -> Iterator[CommandSession]:
     """Let a command begin; it ends with the talk at the latest."""
     session = CommandSession(group)
-    watch.admit(group, _nowhere, session.ended)
+    watch.admit(group, ended=session.ended)
     try:
         yield session
     finally:
@@ -44,7 +44,3 @@ def attach(container: ProcessContainer) -> Iterator[AttachedSession]:
         if container.config.stdin_once:
             session.end_input()
         session.close()
-
-
-def _nowhere(stream: str, data: bytes) -> None:
-    """A session reads the command's output itself."""

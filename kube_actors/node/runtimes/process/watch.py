@@ -47,8 +47,8 @@ class GroupWatch:
     def admit(
         self,
         group: ProcessGroup,
-        write: Callable[[str, bytes], None],
-        ended: Callable[[int], None],
+        write: Callable[[str, bytes], None] = lambda stream, data: None,
+        ended: Callable[[int], None] = lambda code: None,
     ) -> None:
         """Put the group on record, then let it begin."""
         self._keeper.add(group.pid)
@@ -88,7 +88,8 @@ class GroupWatch:
         every = [w for end, w in list(self._ends.items()) if end == w.group.pidfd]
         for watched in every:
             watched.group.signal(signal.SIGKILL)
-        for watched in every:
+        # The first process of a namespace does not end before all later ones are reaped.
+        for watched in reversed(every):
             code = watched.group.kill_and_reap(REAP_S_MAX)
             if code is not None:
                 self._finish(watched, code)

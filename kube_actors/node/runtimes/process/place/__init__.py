@@ -1,11 +1,27 @@
-"""What a container's program is started in, in one of two ways.
+"""What a container's program is started in, in one of three ways.
 
 ``MountedPlace`` has namespaces of its own, where volumes lie at their true paths; ``LinkedPlace``
 is a directory with links to them, for kernels that refuse the first. Neither needs root or images:
-the machine's programs are there in both. ``Isolation`` knows which it is here.
+the machine's programs are there in both. ``Isolation`` knows which it is here. ``BundlePlace`` is
+an image's, by runc or crun.
 """
 
+from kube_actors.node.runtimes.process.place.bundle import BundlePlace, oci_program
 from kube_actors.node.runtimes.process.place.isolation import ISOLATIONS, Isolation
+from kube_actors.node.runtimes.process.place.linked import LinkedPlace
+from kube_actors.node.runtimes.process.place.mounted import MountedPlace
+from kube_actors.node.runtimes.process.place.namespaces import PodNamespaces
 from kube_actors.node.runtimes.process.place.place import Place
+from kube_actors.node.runtimes.process.place.volumes import Volumes
 
-__all__ = ["ISOLATIONS", "Isolation", "Place"]
+__all__ = [
+    "BundlePlace",
+    "ISOLATIONS",
+    "Isolation",
+    "LinkedPlace",
+    "MountedPlace",
+    "Place",
+    "PodNamespaces",
+    "Volumes",
+    "oci_program",
+]

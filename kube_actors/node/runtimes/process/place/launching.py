@@ -17,17 +17,32 @@ from typing import Any
 
 import anyio
 
-from kube_actors.node.runtimes.process.group import Spawn, Stdin, Streams
+from kube_actors.node.runtimes.process.group import ProcessGroup, Stdin, Streams
 from kube_actors.node.runtimes.protocol import RuntimeRefused
 
-_SCRIPT = str(Path(__file__).with_name("launcher.py"))
+_PACKAGE = f"{__package__}.launcher"
+_SCRIPT = f"""
+import sys
+package = sys.modules[{_PACKAGE!r}] = type(sys)("launcher")
+package.__path__ = [{str(Path(__file__).with_name("launcher"))!r}]
+from {_PACKAGE}.orders import main
+main()
+"""
+Joined = Sequence[tuple[ProcessGroup, tuple[str, ...]]]
+"""Processes, each with the namespaces that are to be shared with it."""
 _ANSWER_S_MAX = 30.0
 
 
 class Launcher:
-    """One per runtime; its process ends with this one, however this one ends."""
+    """One per runtime; its process ends with this one, however this one ends.
 
-    def __init__(self) -> None:
+    ``inside`` is a command to run it by. ``can`` has ``users`` and ``pid`` where there are such.
+    """
+
+    def __init__(self, inside: Sequence[str] = ()) -> None:
+        self._inside = inside
+        self.lives = 0
+        self.can: Sequence[str] = ()
         self._popen: subprocess.Popen[bytes] | None = None
         self._orders: socket.socket | None = None
         self._opening = anyio.Lock()
@@ -45,13 +60,15 @@ class Launcher:
             if self.running:
                 return ""
             self.close()
+            self.lives += 1
             try:
                 orders = self._start()
             except OSError as error:
                 return str(error)
             await anyio.wait_readable(orders)
             answer = orders.recv(4096).decode("utf-8", "replace")
-            self._ready = answer == "ready"
+            self._ready = answer.startswith("ready")
+            self.can = answer.split()[1:] if self._ready else ()
             if not self._ready:
                 self.close()
                 return answer.removeprefix("refused: ") or "the launcher ended"
@@ -68,20 +85,22 @@ class Launcher:
             self._orders.close()
             self._orders = None
 
-    def spawn(self, order: Mapping[str, Any], running: int = -1) -> Spawn:
-        """Return what starts a program; ``running`` is a process whose namespaces it joins."""
+    def start(self, order: Mapping[str, Any], stdin: Stdin, joined: Joined = ()) -> ProcessGroup:
+        """Start a program behind its gate. Raises RuntimeRefused, OSError."""
+        joined = [(group, names) for group, names in joined if names]
 
-        def start(streams: Streams) -> "LaunchedProcess":
-            return self._launch({**order, "terminal": streams.terminal}, streams, running)
+        def spawn(streams: Streams) -> "LaunchedProcess":
+            more = {"terminal": streams.terminal, "join": [names for _, names in joined]}
+            return self._launch({**order, **more}, streams, [group.pidfd for group, _ in joined])
 
-        return start
+        return ProcessGroup(spawn, stdin)
 
-    def ask(self, order: Mapping[str, Any], descriptors: Sequence[int] = ()) -> int:
+    def ask(self, order: Mapping[str, Any], descriptors: Sequence[int] = ()) -> list[int]:
         """Send one order and return its answer. Raises OSError with the launcher's reason."""
         with self._asking:
             return self._ask(order, descriptors)
 
-    def _ask(self, order: Mapping[str, Any], descriptors: Sequence[int]) -> int:
+    def _ask(self, order: Mapping[str, Any], descriptors: Sequence[int]) -> list[int]:
         if self._orders is None:
             raise OSError("the launcher of this node's containers is not running")
         socket.send_fds(self._orders, [marshal.dumps(dict(order))], list(descriptors))
@@ -94,7 +113,7 @@ class Launcher:
         if not data:
             self.close()
             raise OSError("the launcher of this node's containers has ended")
-        answer: int | str = marshal.loads(data)
+        answer: list[int] | str = marshal.loads(data)
         if isinstance(answer, str):
             raise OSError(answer)
         return answer
@@ -103,7 +122,7 @@ class Launcher:
         self._orders, other = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         with other:
             self._popen = subprocess.Popen(
-                [sys.executable, "-I", "-S", _SCRIPT],
+                [*self._inside, sys.executable, "-I", "-S", "-c", _SCRIPT],
                 stdin=other.fileno(),
                 stdout=subprocess.DEVNULL,
                 stderr=subprocess.DEVNULL,
@@ -114,15 +133,14 @@ class Launcher:
         return self._orders
 
     def _launch(
-        self, order: Mapping[str, Any], streams: Streams, running: int
+        self, order: Mapping[str, Any], streams: Streams, beside: Sequence[int]
     ) -> "LaunchedProcess":
         report, told = os.pipe2(os.O_CLOEXEC)
         nothing = os.open(os.devnull, os.O_RDONLY | os.O_CLOEXEC)
-        beside = [running] if running >= 0 else []
         try:
             stdin = streams.gate if streams.stdin is Stdin.PIPE else nothing
             given = [streams.gate, told, stdin, streams.out, streams.err, *beside]
-            process = LaunchedProcess(self.ask(order, given))
+            *forebears, process = map(LaunchedProcess, self.ask(order, given))
         except BaseException:
             os.close(report)
             raise
@@ -133,6 +151,8 @@ class Launcher:
             said = select.poll()
             said.register(lines, select.POLLIN)
             answer = lines.read(4096) if said.poll(_ANSWER_S_MAX * 1000) else b"it does not start"
+        for each in forebears:
+            each.wait()
         if answer != b"+":
             process.kill()
             process.wait()

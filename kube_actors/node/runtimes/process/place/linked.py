@@ -14,9 +14,8 @@ from pathlib import Path
 from kube_actors.node.confinement import Escapes, inside_of, parts_below, place_link, read_start
 from kube_actors.node.runtimes.process.group import ProcessGroup, Stdin, behind_shell
 from kube_actors.node.runtimes.process.place.kubeconfig import write_kubeconfig
+from kube_actors.node.runtimes.process.place.volumes import MESSAGE_BYTES_MAX
 from kube_actors.node.runtimes.protocol import ContainerConfig, Mount, RuntimeRefused
-
-MESSAGE_BYTES_MAX = 4096
 
 
 class LinkedPlace:
@@ -25,6 +24,16 @@ class LinkedPlace:
     def __init__(
         self, root: Path, config: ContainerConfig, working_dir: str, namespace: str
     ) -> None:
+        asked = config.security
+        for field, value, ours in (
+            ("User", asked.user, os.geteuid()),
+            ("Group", asked.group, os.getegid()),
+        ):
+            if value not in (None, ours):
+                text = (
+                    f"runAs{field} {value}: without namespaces containers run as the node's {ours}"
+                )
+                raise RuntimeRefused("CreateContainerConfigError", text)
         self._root = root
         self._config = config
         self._directory = build_root(root, config.mounts, working_dir)

@@ -1,21 +1,24 @@
-"""A container in namespaces of its own: its mounts, its name, its /tmp.
+"""A container in namespaces of its own: its mounts, its processes, its name, its user.
 
 The machine's directories are there, read-only, in place of an image; volumes lie at their true
 paths. The root is a directory on the disk, so what a program writes beside its volumes takes no
 memory. The mounts are made by the ``launcher`` for each run, and end with its last process.
 """
 
-import shutil
+import os
 import sys
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from kube_actors.node.confinement import Escapes, parts_below, read_start
+from kube_actors.node.confinement import remove_tree
+from kube_actors.node.images import Image
 from kube_actors.node.runtimes.process.group import ProcessGroup, Stdin
-from kube_actors.node.runtimes.process.place.launching import Launcher
-from kube_actors.node.runtimes.process.place.linked import MESSAGE_BYTES_MAX
-from kube_actors.node.runtimes.protocol import ContainerConfig, Mount, RuntimeRefused
+from kube_actors.node.runtimes.process.place.namespaces import PodNamespaces
+from kube_actors.node.runtimes.process.place.seccomp import compiled
+from kube_actors.node.runtimes.process.place.volumes import Volumes, clean
+from kube_actors.node.runtimes.protocol import ContainerConfig, Mount
+from kube_actors.node.runtimes.security import CAPABILITIES, Security
 
 # Of these a container has its own; everything else of the machine is there, read-only.
 _PRIVATE = ("dev", "proc", "run", "sys", "tmp")
@@ -23,59 +26,48 @@ _OURS = tuple({sys.prefix, sys.base_prefix, str(Path(__file__).parents[5])})
 
 
 class MountedPlace:
-    """``programs`` are paths of the machine that the image needs, also where it has its own.
+    """``directory`` is its own; ``hidden`` is the machine's that no pod sees.
 
-    ``hidden`` are directories of the machine that no pod sees. Raises RuntimeRefused.
+    Raises RuntimeRefused, OSError.
     """
 
     env: Mapping[str, str] = {"HOME": "/", "TMPDIR": "/tmp", "KUBE_ACTORS_ROOT": "/"}
 
     def __init__(
         self,
-        launcher: Launcher,
-        root: Path,
+        pod: PodNamespaces,
+        directory: Path,
         config: ContainerConfig,
-        working_dir: str,
-        hostname: str,
-        programs: Sequence[str] = (),
-        hidden: Sequence[Path] = (),
+        image: Image,
+        hidden: Path,
     ) -> None:
-        self._launcher = launcher
-        self._root = root
-        self._layers = root.with_name(f"{root.name}.layers")
-        self._message = root.with_name(f"{root.name}.message")
-        root.mkdir(parents=True, exist_ok=True)
-        self._message.touch()
-        message = Mount(config.termination_message_path, self._message)
-        ours = [Mount(path, Path(path)) for path in (*_OURS, *programs) if _is_private(path)]
-        try:
-            mounts = {_clean(mount.container_path): mount for mount in (*ours, *config.managed)}
-            mounts.update({_clean(mount.container_path): mount for mount in config.mounts})
-            mounts.setdefault(_clean(message.container_path), message)
-            directory = _clean(working_dir)
-        except Escapes as error:
-            raise RuntimeRefused("CreateContainerError", str(error)) from None
-        if "/" in mounts:
-            raise RuntimeRefused("CreateContainerError", "a volume cannot be mounted at /")
-        self._order: dict[str, Any] = {
-            "root": str(root),
+        self._pod, self._directory, self._config = pod, directory, config
+        programs = (*_OURS, *image.entrypoint, *image.arguments)
+        ours = [Mount(path, Path(path), True) for path in programs if _is_private(path)]
+        volumes = Volumes(config, directory / "message", (*ours, pod.shared_memory))
+        self.termination_message = volumes.termination_message
+        (directory / "root").mkdir(exist_ok=True)
+        self._program = {
+            "directory": clean(config.working_dir or image.working_dir),
+            **_identity(config.security, has_users="users" in pod.launcher.can),
+        }
+        self._root = {
+            "root": str(directory / "root"),
             "private": _PRIVATE,
-            "layers": str(self._layers),
-            "hostname": hostname,
-            "directory": directory,
-            "hidden": [str(path) for path in hidden],
-            "mounts": [
-                (path, str(mount.host_path), str(mount.volume or ""), mount.read_only)
-                for path, mount in sorted(mounts.items(), key=lambda item: item[0].count("/"))
-            ],
+            "layers": str(directory / "layers"),
+            "hostname": pod.hostname,
+            "hidden": [str(hidden)],
+            "mounts": volumes.order,
+            "protected": os.geteuid() == 0 and not config.security.privileged,
+            "sealed": config.security.read_only_root,
         }
 
     def start(
         self, argv: Sequence[str], env: Mapping[str, str], stdin: Stdin = Stdin.NOTHING
     ) -> ProcessGroup:
         """Build the root around a new process that waits to become the program."""
-        order = {**self._order, "argv": list(argv), "env": dict(env)}
-        return ProcessGroup(self._launcher.spawn(order), stdin)
+        order = {**self._root, **self._program, "argv": list(argv), "env": dict(env)}
+        return self._pod.launcher.start(order, stdin, self._pod.for_container(self._config))
 
     def start_beside(
         self,
@@ -84,32 +76,28 @@ class MountedPlace:
         running: ProcessGroup,
         stdin: Stdin = Stdin.NOTHING,
     ) -> ProcessGroup:
-        """Join the namespaces of the container's program."""
-        order = {
-            "beside": True,
-            "directory": self._order["directory"],
-            "argv": list(argv),
-            "env": dict(env),
-        }
-        return ProcessGroup(self._launcher.spawn(order, running.pidfd), stdin)
-
-    def termination_message(self) -> str:
-        """Return the start of what the program wrote to its termination log."""
-        try:
-            found = read_start(self._message.parent, (self._message.name,), MESSAGE_BYTES_MAX)
-        except OSError:
-            return ""
-        return found.decode("utf-8", "replace")
+        """Join the namespaces of the container's program, and be whom that is."""
+        order = {**self._program, "argv": list(argv), "env": dict(env)}
+        return self._pod.launcher.start(order, stdin, self._pod.beside(running))
 
     def remove(self) -> None:
         """Take root, layers and message off the disk."""
-        shutil.rmtree(self._root, ignore_errors=True)
-        shutil.rmtree(self._layers, ignore_errors=True)
-        self._message.unlink(missing_ok=True)
+        remove_tree(self._directory)
 
 
-def _clean(path: str) -> str:
-    return "/" + "/".join(parts_below(path))
+def _identity(asked: Security, *, has_users: bool) -> dict[str, Any]:
+    """Without root there is one user only; he can have any number, though."""
+    uid = os.geteuid() if asked.user is None else asked.user
+    gid = os.getegid() if asked.group is None else asked.group
+    held = asked.capabilities
+    return {
+        **(
+            {"become": (uid, gid, [gid, *asked.groups])} if has_users else {"appear_as": (uid, gid)}
+        ),
+        "dropped": [number for number, name in enumerate(CAPABILITIES) if name not in held],
+        "no_new_privileges": asked.no_new_privileges,
+        "seccomp": compiled(asked.denied_calls),
+    }
 
 
 def _is_private(path: str) -> bool:

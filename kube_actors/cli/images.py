@@ -1,0 +1,46 @@
+"""``kube-actors images``: the images that nodes of the runtime ``oci`` have on this machine."""
+
+from pathlib import Path
+
+import click
+
+
+@click.group()
+def images() -> None:
+    """Images for `up --runtime oci`; they lie in $KUBE_ACTORS_IMAGES, or in the user's cache."""
+
+
+@images.command("load")
+@click.argument("path", type=click.Path(exists=True, path_type=Path))
+@click.option("--name", default="", help="What pods call it, if not what it calls itself.")
+def load_images(path: Path, name: str) -> None:
+    """Take what PATH has: an OCI layout, an archive of one, or one of `docker save`."""
+    from kube_actors.node.images import BadImage, ImageStore, load
+
+    try:
+        for each in load(ImageStore(), path, name):
+            click.echo(f"loaded {each}")
+    except BadImage as error:
+        raise click.ClickException(f"{path}: {error}") from None
+
+
+@images.command("list")
+def list_images() -> None:
+    """List them, loaded or pulled."""
+    from kube_actors.node.images import ImageStore
+
+    for name, digest in ImageStore().names().items():
+        click.echo(f"{digest[:19]}  {name}")
+
+
+@images.command()
+@click.argument("name")
+def remove(name: str) -> None:
+    """Forget NAME; files that a pod still uses go with a later change."""
+    from kube_actors.node.images import ImageStore
+
+    try:
+        ImageStore().remove(name)
+    except OSError as error:
+        raise click.ClickException(f"{name}: {error.strerror}: see `images list`") from None
+    click.echo(f"removed {name}")

@@ -1,0 +1,30 @@
+"""Answers what the page, ``top`` and ``trace`` ask beside the status."""
+
+from typing import Any
+
+from kube_actors.actor import Actor, Address
+from kube_actors.cluster.front_door import FrontDoor
+from kube_actors.cluster.looking.recorder import Recorder
+from kube_actors.cluster.looking.rows import history, rows
+from kube_actors.store import Store, StoreClient
+
+
+class Lookout:
+    """One cluster's; ``engine`` is its store, if that is not the embedded group."""
+
+    QUESTIONS = ("history", "rows", "trace", "traffic")
+
+    def __init__(self, actor: Actor, door: FrontDoor, engine: Store | None) -> None:
+        self._actor, self._door, self._engine = actor, door, engine
+        self._recorder = Recorder(door.faults)
+
+    async def answer(self, what: str, asked: object) -> dict[str, Any]:
+        """Answer one of ``QUESTIONS``. Raises ValueError, ActorError."""
+        if what == "trace":
+            return self._recorder.answer(asked)
+        if what == "traffic":
+            return {"requests": self._door.forwarded}
+        # Any other member may be cut off, and would show the past for ever.
+        best = Address(f"store/{next(iter(self._door.masters()), 1)}")
+        store = self._engine or StoreClient(self._actor, [best])
+        return await (rows if what == "rows" else history)(store, asked)

@@ -1,0 +1,13 @@
+"""A network of the cluster's own, with and without root: a namespace for each node and each pod.
+
+Pods hang on their node by a veth pair, nodes on the ``Fabric``, where the API and DNS listen. All
+is routed, so every packet passes its node's nftables. The machine's network is not touched, and
+all ends with its last process. This process stays outside: ``connect_tcp`` takes its socket from
+inside when the address is in there.
+"""
+
+from kube_actors.network.fabric import Fabric, NoNetwork, table
+from kube_actors.network.node import HostPort, NodeNetwork
+from kube_actors.network.routes import connect_tcp, connect_udp
+
+__all__ = ["Fabric", "HostPort", "NoNetwork", "NodeNetwork", "connect_tcp", "connect_udp", "table"]

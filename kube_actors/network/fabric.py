@@ -1,0 +1,128 @@
+"""What lies between the nodes of one cluster, and the means to build in it: ``ip`` and ``nft``."""
+
+import errno
+import math
+import os
+import shutil
+import socket
+import subprocess
+import sys
+from collections.abc import Iterable, Mapping
+from functools import partial
+from ipaddress import IPv4Network
+from pathlib import Path
+
+import anyio
+
+from kube_actors.network.routes import ROUTES
+
+_TOOLS = {"nsenter": "util-linux", "ip": "iproute2", "nft": "nftables", "conntrack": "conntrack"}
+_ANSWER_S_MAX = 120.0
+
+
+class NoNetwork(OSError):
+    """This machine gives no network of pods; the message says what it lacks."""
+
+
+class Fabric:
+    """Namespaces are known by numbers; its own is ``number``, and has ``address``.
+
+    ``inside`` is the command that runs another with the right to enter them. Whoever makes it
+    closes it. Raises NoNetwork.
+    """
+
+    def __init__(self, address: str) -> None:
+        path = f"{os.environ.get('PATH', os.defpath)}:/usr/sbin:/sbin"
+        self._tools = {name: shutil.which(name, path=path) or "" for name in _TOOLS}
+        if missing := [_TOOLS[name] for name, found in self._tools.items() if not found]:
+            raise NoNetwork(f"a network of pods needs the packages {', '.join(missing)}")
+        self.address = address
+        self._routed: list[IPv4Network] = []
+        self._orders, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+        self._orders.settimeout(_ANSWER_S_MAX)
+        command = [sys.executable, "-I", "-S", str(Path(__file__).with_name("holder.py"))]
+        with theirs:
+            self._holder = subprocess.Popen(
+                command,
+                stdin=theirs.fileno(),
+                stdout=subprocess.DEVNULL,
+                cwd="/",
+                start_new_session=True,
+            )
+        try:
+            rootless, self.number = self._ask("begin"), self.namespace(routes=True)
+        except OSError as error:
+            self.close()
+            raise NoNetwork(f"the kernel gives no network namespaces: {error}") from None
+        user = (f"--user=/proc/{self._holder.pid}/ns/user", "--preserve-credentials")
+        self.inside = (self._tools["nsenter"], *user) if rootless else ()
+
+    def close(self) -> None:
+        """Let go of all namespaces."""
+        while self._routed:
+            ROUTES.pop(self._routed.pop(), None)
+        self._holder.kill()
+        self._holder.wait()
+        self._orders.close()
+
+    def namespace(self, *, routes: bool = False) -> int:
+        """Make an empty one. Raises OSError."""
+        return self._ask(f"new {routes:d}")
+
+    def drop(self, number: int) -> None:
+        """Let it end with its last process, and its links with it. Raises OSError."""
+        self._ask(f"drop {number}")
+
+    def path(self, number: int) -> str:
+        """Say by which file others enter it."""
+        return f"/proc/{self._holder.pid}/fd/{number}"
+
+    def socket(self, number: int, kind: int) -> socket.socket:
+        """Make one in there, which does not block. Raises OSError."""
+        made = socket.socket(fileno=self._ask(f"socket {number} {kind:d}"))
+        made.set_inheritable(False)
+        made.setblocking(False)
+        return made
+
+    def route(self, cidr: str, number: int) -> None:
+        """Have this process reach these addresses from that namespace."""
+        self._routed.append(IPv4Network(cidr))
+        ROUTES[self._routed[-1]] = partial(self.socket, number)
+
+    async def run(self, number: int, command: str, lines: Iterable[str] = ()) -> str:
+        """Run a tool in there, to its end even if cancelled; give its output. Raises OSError."""
+        tool, *arguments = command.split()
+        enter = (*(self.inside or (self._tools["nsenter"],)), f"--net={self.path(number)}")
+        argv, script = (*enter, self._tools[tool], *arguments), "\n".join((*lines, ""))
+        work = partial(subprocess.run, argv, input=script, capture_output=True, text=True)
+        done = await anyio.to_thread.run_sync(work)
+        if done.returncode:
+            raise OSError(f"{tool}: {' '.join(done.stderr.split())[:300]}")
+        return str(done.stdout)
+
+    async def disturb(self, losses: Mapping[tuple[str, str], float]) -> None:
+        """Lose so much of what goes from one node's ``link`` to another's, and nothing else."""
+        rules = (
+            f"iifname {one} oifname {other} "
+            f"numgen random mod 1000 <= {math.ceil(loss * 1000) - 1} drop"
+            for (one, other), loss in losses.items()
+        )
+        await self.run(
+            self.number,
+            "nft -f -",
+            table("faults", ["chain links {", "type filter hook forward priority 0", *rules, "}"]),
+        )
+
+    def _ask(self, order: str) -> int:
+        self._orders.send(order.encode())
+        answer, descriptors, flags, _ = socket.recv_fds(self._orders, 1024, 1)
+        if flags & socket.MSG_CTRUNC:
+            raise OSError(errno.EMFILE, os.strerror(errno.EMFILE))
+        if not answer.isdigit():
+            raise OSError(answer.decode() or "the process that held the pods' network has ended")
+        return descriptors[0] if descriptors else int(answer)
+
+
+def table(name: str, lines: Iterable[str]) -> list[str]:
+    """Return the transaction that puts a table of nftables in the place of any of that name."""
+    return [f"add table ip {name}", f"delete table ip {name}", f"table ip {name} {{", *lines, "}"]

@@ -1,0 +1,69 @@
+"""Holds network namespaces and makes sockets in them: a script beside the cluster's process.
+
+A process with threads can enter no user namespace, and without root there are no others outside of
+one. A socket stays in the namespace where it was made, whoever has it. ``fabric`` is the other end.
+"""
+
+import ctypes
+import os
+import socket
+
+_NEWUSER, _NEWNET = 1 << 28, 1 << 30
+_libc = ctypes.CDLL(None, use_errno=True)
+
+
+def main() -> None:
+    """Answer each order with a number, or with why not, until the cluster's process is gone."""
+    orders = socket.socket(fileno=0)
+    while data := orders.recv(256):
+        verb, *words = data.split()
+        numbers = [int(each) for each in words]
+        try:
+            if verb == b"socket":
+                _check(_libc.setns(numbers[0], _NEWNET))
+                with socket.socket(socket.AF_INET, numbers[1]) as made:
+                    socket.send_fds(orders, [b"0"], [made.fileno()])
+            elif verb == b"drop":
+                os.close(numbers[0])
+                orders.send(b"0")
+            else:
+                orders.send(b"%d" % (_begin() if verb == b"begin" else _new(*numbers)))
+        except OSError as error:
+            orders.send(str(error).encode())
+
+
+def _begin() -> bool:
+    """Leave the machine's network; say whether that took a user namespace."""
+    if _libc.unshare(_NEWNET) == 0:
+        return False
+    uid, gid = os.geteuid(), os.getegid()
+    _check(_libc.unshare(_NEWUSER | _NEWNET))
+    for name, text in (("setgroups", "deny"), ("uid_map", f"0 {uid} 1"), ("gid_map", f"0 {gid} 1")):
+        _write(f"/proc/self/{name}", text)
+    return True
+
+
+def _new(routes: int) -> int:
+    with open("/proc/self/ns/net") as home:
+        _check(_libc.unshare(_NEWNET))
+        _write("/proc/sys/net/ipv4/ip_forward", str(routes))
+        # Policies go by addresses: no pod is to send with another's.
+        _write("/proc/sys/net/ipv4/conf/all/rp_filter", "1")
+        _write("/proc/sys/net/ipv4/conf/default/rp_filter", "1")
+        made = os.open("/proc/self/ns/net", os.O_RDONLY)
+        _check(_libc.setns(home.fileno(), _NEWNET))
+    return made
+
+
+def _write(path: str, text: str) -> None:
+    with open(path, "w") as file:
+        file.write(text)
+
+
+def _check(result: int) -> None:
+    if result < 0:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,111 @@
+"""One node in the fabric: a router between it and the node's pods."""
+
+import itertools
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from typing import NamedTuple
+
+import anyio
+
+from kube_actors.network.fabric import Fabric, table
+
+
+class HostPort(NamedTuple):
+    """A port of the node that leads to a pod's; ``address`` "" is any of the node's."""
+
+    protocol: str
+    port: int
+    target: int
+    address: str = ""
+
+
+class _Pod(NamedTuple):
+    number: int
+    address: str
+    ports: Sequence[HostPort]
+
+
+class NodeNetwork:
+    """``link`` is what leads to it in the fabric, ``path`` its namespace. All raises OSError."""
+
+    def __init__(self, fabric: Fabric, address: str, pod_cidr: str) -> None:
+        self.fabric, self.address, self.pod_cidr = fabric, address, pod_cidr
+        self.number = fabric.namespace(routes=True)
+        self.link, self.path = f"node{self.number}", fabric.path(self.number)
+        self._pods: dict[str, _Pod] = {}
+        self._links = itertools.count(1)
+        self._changing = anyio.Lock()
+
+    async def open(self) -> None:
+        """Plug it in. This process comes to its pods from here, as a kubelet's probes do."""
+        fabric, pods = self.fabric, f"route add {self.pod_cidr} via {self.address}"
+        await self._wire(
+            (fabric.number, fabric.address), self.link, (self.number, self.address), pods
+        )
+        await fabric.run(self.number, f"ip route add unreachable {self.pod_cidr}")
+        fabric.route(self.pod_cidr, self.number)
+
+    async def nft(self, lines: Iterable[str]) -> None:
+        """Change the node's nftables in one transaction."""
+        await self.fabric.run(self.number, "nft -f -", lines)
+
+    async def forget_flows(self, which: str) -> None:
+        """Have the next packet of some flows routed anew, as conntrack(8) chooses them."""
+        # It fails when there are none.
+        with suppress(OSError):
+            await self.fabric.run(self.number, f"conntrack -D {which}")
+
+    async def attach(self, uid: str, address: str, ports: Sequence[HostPort] = ()) -> str:
+        """Give a pod a namespace with that address; return its path."""
+        await self.detach(uid)
+        pod = self._pods[uid] = _Pod(self.fabric.namespace(), address, ports)
+        try:
+            await self._wire((self.number, self.address), f"pod{next(self._links)}", pod[:2])
+            if ports:
+                await self._open_ports()
+        except OSError:
+            await self.detach(uid)
+            raise
+        return self.fabric.path(pod.number)
+
+    async def detach(self, uid: str) -> None:
+        """Take that away again, if it has any; nothing is raised."""
+        if pod := self._pods.pop(uid, None):
+            with suppress(OSError):
+                self.fabric.drop(pod.number)
+                if pod.ports:
+                    await self._open_ports()
+
+    async def detach_all(self) -> None:
+        """As when the node loses its power."""
+        for uid in list(self._pods):
+            await self.detach(uid)
+
+    async def _wire(
+        self, above: tuple[int, str], link: str, below: tuple[int, str], *more: str
+    ) -> None:
+        outside = (
+            f"link add name {link} up type veth peer name eth0 netns {self.fabric.path(below[0])}",
+            f"route replace {below[1]} dev {link} src {above[1]}",
+        )
+        inside = (
+            *("link set lo up", "link set eth0 up", f"address add {below[1]}/32 dev eth0"),
+            *(f"route add {above[1]} dev eth0", f"route add default via {above[1]}"),
+        )
+        await self.fabric.run(above[0], "ip -batch -", (*outside, *more))
+        await self.fabric.run(below[0], "ip -batch -", inside)
+
+    async def _open_ports(self) -> None:
+        async with self._changing:
+            rules = [
+                f"ip daddr {self.address} {each.protocol.lower()} dport {each.port} "
+                f"dnat to {pod.address}:{each.target}"
+                for pod in self._pods.values()
+                for each in pod.ports
+                if each.address in ("", "0.0.0.0", self.address)
+            ]
+            chains = (
+                (f"chain {hook} {{", f"type nat hook {hook} priority -101", *rules, "}")
+                for hook in ("prerouting", "output")
+            )
+            await self.nft(table("host-ports", itertools.chain(*chains)))

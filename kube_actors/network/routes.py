@@ -1,0 +1,58 @@
+"""Which addresses this process reaches by a socket from another namespace.
+
+The table is the process's, as a kernel's is the machine's: no two clusters of a machine have the
+same addresses, and these are of a range that nobody else uses.
+"""
+
+import errno
+import os
+import socket
+from collections.abc import Callable
+from contextlib import suppress
+from ipaddress import IPv4Address, IPv4Network
+
+import anyio
+from anyio.abc import ConnectedUDPSocket, SocketStream
+
+ROUTES: dict[IPv4Network, Callable[[int], socket.socket]] = {}
+
+
+def _socket_for(host: str, kind: int) -> socket.socket | None:
+    with suppress(ValueError):
+        fitting = (each for each in tuple(ROUTES) if IPv4Address(host) in each)
+        return ROUTES[max(fitting, key=lambda each: each.prefixlen)](kind)
+    return None
+
+
+async def connect_tcp(host: str, port: int) -> SocketStream:
+    """As ``anyio.connect_tcp``, to pods and Services too. Raises OSError."""
+    made = _socket_for(host, socket.SOCK_STREAM)
+    if made is None:
+        return await anyio.connect_tcp(host, port)
+    try:
+        made.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        if (number := made.connect_ex((host, port))) == errno.EINPROGRESS:
+            await anyio.wait_writable(made)
+            number = made.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
+        if number:
+            raise OSError(number, os.strerror(number))
+        return await SocketStream.from_socket(made)
+    except BaseException as error:
+        made.close()
+        if isinstance(error, ValueError):
+            # anyio's word for a connection that was reset a moment ago.
+            raise ConnectionResetError(errno.ECONNRESET, str(error)) from None
+        raise
+
+
+async def connect_udp(host: str, port: int) -> ConnectedUDPSocket:
+    """As ``anyio.create_connected_udp_socket``, to pods and Services too. Raises OSError."""
+    made = _socket_for(host, socket.SOCK_DGRAM)
+    if made is None:
+        return await anyio.create_connected_udp_socket(host, port)
+    try:
+        made.connect((host, port))
+        return await ConnectedUDPSocket.from_socket(made)
+    except BaseException:
+        made.close()
+        raise

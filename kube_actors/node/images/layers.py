@@ -1,0 +1,120 @@
+"""Lays one layer of an image over the others, whatever its archive says.
+
+Links are followed as the container would follow them, with the image's root as the root; devices
+are left out. See the OCI Image Format Specification, "Image Layer Filesystem Changeset".
+"""
+
+import os
+import shutil
+import tarfile
+from contextlib import suppress
+from itertools import takewhile
+from pathlib import Path
+from typing import IO
+
+from attrs import define
+
+from kube_actors.node.confinement import parts_below, segment
+
+_WHITEOUT, _OPAQUE = ".wh.", ".wh..wh..opq"
+_LINKS_MAX, _HEADER_BYTES_MAX = 40, 1 << 20
+_LONG_HEADERS = (b"x", b"X", b"g", b"L", b"K")
+
+
+class BadImage(ValueError):
+    """It is no image, or not the one that it claims to be; nothing of it was kept."""
+
+
+@define
+class Allowance:
+    """What an image may still unpack to."""
+
+    bytes: int = 16 << 30
+    files: int = 1_000_000
+
+
+class _Member(tarfile.TarInfo):
+    def _proc_member(self, archive: tarfile.TarFile) -> object:
+        # The library reads these whole, before anybody is asked.
+        if self.type in _LONG_HEADERS and self.size > _HEADER_BYTES_MAX:
+            raise BadImage(f"a header of {self.size} bytes")
+        return super()._proc_member(archive)  # type: ignore[misc]
+
+
+def within(root: Path, path: str) -> Path:
+    """Return where a path leads for one whose root is ``root``. Raises BadImage for a circle."""
+    here, todo, links = root, path.split("/"), 0
+    while todo:
+        part = todo.pop(0)
+        if part == "..":
+            here = here if here == root else here.parent
+        elif part not in ("", ".") and (here / part).is_symlink():
+            if (links := links + 1) > _LINKS_MAX:
+                raise BadImage(f"{path}: too many levels of symbolic links")
+            target = os.readlink(here / part)
+            here, todo = root if target.startswith("/") else here, target.split("/") + todo
+        else:
+            here /= part
+    return here
+
+
+def lay(layer: IO[bytes], root: Path, left: Allowance) -> None:
+    """Unpack a plain tar. Raises BadImage, OSError and ``tarfile.TarError``."""
+    laid: set[Path] = set()
+    with tarfile.open(fileobj=layer, mode="r|", tarinfo=_Member) as archive:
+        for member in archive:
+            left.bytes, left.files = left.bytes - abs(member.size), left.files - 1
+            if min(left.bytes, left.files) < 0:
+                raise BadImage(f"{member.name}: it unpacks to more than an image may")
+            place = _place(root, member.name)
+            if place.name == _OPAQUE:
+                _clear(place.parent, laid)
+            elif place.name.startswith(_WHITEOUT):
+                _remove(place.with_name(segment(place.name.removeprefix(_WHITEOUT))))
+            elif place != root and not (member.ischr() or member.isblk()):
+                _put(archive, member, place, root)
+                laid.update((place, *place.parents))
+
+
+def _place(root: Path, name: str) -> Path:
+    parts = parts_below(name)
+    return within(root, "/".join(parts[:-1])).joinpath(*parts[-1:])
+
+
+def _is_directory(place: Path) -> bool:
+    return not place.is_symlink() and place.is_dir()
+
+
+def _remove(place: Path) -> None:
+    shutil.rmtree(place) if _is_directory(place) else place.unlink(missing_ok=True)
+
+
+def _clear(directory: Path, laid: set[Path]) -> None:
+    for each in list(directory.iterdir()) if _is_directory(directory) else ():
+        _clear(each, laid) if each in laid else _remove(each)
+
+
+def _put(archive: tarfile.TarFile, member: tarfile.TarInfo, place: Path, root: Path) -> None:
+    for missing in reversed(list(takewhile(lambda each: not each.exists(), place.parents))):
+        missing.mkdir()
+        missing.chmod(0o755)
+    if not (member.isdir() and _is_directory(place)):
+        _remove(place)
+    if member.islnk():
+        return os.link(_place(root, member.linkname), place, follow_symlinks=False)
+    if member.isdir():
+        place.mkdir(exist_ok=True)
+    elif member.issym():
+        place.symlink_to(member.linkname)
+    elif member.isfifo():
+        os.mkfifo(place)
+    elif content := archive.extractfile(member):
+        with place.open("xb") as file:
+            shutil.copyfileobj(content, file)
+    # Without root all belongs to one user, who must be able to lay the next layer.
+    with suppress(OSError):
+        os.chown(place, member.uid, member.gid, follow_symlinks=False)
+    if not member.issym():
+        place.chmod(member.mode & 0o7777 | 0o700 * member.isdir())
+        os.utime(place, (member.mtime, member.mtime))
+    return None

@@ -1,0 +1,186 @@
+"""The machine's images, shared by all its clusters: each is unpacked once and known by names.
+
+``images/ID`` is whole from the moment it is there; ``names/NAME`` is a link to one. Who uses one
+holds a lock on it, and one that has neither a name nor a user is collected.
+"""
+
+import fcntl
+import gzip
+import hashlib
+import os
+import shutil
+import tarfile
+import tempfile
+import zlib
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import AbstractContextManager, contextmanager, suppress
+from http.client import HTTPException
+from pathlib import Path
+from typing import IO, Any
+from urllib.parse import quote, unquote
+
+import orjson
+
+from kube_actors.boundary import make_private_directory
+from kube_actors.node.confinement import read_start, remove_tree
+from kube_actors.node.images.catalogue import Image, full_name
+from kube_actors.node.images.layers import Allowance, BadImage, lay, within
+
+Layer = Callable[[], AbstractContextManager[IO[bytes]]]
+_PIECE = 1 << 20
+
+
+@contextmanager
+def refusing() -> Iterator[None]:
+    """Make BadImage of whatever a stranger's bytes may cause."""
+    try:
+        yield
+    except (LookupError, TypeError, AttributeError, OverflowError, RecursionError) as error:
+        raise BadImage(f"it is not made as an image is: {error!r}") from None
+    except (OSError, ValueError, EOFError, tarfile.TarError, zlib.error, HTTPException) as error:
+        raise BadImage(str(error)) from None
+
+
+def _program(config: bytes) -> tuple[Image, str]:
+    said = orjson.loads(config).get("config") or {}
+    env = dict(each.partition("=")[::2] for each in said.get("Env") or ())
+    entry, arguments = (tuple(map(str, said.get(key) or ())) for key in ("Entrypoint", "Cmd"))
+    return Image(entry, arguments, env, str(said.get("WorkingDir") or "")), str(
+        said.get("User") or 0
+    )
+
+
+class StoredImage:
+    """It stays in the store until it is closed. Raises OSError if it is not there."""
+
+    def __init__(self, place: Path) -> None:
+        self.id, self.root = f"sha256:{place.name}", place / "root"
+        self._held = (place / "config.json").open("rb")
+        try:
+            fcntl.flock(self._held, fcntl.LOCK_SH | fcntl.LOCK_NB)
+            self.program, self._user = _program((place / "config.json").read_bytes())
+        except OSError:
+            self._held.close()
+            raise
+
+    def user(self, uid: int | None, gid: int | None) -> tuple[int, int, list[int]]:
+        """Return user, group and further groups, the image's for None. Raises BadImage."""
+        name, _, group = (self._user if uid is None else str(uid)).partition(":")
+        user = next((e for e in self._table("passwd") if name in (e[0], e[2])), ["", "", name, "0"])
+        groups = self._table("group")
+        group = next((each[2] for each in groups if each[0] == group), group) or user[3]
+        try:
+            others = [int(each[2]) for each in groups if user[0] and user[0] in each[3].split(",")]
+            return int(user[2]), int(group) if gid is None else gid, others
+        except ValueError:
+            raise BadImage(f"the image has no user {self._user!r} in /etc/passwd") from None
+
+    def close(self) -> None:
+        """Let it be collected."""
+        self._held.close()
+
+    def _table(self, name: str) -> list[list[str]]:
+        with suppress(OSError):
+            path = within(self.root, f"etc/{name}")
+            lines = (
+                read_start(path.parent, (path.name,), _PIECE).decode(errors="replace").splitlines()
+            )
+            return [line.split(":") for line in lines if line.count(":") >= 3]
+        return []
+
+
+class ImageStore:
+    """In $KUBE_ACTORS_IMAGES, else in the user's cache; made when the first image comes."""
+
+    def __init__(self) -> None:
+        cache = os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache")
+        chosen = os.environ.get("KUBE_ACTORS_IMAGES") or f"{cache}/kube-actors/images"
+        self.directory = Path(chosen).absolute()
+
+    def names(self) -> dict[str, str]:
+        """Return the images' ids by their full names."""
+        links = sorted(self.directory.glob("names/*"))
+        return {unquote(each.name): f"sha256:{each.resolve().name}" for each in links}
+
+    def open(self, name: str) -> StoredImage | None:
+        """Return what a name means now; the caller closes it."""
+        with suppress(OSError):
+            return StoredImage(self._link(name).resolve())
+        return None
+
+    def add(self, names: Sequence[str], config: bytes, layers: Sequence[Layer]) -> None:
+        """Give an image names; its layers are read only if it is new. Raises BadImage."""
+        place = self.directory / "images" / hashlib.sha256(config).hexdigest()
+        with refusing(), self._changing() as scratch:
+            if not place.exists():
+                _unpack(config, layers, scratch / "new")
+                (scratch / "new").rename(place)
+            for name in names:
+                (scratch / "link").symlink_to(f"../images/{place.name}")
+                (scratch / "link").replace(self._link(name))
+
+    def remove(self, name: str) -> None:
+        """Take a name away. Raises OSError."""
+        with self._changing():
+            self._link(name).unlink()
+
+    def _link(self, name: str) -> Path:
+        return self.directory / "names" / quote(full_name(name), safe="")
+
+    @contextmanager
+    def _changing(self) -> Iterator[Path]:
+        """One at a time on the machine: so nodes that want the same image fetch it once."""
+        scratch = self.directory / "scratch"
+        for each in ("images", "names"):
+            make_private_directory(self.directory / each)
+        with (self.directory / "lock").open("w") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            remove_tree(scratch)
+            make_private_directory(scratch)
+            try:
+                yield scratch
+            finally:
+                self._collect(scratch)
+                remove_tree(scratch)
+
+    def _collect(self, scratch: Path) -> None:
+        named = set(self.names().values())
+        for place in list(self.directory.glob("images/*")):
+            if f"sha256:{place.name}" not in named:
+                with suppress(OSError), (place / "config.json").open() as held:
+                    fcntl.flock(held, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                    place.rename(scratch / place.name)
+
+
+def _unpack(config: bytes, layers: Sequence[Layer], place: Path) -> None:
+    _program(config)
+    digests = orjson.loads(config)["rootfs"]["diff_ids"]
+    if len(digests) != len(layers):
+        raise BadImage(f"it has {len(layers)} layers, and its configuration names {len(digests)}")
+    (place / "root").mkdir(parents=True)
+    (place / "root").chmod(0o755)
+    left = Allowance()
+    left.bytes = min(left.bytes, shutil.disk_usage(place).free // 3)
+    for layer, digest in zip(layers, digests, strict=True):
+        # Nothing is unpacked before it is known to be what the configuration names.
+        with layer() as packed, tempfile.TemporaryFile(dir=place) as plain:
+            if (found := _inflate(packed, plain, left.bytes)) != digest:
+                raise BadImage(f"a layer is {found}, and should be {digest}")
+            plain.seek(0)
+            lay(plain, place / "root", left)
+    (place / "config.json").write_bytes(config)
+
+
+def _inflate(packed: Any, plain: IO[bytes], most: int) -> str:
+    if (magic := packed.peek(4)).startswith(b"\x28\xb5\x2f\xfd"):
+        raise BadImage("its layers are packed by zstd: copy it with gzip")
+    source, digest = (
+        gzip.GzipFile(fileobj=packed) if magic[:1] == b"\x1f" else packed,
+        hashlib.sha256(),
+    )
+    while piece := source.read(_PIECE):
+        digest.update(piece)
+        plain.write(piece)
+        if plain.tell() > most:
+            raise BadImage(f"a layer unpacks to more than {most} bytes")
+    return f"sha256:{digest.hexdigest()}"

@@ -1,0 +1,101 @@
+"""What a pod's spec asks of a real runtime, and which of that it does not get. Pure."""
+
+from collections.abc import Container
+
+from attrs import evolve
+
+from kube_actors.api import Object, containers_of, in_units, read_amounts
+from kube_actors.network import HostPort
+from kube_actors.node.runtimes import Limits, SandboxConfig, Security
+
+_SAID_PLAINLY = (
+    *("appArmorProfile", "capabilities", "fsGroup", "hostPID", "localhostProfile", "privileged"),
+    *("readOnlyRootFilesystem", "resourceClaims", "seLinuxOptions", "supplementalGroups"),
+    "volumeDevices",
+)
+_SAID_BY_VALUE = (
+    ("allowPrivilegeEscalation", False, "allowPrivilegeEscalation"),
+    ("hostUsers", False, "hostUsers"),
+    ("medium", "Memory", "emptyDir.medium"),
+    ("mountPropagation", "Bidirectional", "Bidirectional mountPropagation"),
+    ("procMount", "Unmasked", "procMount"),
+    ("type", "RuntimeDefault", "seccompProfile"),
+)
+_OF_NODE = {"hostNetwork": "net", "hostPID": "pid", "hostIPC": "ipc"}
+
+
+def security_of(pod: Object, container: Object) -> Security:
+    """Read a container's ``securityContext`` over its pod's."""
+    asked = _context(pod["spec"]) | _context(container)
+    capabilities = asked.get("capabilities") or {}
+    add, drop = (
+        tuple(name.upper().removeprefix("CAP_") for name in capabilities.get(which) or ())
+        for which in ("add", "drop")
+    )
+    groups = (asked.get("fsGroup"), *(asked.get("supplementalGroups") or ()))
+    return Security(
+        user=asked.get("runAsUser"),
+        group=asked.get("runAsGroup"),
+        groups=tuple(each for each in groups if each is not None),
+        non_root=bool(asked.get("runAsNonRoot")),
+        add=add,
+        drop=drop,
+        privileged=bool(asked.get("privileged")),
+        no_new_privileges=asked.get("allowPrivilegeEscalation") is False,
+        read_only_root=bool(asked.get("readOnlyRootFilesystem")),
+        seccomp=(asked.get("seccompProfile") or {}).get("type") == "RuntimeDefault",
+    )
+
+
+def limits_of(container: Object) -> Limits:
+    """Read what it may use at most."""
+    limits = in_units(read_amounts((container.get("resources") or {}).get("limits")))
+    return Limits(limits.get("cpu", 0), limits.get("memory", 0))
+
+
+def with_namespaces(config: SandboxConfig, spec: Object) -> SandboxConfig:
+    """Add what the containers of a pod have together, or with their node."""
+    every = containers_of(spec)
+    ports = (port for each in every for port in each.get("ports") or () if port.get("hostPort"))
+    return evolve(
+        config,
+        of_node=tuple(name for field, name in _OF_NODE.items() if spec.get(field)),
+        shares_processes=bool(spec.get("shareProcessNamespace")),
+        privileged=any(_context(each).get("privileged") for each in every),
+        fs_group=_context(spec).get("fsGroup"),
+        sysctls=tuple(
+            (each["name"].replace("/", "."), each["value"])
+            for each in _context(spec).get("sysctls") or ()
+        ),
+        ports=tuple(
+            HostPort(
+                p.get("protocol", "TCP"), p["hostPort"], p["containerPort"], p.get("hostIP", "")
+            )
+            for p in (() if spec.get("hostNetwork") else ports)
+        ),
+    )
+
+
+def unenforced(spec: Object, config: SandboxConfig, enforced: Container[str]) -> list[str]:
+    """Name what a pod asks for and does not get; it runs all the same."""
+    every = containers_of(spec)
+    contexts = [_context(each) for each in (spec, *every)]
+    places = (
+        *(spec, *every, *contexts),
+        *(each.get("seccompProfile") or {} for each in contexts),
+        *(mount for each in every for mount in each.get("volumeMounts") or ()),
+        *(each.get("emptyDir") or {} for each in spec.get("volumes") or ()),
+    )
+    asked = {
+        **{key: any(each.get(key) for each in places) for key in _SAID_PLAINLY},
+        **{name: any(e.get(key) == value for e in places) for key, value, name in _SAID_BY_VALUE},
+        **{f"{name.partition('.')[0]} sysctls": True for name, _ in config.sysctls},
+        "hostPort": bool(config.ports),
+        "limits": any(limits_of(each) != Limits() for each in every),
+        "the pod's own limits": limits_of(spec) != Limits(),
+    }
+    return [name for name, is_asked in asked.items() if is_asked and name not in enforced]
+
+
+def _context(holder: Object) -> Object:
+    return holder.get("securityContext") or {}

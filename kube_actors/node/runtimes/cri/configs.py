@@ -1,0 +1,132 @@
+"""Our sandboxes and containers in CRI's words. Pure."""
+
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from kube_actors.node.env import expand_all
+from kube_actors.node.runtimes.cri.messages import pb
+from kube_actors.node.runtimes.protocol import ContainerConfig, Mount, SandboxConfig
+from kube_actors.node.runtimes.security import (
+    CPU_PERIOD_US,
+    MASKED_PATHS,
+    READ_ONLY_PATHS,
+    Limits,
+    Security,
+)
+
+ENFORCED = frozenset(
+    (
+        *("allowPrivilegeEscalation", "capabilities", "fsGroup", "hostPID", "hostPort"),
+        *("kernel sysctls", "limits", "net sysctls", "privileged", "readOnlyRootFilesystem"),
+        *("seccompProfile", "supplementalGroups"),
+    )
+)
+_POD, _CONTAINER, _NODE, _TARGET = range(4)
+_PROTOCOLS = ("TCP", "UDP", "SCTP")
+
+
+def pairs(given: Iterable[tuple[str, str]]) -> list[Any]:
+    """Make a map."""
+    return [pb.Pair(key=key, value=value) for key, value in given]
+
+
+def sandbox_config(pod: SandboxConfig, labels: Mapping[str, str]) -> Any:
+    """Make a PodSandboxConfig."""
+    return pb.SandboxConfig(
+        metadata={"name": pod.name, "uid": pod.pod_uid, "namespace": pod.namespace},
+        hostname="" if "net" in pod.of_node else pod.hostname or pod.name,
+        log_directory=f"{pod.directory}/logs",
+        port_mappings=[
+            pb.PortMapping(
+                protocol=_PROTOCOLS.index(each.protocol),
+                container_port=each.target,
+                host_port=each.port,
+                host_ip=each.address,
+            )
+            for each in pod.ports
+        ],
+        labels=pairs(labels.items()),
+        annotations=pairs(pod.annotations),
+        linux={
+            "security_context": {
+                "namespace_options": _namespaces(pod),
+                "privileged": pod.privileged,
+            },
+            "sysctls": pairs(pod.sysctls),
+        },
+    )
+
+
+def container_config(
+    config: ContainerConfig,
+    pod: SandboxConfig,
+    image: Any,
+    mounts: Mapping[str, Mount],
+    target: str,
+) -> Any:
+    """Make a ContainerConfig; ``target`` is the id of the one whose processes it sees."""
+    ours = {"POD_IP": pod.ip, "POD_NAME": pod.name, "POD_NAMESPACE": pod.namespace}
+    env = ours | {"NODE_NAME": pod.node_name} | dict(config.env)
+    namespaces = _namespaces(pod) | ({"pid": _TARGET, "target_id": target} if target else {})
+    return pb.ContainerConfig(
+        metadata={"name": config.name, "attempt": config.attempt},
+        image={"text": image.id},
+        command=expand_all(config.command, env),
+        args=expand_all(config.args, env),
+        working_dir=config.working_dir,
+        envs=pairs(env.items()),
+        mounts=[
+            pb.Mount(
+                container_path=path,
+                host_path=str(each.host_path),
+                readonly=each.read_only,
+                propagation=int(each.follows),
+            )
+            for path, each in mounts.items()
+        ],
+        log_path=f"{config.name}/{config.attempt}.log",
+        stdin=config.stdin,
+        stdin_once=config.stdin_once,
+        tty=config.tty,
+        linux={
+            "resources": resources(config.limits),
+            "security_context": _security(config.security, image)
+            | {"namespace_options": namespaces},
+        },
+    )
+
+
+def resources(limits: Limits) -> Any:
+    """Make LinuxContainerResources."""
+    return pb.Resources(
+        cpu_period=CPU_PERIOD_US,
+        cpu_quota=limits.quota_us,
+        memory_limit_in_bytes=limits.memory_bytes,
+    )
+
+
+def _namespaces(pod: SandboxConfig) -> dict[str, Any]:
+    own = {"network": _POD, "ipc": _POD, "pid": _POD if pod.shares_processes else _CONTAINER}
+    return {name: _NODE if name[:3] in pod.of_node else mode for name, mode in own.items()}
+
+
+def _security(asked: Security, image: Any) -> dict[str, Any]:
+    said: dict[str, Any] = {
+        "capabilities": {"add_capabilities": asked.add, "drop_capabilities": asked.drop},
+        "privileged": asked.privileged,
+        "readonly_rootfs": asked.read_only_root,
+        "supplemental_groups": asked.groups,
+        "no_new_privs": asked.no_new_privileges,
+        "masked_paths": MASKED_PATHS,
+        "readonly_paths": READ_ONLY_PATHS,
+        "seccomp": {"value": 0 if asked.seccomp else 1},
+    }
+    if asked.group is not None:
+        # An engine takes no group without a user.
+        said["run_as_group"] = {"value": asked.group}
+        said |= (
+            {"run_as_username": image.username} if image.username else {"run_as_user": image.uid}
+        )
+    if asked.user is not None:
+        said |= {"run_as_user": {"value": asked.user}, "run_as_username": ""}
+    return said

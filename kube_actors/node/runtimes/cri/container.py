@@ -1,0 +1,66 @@
+"""One run of a container in the engine, and the log that the engine writes for it."""
+
+from contextlib import suppress
+from pathlib import Path
+
+import anyio
+from attrs import define, evolve
+
+from kube_actors.node.runtimes.cri.engine import Engine, EngineError
+from kube_actors.node.runtimes.cri.messages import pb
+from kube_actors.node.runtimes.process import FILE_BYTES_MAX, Volumes, last_words
+from kube_actors.node.runtimes.protocol import ContainerConfig, ContainerState, ContainerStatus
+
+RUNNING, EXITED = 1, 2
+_LOOK_S = 0.1
+
+
+@define
+class CriContainer:
+    """``id`` is the engine's; ``path`` and ``generation`` are its log's."""
+
+    id: str
+    config: ContainerConfig
+    status: ContainerStatus
+    volumes: Volumes
+    path: Path
+    generation: int = 0
+
+    @property
+    def ended(self) -> bool:
+        """Whether nothing more can come."""
+        return self.status.state is ContainerState.EXITED
+
+    async def wait_changed(self) -> None:
+        """Wait a moment: nobody tells of new lines."""
+        await anyio.sleep(_LOOK_S)
+
+    async def look(self, engine: Engine, now: float) -> None:
+        """Note its end if the engine knows of one, or not of it at all. Raises EngineError."""
+        try:
+            said = (await engine.call("ContainerStatus", self.id, pb.AboutContainer)).status
+        except EngineError as error:
+            if error.code != "NOT_FOUND":
+                raise
+            said = pb.ContainerStatus(state=EXITED, exit_code=137, reason="ContainerStatusUnknown")
+        if said.state == EXITED and not self.ended:
+            self.end(said.exit_code, said.reason, said.text, now)
+
+    def end(self, code: int, reason: str, message: str, now: float) -> None:
+        """Note how it ended."""
+        message = message or self.volumes.termination_message()
+        if not message and code and self.config.message_from_log:
+            message = last_words(self)
+        over = evolve(self.status, state=ContainerState.EXITED, finished_at=now, exit_code=code)
+        self.status = evolve(
+            over, reason=reason, message=message, started_at=over.started_at or now
+        )
+
+    async def rotate(self, engine: Engine) -> None:
+        """Have the engine begin another file when this one is full."""
+        with suppress(OSError):
+            if not self.ended and self.path.stat().st_size > FILE_BYTES_MAX:
+                self.path.replace(self.path.with_suffix(".log.1"))
+                self.path.touch()
+                self.generation += 1
+                await engine.call("ReopenContainerLog", self.id)

@@ -1,0 +1,50 @@
+"""Calls to the engine, each on a connection of its own: it may restart whenever it likes."""
+
+from typing import Any
+
+import anyio
+from google.protobuf.message import DecodeError
+
+from kube_actors.grpc import Channel, Endpoint, GrpcError
+from kube_actors.node.runtimes.cri.messages import pb
+
+CALL_S = 120.0
+_ANSWER_BYTES_MAX = 16 << 20
+
+
+class EngineError(OSError):
+    """It refuses, is silent or makes no sense; ``code`` is gRPC's name for that."""
+
+    def __init__(self, code: str, text: str) -> None:
+        super().__init__(text)
+        self.code = code
+
+
+class Engine:
+    """Whoever listens at ``path``."""
+
+    def __init__(self, path: str) -> None:
+        self._path = path
+
+    async def call(
+        self, method: str, asked: Any, answer: Any = pb.Word, timeout_s: float = CALL_S
+    ) -> Any:
+        """Ask with a message, or about an id. Raises EngineError."""
+        data = (pb.Word(text=asked) if isinstance(asked, str) else asked).SerializeToString()
+        path = f"/runtime.v1.{'Image' if 'Image' in method else 'Runtime'}Service/{method}"
+        async with anyio.create_task_group() as tasks:
+            channel = Channel(
+                (Endpoint("localhost", 0),),
+                tasks.start_soon,
+                dial=lambda _: anyio.connect_unix(self._path),
+                message_bytes_max=_ANSWER_BYTES_MAX,
+            )
+            try:
+                return answer.FromString(await channel.unary(path, data, timeout_s))
+            except GrpcError as error:
+                code, text = error.code.name, error.text.replace(str(channel.endpoint), self._path)
+            except DecodeError:
+                code, text = "INTERNAL", f"{self._path} does not answer as CRI v1 does"
+            finally:
+                tasks.cancel_scope.cancel()
+        raise EngineError(code, f"{method}: {text}")

@@ -1,0 +1,171 @@
+"""As much of CRI v1 as is said here, by the numbers of cri-api's api.proto.
+
+The wire knows no names: every message of which only a first text counts is a ``Word``, an id or an
+image; a first integer is a ``Number``, and a map is many a ``Pair``.
+"""
+
+from kube_actors.grpc import messages_of
+
+_TABLE = """
+package cri
+message Word
+  text 1 string
+message Number
+  value 1 int64
+message Pair
+  key 1 string
+  value 2 string
+message Version
+  runtime_name 2 string
+  runtime_version 3 string
+message PortMapping
+  protocol 1 int32
+  container_port 2 int32
+  host_port 3 int32
+  host_ip 4 string
+message Mount
+  container_path 1 string
+  host_path 2 string
+  readonly 3 bool
+  propagation 5 int32
+message Namespaces
+  network 1 int32
+  pid 2 int32
+  ipc 3 int32
+  target_id 4 string
+message SandboxSecurity
+  namespace_options 1 Namespaces
+  privileged 6 bool
+message LinuxSandbox
+  security_context 2 SandboxSecurity
+  sysctls 3 Pair repeated
+message SandboxMetadata
+  name 1 string
+  uid 2 string
+  namespace 3 string
+message SandboxConfig
+  metadata 1 SandboxMetadata
+  hostname 2 string
+  log_directory 3 string
+  port_mappings 5 PortMapping repeated
+  labels 6 Pair repeated
+  annotations 7 Pair repeated
+  linux 8 LinuxSandbox
+message RunSandbox
+  config 1 SandboxConfig
+  runtime_handler 2 string
+message SandboxStatus
+  network 5 Word
+message AboutSandbox
+  status 1 SandboxStatus
+message ByLabels
+  label_selector 3 Pair repeated
+message Filtered
+  filter 1 ByLabels
+message Listed
+  items 1 Word repeated
+message Resources
+  cpu_period 1 int64
+  cpu_quota 2 int64
+  memory_limit_in_bytes 4 int64
+message Capability
+  add_capabilities 1 string repeated
+  drop_capabilities 2 string repeated
+message ContainerSecurity
+  capabilities 1 Capability
+  privileged 2 bool
+  namespace_options 3 Namespaces
+  run_as_user 5 Number
+  run_as_username 6 string
+  readonly_rootfs 7 bool
+  supplemental_groups 8 int64 repeated
+  no_new_privs 11 bool
+  run_as_group 12 Number
+  masked_paths 13 string repeated
+  readonly_paths 14 string repeated
+  seccomp 15 Number
+message LinuxContainer
+  resources 1 Resources
+  security_context 2 ContainerSecurity
+message ContainerMetadata
+  name 1 string
+  attempt 2 uint32
+message ContainerConfig
+  metadata 1 ContainerMetadata
+  image 2 Word
+  command 3 string repeated
+  args 4 string repeated
+  working_dir 5 string
+  envs 6 Pair repeated
+  mounts 7 Mount repeated
+  labels 9 Pair repeated
+  log_path 11 string
+  stdin 12 bool
+  stdin_once 13 bool
+  tty 14 bool
+  linux 15 LinuxContainer
+message CreateContainer
+  pod_sandbox_id 1 string
+  config 2 ContainerConfig
+  sandbox_config 3 SandboxConfig
+message StopContainer
+  container_id 1 string
+  timeout 2 int64
+message UpdateResources
+  container_id 1 string
+  linux 2 Resources
+message ContainerFilter
+  state 2 Number
+  label_selector 4 Pair repeated
+message ListContainers
+  filter 1 ContainerFilter
+message ContainerStatus
+  state 3 int32
+  exit_code 7 int32
+  reason 10 string
+  text 11 string
+message AboutContainer
+  status 1 ContainerStatus
+message ExecSync
+  container_id 1 string
+  cmd 2 string repeated
+  timeout 3 int64
+message Executed
+  stdout 1 bytes
+  stderr 2 bytes
+  exit_code 3 int32
+message Exec
+  container_id 1 string
+  cmd 2 string repeated
+  tty 3 bool
+  stdin 4 bool
+  stdout 5 bool
+  stderr 6 bool
+message Attach
+  container_id 1 string
+  stdin 2 bool
+  tty 3 bool
+  stdout 4 bool
+  stderr 5 bool
+message Auth
+  username 1 string
+  password 2 string
+message AskImage
+  image 1 Word
+  auth 2 Auth
+message Image
+  id 1 string
+  uid 5 Number
+  username 6 string
+message AboutImage
+  image 1 Image
+message Usage
+  amount 2 Number
+message ContainerStats
+  attributes 1 Word
+  cpu 2 Usage
+  memory 3 Usage
+message Stats
+  stats 1 ContainerStats repeated
+"""
+pb = messages_of(_TABLE)

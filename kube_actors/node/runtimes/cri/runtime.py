@@ -1,0 +1,357 @@
+"""Tells the engine what to do, and asks it again and again what still runs, as a kubelet does."""
+
+import math
+from collections.abc import (
+    AsyncGenerator,
+    Awaitable,
+    Callable,
+    Iterable,
+    Iterator,
+    Mapping,
+    Sequence,
+)
+from contextlib import asynccontextmanager, contextmanager, suppress
+from functools import partial
+from itertools import count
+from pathlib import Path
+from typing import Any
+
+import anyio
+from anyio.abc import TaskGroup
+from attrs import Factory, define, evolve
+
+from kube_actors.boundary import make_private_directory
+from kube_actors.node.confinement import remove_tree
+from kube_actors.node.runtimes import protocol
+from kube_actors.node.runtimes.cri import configs
+from kube_actors.node.runtimes.cri.container import RUNNING, CriContainer
+from kube_actors.node.runtimes.cri.engine import CALL_S, Engine, EngineError
+from kube_actors.node.runtimes.cri.messages import pb
+from kube_actors.node.runtimes.cri.session import streamed
+from kube_actors.node.runtimes.process import Volumes, read_log
+from kube_actors.node.runtimes.protocol import (
+    ContainerState,
+    ImageState,
+    ImageStatus,
+    RuntimeRefused,
+)
+from kube_actors.node.runtimes.security import Limits
+from kube_actors.node.runtimes.session import Session, SessionConfig
+
+_RELIST_S, _RELISTS_PER_STATS, _PULL_S = 0.25, 8, 3600.0
+_Errand = Callable[[], Awaitable[None]]
+
+
+@define
+class _Pod:
+    id: str
+    config: protocol.SandboxConfig
+    status: protocol.SandboxStatus
+    images: dict[str, ImageStatus] = Factory(dict)
+
+
+@contextmanager
+def _refused_as(reason: str) -> Iterator[None]:
+    try:
+        yield
+    except OSError as error:
+        raise RuntimeRefused(reason, str(error)) from None
+
+
+class CriRuntime:
+    """A ``ContainerRuntime``. Several may share an engine: what is whose is told by a label."""
+
+    uses_files = True
+
+    def __init__(self, root_dir: Path, engine: Engine, name: str, version: str) -> None:
+        self.root_dir = root_dir = root_dir.absolute()
+        self._engine, self.name, self.version = engine, name, version
+        self._labels = {"kube-actors.dev/node-directory": str(root_dir)}
+        self._ours = {"label_selector": configs.pairs(self._labels.items())}
+        self._pods: dict[str, _Pod] = {}
+        self._containers: dict[str, CriContainer] = {}
+        self._stats: dict[str, protocol.ContainerStats] = {}
+        self._errands: list[_Errand] = []
+        self._tasks: TaskGroup | None = None
+        self.attach(lambda uid: None, float)
+
+    @classmethod
+    async def open(cls, root_dir: Path, socket: str) -> "CriRuntime":
+        """Ask who is there, and end what a node of this directory has left. Raises OSError."""
+        version = await (engine := Engine(socket)).call("Version", "v1", pb.Version)
+        runtime = cls(root_dir, engine, version.runtime_name, version.runtime_version)
+        await runtime.aclose()
+        make_private_directory(root_dir / "pods")
+        return runtime
+
+    async def aclose(self) -> None:
+        """Remove all sandboxes of this node, if the engine answers."""
+        with suppress(EngineError):
+            listed = await self._engine.call(
+                "ListPodSandbox", pb.Filtered(filter=self._ours), pb.Listed
+            )
+            for each in listed.items:
+                await self._end("Stop", each.text)
+                await self._end("Remove", each.text)
+        remove_tree(self.root_dir / "pods")
+
+    def attach(self, listener: protocol.Listener, now: Callable[[], float]) -> None:
+        """Tell ``listener`` of changes from now on."""
+        self._changed, self._now = listener, now
+
+    def shortcoming(self) -> str:
+        """Nothing."""
+        return ""
+
+    def handles(self, handler: str) -> bool:
+        """The engine says that, when it is asked for the sandbox."""
+        return True
+
+    def next_due(self) -> float:
+        """Never: it drives itself."""
+        return math.inf
+
+    def advance(self, now: float) -> None:
+        """Nothing."""
+
+    def scripted_probe(self, container_id: str, kind: protocol.ProbeKind, now: float) -> None:
+        """None: there is a real process to ask."""
+
+    def sandboxes(self) -> Sequence[protocol.SandboxStatus]:
+        """Return those of this node."""
+        return [each.status for each in self._pods.values()]
+
+    def sandbox(self, pod_uid: str) -> protocol.SandboxStatus | None:
+        """Return it with the address that the engine's network has given it."""
+        return self._pods[pod_uid].status if pod_uid in self._pods else None
+
+    def containers(self, pod_uid: str) -> Sequence[protocol.ContainerStatus]:
+        """Return the pod's runs as they were last seen."""
+        return [c.status for c in self._containers.values() if c.config.pod_uid == pod_uid]
+
+    def stats(self, container_ids: Iterable[str]) -> Mapping[str, protocol.ContainerStats]:
+        """Return what the engine said some seconds ago at most."""
+        return {each: self._stats[each] for each in container_ids if each in self._stats}
+
+    def read_log(self, container_id: str, query: protocol.LogQuery) -> AsyncGenerator[bytes, None]:
+        """Read the files that the engine writes."""
+        return read_log(self._containers[container_id], query)
+
+    def image(self, pod_uid: str, image: protocol.ImageSpec) -> ImageStatus:
+        """Say what is known; at first it is PULLING while the engine is asked whether it has it."""
+        pod = self._pods.get(pod_uid)
+        if pod is not None and image.image not in pod.images:
+            self._find_image(pod, image.image, ())
+        return pod.images[image.image] if pod else ImageStatus(ImageState.ABSENT)
+
+    async def pull_image(
+        self, pod_uid: str, image: protocol.ImageSpec, now: float, logins: Sequence[str] = ()
+    ) -> None:
+        """Begin to pull, with each login in turn and at last with none."""
+        self._find_image(self._pods[pod_uid], image.image, (*logins, ""))
+
+    def _find_image(self, pod: _Pod, name: str, logins: Sequence[str]) -> None:
+        async def find() -> None:
+            for login in logins or ("",):
+                user, _, password = login.partition(":")
+                asked = pb.AskImage(
+                    image={"text": name}, auth={"username": user, "password": password}
+                )
+                try:
+                    if logins:
+                        await self._engine.call("PullImage", asked, timeout_s=_PULL_S)
+                    ref = (await self._image(name)).id
+                    found = ImageStatus(ImageState.PRESENT if ref else ImageState.ABSENT, ref)
+                    break
+                except EngineError as error:
+                    found = ImageStatus(
+                        ImageState.FAILED, "", "ErrImagePull", str(error), self._now()
+                    )
+            pod.images[name] = found
+            self._changed(pod.config.pod_uid)
+
+        pod.images[name] = ImageStatus(ImageState.PULLING)
+        self._begin(find)
+
+    async def _image(self, name: str) -> Any:
+        asked = pb.AskImage(image={"text": name})
+        return (await self._engine.call("ImageStatus", asked, pb.AboutImage)).image
+
+    async def run_sandbox(self, config: protocol.SandboxConfig, now: float) -> None:
+        """Have it made, with the engine's network. Raises OSError."""
+        asked = pb.RunSandbox(
+            config=configs.sandbox_config(config, self._labels), runtime_handler=config.handler
+        )
+        # What the engine has made must be on record here, whatever becomes of this kubelet.
+        with anyio.CancelScope(shield=True):
+            made = (await self._engine.call("RunPodSandbox", asked)).text
+            about = await self._engine.call("PodSandboxStatus", made, pb.AboutSandbox)
+        config = evolve(config, ip=about.status.network.text or config.ip)
+        who = (config.pod_uid, config.namespace, config.name, config.ip)
+        status = protocol.SandboxStatus(*who, protocol.SandboxState.READY, now, configs.ENFORCED)
+        self._pods[config.pod_uid] = _Pod(made, config, status)
+
+    async def stop_sandbox(self, pod_uid: str, now: float) -> None:
+        """Have all of it killed."""
+        if (pod := self._pods.get(pod_uid)) and pod.status.state is protocol.SandboxState.READY:
+            await self._end("Stop", pod.id)
+            pod.status = evolve(pod.status, state=protocol.SandboxState.STOPPED)
+
+    async def remove_sandbox(self, pod_uid: str) -> None:
+        """Have it removed with its containers."""
+        await self.stop_sandbox(pod_uid, self._now())
+        if pod := self._pods.pop(pod_uid, None):
+            for each in self.containers(pod_uid):
+                self._containers.pop(each.id).end(137, "Error", "", self._now())
+            await self._end("Remove", pod.id)
+
+    async def _end(self, verb: str, sandbox: str) -> None:
+        """What an engine keeps that does not answer now goes when this node ends."""
+        with suppress(EngineError):
+            await self._engine.call(f"{verb}PodSandbox", sandbox)
+
+    async def create_container(self, config: protocol.ContainerConfig, now: float) -> str:
+        """Have it made from the image that its name means now."""
+        pod = self._pods[config.pod_uid]
+        log = Path(f"{pod.config.directory}/logs/{config.name}/{config.attempt}.log")
+        runs = {c.name: self._containers[c.id].id for c in self.containers(config.pod_uid)}
+        with _refused_as("CreateContainerError"), anyio.CancelScope(shield=True):
+            image = await self._image(config.image)
+            if text := config.security.refusal(image.uid.value):
+                raise RuntimeRefused("CreateContainerConfigError", text)
+            volumes = Volumes(config, log.with_suffix(".message"))
+            made = configs.container_config(
+                config, pod.config, image, volumes.mounts, runs.get(config.target, "")
+            )
+            made.labels.extend(self._ours["label_selector"])
+            around = configs.sandbox_config(pod.config, self._labels)
+            asked = pb.CreateContainer(pod_sandbox_id=pod.id, config=made, sandbox_config=around)
+            its = (await self._engine.call("CreateContainer", asked)).text
+            await anyio.Path(log).touch()
+        who = (f"{self.name}://{its}", config.pod_uid, config.name, config.attempt)
+        status = protocol.ContainerStatus(
+            *who, ContainerState.CREATED, config.image, image.id, now, origin=config.origin
+        )
+        self._containers[status.id] = CriContainer(its, config, status, volumes, log)
+        return status.id
+
+    async def start_container(self, container_id: str, now: float) -> None:
+        """Have it started."""
+        run = self._containers[container_id]
+        try:
+            with anyio.CancelScope(shield=True):
+                await self._engine.call("StartContainer", run.id)
+        except EngineError as error:
+            run.end(128, "StartError", str(error), now)
+            raise RuntimeRefused("RunContainerError", str(error)) from None
+        run.status = evolve(run.status, state=ContainerState.RUNNING, started_at=now)
+
+    async def limit(self, container_id: str, limits: Limits) -> None:
+        """Have its limits changed."""
+        if (run := self._containers[container_id]).config.limits != limits:
+            asked = pb.UpdateResources(container_id=run.id, linux=configs.resources(limits))
+            with _refused_as("ResizeError"):
+                await self._engine.call("UpdateContainerResources", asked)
+            run.config = evolve(run.config, limits=limits)
+
+    async def stop_container(self, container_id: str, grace_s: float, now: float) -> None:
+        """Begin to have it ended."""
+
+        async def stop(run: CriContainer) -> None:
+            while not run.ended:
+                left_s = max(math.ceil(now + grace_s - self._now()), 0)
+                asked = pb.StopContainer(container_id=run.id, timeout=left_s)
+                with suppress(EngineError):
+                    await self._engine.call("StopContainer", asked, timeout_s=left_s + CALL_S)
+                await anyio.sleep(2 * _RELIST_S)
+
+        if container_id in self._containers:
+            self._begin(partial(stop, self._containers[container_id]))
+
+    async def remove_container(self, container_id: str) -> None:
+        """Forget an ended run, with its log."""
+        if (run := self._containers.get(container_id)) and run.ended:
+            del self._containers[container_id]
+            for suffix in (".log", ".log.1", ".message"):
+                run.path.with_suffix(suffix).unlink(missing_ok=True)
+            with suppress(EngineError):
+                await self._engine.call("RemoveContainer", run.id)
+
+    async def exec(
+        self, container_id: str, argv: Sequence[str], timeout_s: float
+    ) -> protocol.ExecResult:
+        """Have a command run to its end."""
+        its = container_id.partition("://")[2]
+        asked = pb.ExecSync(container_id=its, cmd=argv, timeout=math.ceil(timeout_s))
+        try:
+            done = await self._engine.call("ExecSync", asked, pb.Executed, timeout_s + CALL_S)
+        except EngineError as error:
+            return protocol.ExecResult(-1, str(error), error.code == "DEADLINE_EXCEEDED")
+        return protocol.ExecResult(
+            done.exit_code, (done.stdout + done.stderr)[:10240].decode(errors="replace")
+        )
+
+    @asynccontextmanager
+    async def open_session(
+        self, container_id: str, config: SessionConfig
+    ) -> AsyncGenerator[Session, None]:
+        """Talk through the engine's streaming server."""
+        run = self._containers.get(container_id)
+        if run is None or run.ended:
+            raise RuntimeRefused("NotRunning", "container is not running")
+        ways = {"stdin": config.stdin, "tty": config.tty, "stdout": True, "stderr": not config.tty}
+        asked = pb.Exec(cmd=config.command, **ways) if config.command else pb.Attach(**ways)
+        asked.container_id = run.id
+        with _refused_as("ExecError"):
+            url = (await self._engine.call(asked.DESCRIPTOR.name, asked)).text
+        async with streamed(url) as session:
+            yield session
+
+    async def run(self) -> None:
+        """Do what takes long and note ends, until cancelled; the next kubelet goes on with it."""
+        async with anyio.create_task_group() as tasks:
+            self._tasks = tasks
+            try:
+                for errand in self._errands:
+                    tasks.start_soon(self._do, errand)
+                for turn in count():
+                    await anyio.sleep(_RELIST_S)
+                    with suppress(EngineError):
+                        await self._relist(stats=turn % _RELISTS_PER_STATS == 0)
+            finally:
+                self._tasks = None
+
+    def _begin(self, errand: _Errand) -> None:
+        self._errands.append(errand)
+        if self._tasks is not None:
+            self._tasks.start_soon(self._do, errand)
+
+    async def _do(self, errand: _Errand) -> None:
+        await errand()
+        self._errands.remove(errand)
+
+    async def _relist(self, *, stats: bool) -> None:
+        believed = [
+            c for c in self._containers.values() if c.status.state is ContainerState.RUNNING
+        ]
+        if not believed:
+            return
+        asked = pb.ListContainers(filter={**self._ours, "state": {"value": RUNNING}})
+        running = {
+            e.text for e in (await self._engine.call("ListContainers", asked, pb.Listed)).items
+        }
+        for run in believed:
+            await run.rotate(self._engine)
+            if run.id not in running:
+                await run.look(self._engine, self._now())
+                self._changed(run.config.pod_uid)
+        if stats:
+            found = await self._engine.call(
+                "ListContainerStats", pb.Filtered(filter=self._ours), pb.Stats
+            )
+            self._stats = {
+                f"{self.name}://{e.attributes.text}": protocol.ContainerStats(
+                    e.cpu.amount.value / 1e9, e.memory.amount.value
+                )
+                for e in found.stats
+            }

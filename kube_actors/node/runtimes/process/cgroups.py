@@ -1,0 +1,84 @@
+"""Limits of memory and processor time, by control groups of either version; it takes root.
+
+Only a container with limits gets a group: to move a process into one waits for every processor.
+Version 1 has them below this process's own, so that what limits that limits them too. Version 2
+allows no groups with limits below one that has processes: there they lie at the top.
+"""
+
+import os
+from collections.abc import Iterable
+from contextlib import suppress
+from pathlib import Path
+
+from kube_actors.node.runtimes.security import CPU_PERIOD_US, Limits
+
+_NEEDED = ("memory", "cpu")
+
+
+def find_parents(top: Path = Path("/sys/fs/cgroup")) -> tuple[Path, ...]:
+    """Return where groups can be made, for memory and for the processor; nothing if nowhere.
+
+    Those of nodes that were killed are removed.
+    """
+    try:
+        if (given := top / "cgroup.subtree_control").exists():
+            parents = (top,) * set(_NEEDED).issubset(given.read_text().split())
+        else:
+            lines = (
+                line.split(":", 2) for line in Path("/proc/self/cgroup").read_text().splitlines()
+            )
+            ours = {name: path for _, names, path in lines for name in names.split(",")}
+            parents = tuple(top / name / ours[name].lstrip("/") for name in _NEEDED)
+    except (OSError, KeyError):
+        return ()
+    for left in (each for parent in parents for each in parent.glob("kube-actors.*.*")):
+        if not Path("/proc", left.name.split(".")[1]).exists():
+            with suppress(OSError):
+                left.rmdir()
+    return parents if all(os.access(each, os.W_OK) for each in parents) else ()
+
+
+class Cgroup:
+    """One container's; it is not there before it has ``limits``."""
+
+    def __init__(self, parents: Iterable[Path], name: str) -> None:
+        self._places = [each / f"kube-actors.{os.getpid()}.{name}" for each in parents]
+        self._made: list[Path] = []
+        self.limits = Limits()
+
+    def limit(self, limits: Limits) -> None:
+        """Set them. Raises OSError, as for less memory than is in use."""
+        if limits == self.limits or not self._places:
+            return
+        self._made = self._places
+        for place in self._places:
+            place.mkdir(exist_ok=True)
+        memory, cpu = self._places[0], self._places[-1]
+        if memory == cpu:
+            (memory / "memory.max").write_text(str(limits.memory_bytes or "max"))
+            (cpu / "cpu.max").write_text(f"{limits.quota_us or 'max'} {CPU_PERIOD_US}")
+        else:
+            (memory / "memory.limit_in_bytes").write_text(str(limits.memory_bytes or -1))
+            (cpu / "cpu.cfs_quota_us").write_text(str(limits.quota_us or -1))
+        with suppress(OSError):
+            (memory / ("memory.swap.max" if memory == cpu else "memory.swappiness")).write_text("0")
+        self.limits = limits
+
+    def take(self, pid: int) -> None:
+        """Move a process in, and so all that it starts. Raises OSError."""
+        for place in self._made:
+            with suppress(ProcessLookupError):
+                (place / "cgroup.procs").write_text(str(pid))
+
+    def has_killed(self) -> bool:
+        """Say whether a process was killed in here for want of memory."""
+        name = "memory.events" if len(self._made) == 1 else "memory.oom_control"
+        with suppress(OSError, IndexError):
+            return (self._made[0] / name).read_text().partition("oom_kill ")[2].split()[0] != "0"
+        return False
+
+    def remove(self) -> None:
+        """Take it away, if nobody is in there."""
+        for place in self._made:
+            with suppress(OSError):
+                place.rmdir()

@@ -1,0 +1,107 @@
+"""The system calls that ``os`` lacks; each raises OSError."""
+
+import ctypes
+import os
+from collections.abc import Iterable
+
+# From linux/sched.h, linux/mount.h and linux/fcntl.h.
+_NAMESPACES = {
+    "mnt": 1 << 17,
+    "uts": 1 << 26,
+    "ipc": 1 << 27,
+    "user": 1 << 28,
+    "pid": 1 << 29,
+    "net": 1 << 30,
+}
+_CLONE_PARENT = 0x8000
+SYS_CLONE = {"x86_64": 56, "aarch64": 220, "riscv64": 220, "loongarch64": 220}
+_SYS_OPEN_TREE, _SYS_MOVE_MOUNT, _SYS_MOUNT_SETATTR = 428, 429, 442
+MS_RDONLY, MS_NOSUID, MS_NODEV, MS_BIND, MS_MOVE = 1, 2, 4, 4096, 8192
+MS_REC, _MS_PRIVATE, MS_SLAVE = 16384, 1 << 18, 1 << 19
+_MNT_DETACH, _AT_FDCWD, _AT_EMPTY_PATH, _AT_RECURSIVE = 2, -100, 0x1000, 0x8000
+_OPEN_TREE_CLONE, _FROM_DESCRIPTOR, _TO_FOLLOWED = 1, 0x4, 0x10
+
+# PyDLL never lets go of the interpreter's lock, so that a fork finds it as the child needs it.
+libc = ctypes.PyDLL(None, use_errno=True)
+
+
+class Refused(OSError):
+    """Its text is for the pod's status as it stands."""
+
+
+def _flags(names: Iterable[str]) -> int:
+    return sum(_NAMESPACES[name] for name in names)
+
+
+def fork_sibling(*new: str) -> int:
+    """Fork a child of our own parent, in these new namespaces."""
+    return check(
+        libc.syscall(SYS_CLONE[os.uname().machine], _CLONE_PARENT | _flags(new), 0, 0, 0, 0)
+    )
+
+
+def unshare(*names: str) -> None:
+    """Take new namespaces."""
+    check(libc.unshare(_flags(names)))
+
+
+def join(descriptor: int, names: Iterable[str]) -> None:
+    """Enter namespaces of a process, or one that was opened."""
+    check(libc.setns(descriptor, _flags(names)), "its namespaces")
+
+
+def appear_as(uid: int, gid: int) -> None:
+    """Take a user namespace in which we have these numbers, and nobody else has any."""
+    ours = os.geteuid(), os.getegid()
+    unshare("user")
+    write("/proc/self/setgroups", "deny")
+    write("/proc/self/uid_map", f"{uid} {ours[0]} 1")
+    write("/proc/self/gid_map", f"{gid} {ours[1]} 1")
+
+
+def clone_tree(path: str, read_only: bool = False, follows: bool = True) -> int:
+    """Clone a mount with all that is mounted below; it is nowhere until it is moved."""
+    flags = _OPEN_TREE_CLONE | _AT_RECURSIVE | os.O_CLOEXEC
+    tree = check(libc.syscall(_SYS_OPEN_TREE, _AT_FDCWD, path.encode(), flags), path)
+    wanted = (ctypes.c_uint64 * 4)(MS_RDONLY * read_only, 0, 0 if follows else _MS_PRIVATE, 0)
+    flags = _AT_EMPTY_PATH | _AT_RECURSIVE
+    check(libc.syscall(_SYS_MOUNT_SETATTR, tree, b"", flags, wanted, 32), path)
+    return tree
+
+
+def move_tree(tree: int, path: str) -> None:
+    """Mount it there, and close it."""
+    flags = _FROM_DESCRIPTOR | _TO_FOLLOWED
+    check(libc.syscall(_SYS_MOVE_MOUNT, tree, b"", _AT_FDCWD, path.encode(), flags), path)
+    os.close(tree)
+
+
+def seal(path: str) -> None:
+    """Make one mount read-only, and none of those below it."""
+    wanted = (ctypes.c_uint64 * 4)(MS_RDONLY, 0, 0, 0)
+    check(libc.syscall(_SYS_MOUNT_SETATTR, _AT_FDCWD, path.encode(), 0, wanted, 32), path)
+
+
+def mount(source: str, target: str, kind: str, flags: int, data: str = "") -> None:
+    """As mount(2)."""
+    texts = source.encode(), target.encode(), kind.encode()
+    check(libc.mount(*texts, ctypes.c_ulong(flags), data.encode()), target)
+
+
+def unmount(path: str) -> None:
+    """Take it away as soon as nobody uses it."""
+    check(libc.umount2(path.encode(), _MNT_DETACH), path)
+
+
+def write(path: str, text: str) -> None:
+    """Tell a file of the kernel's."""
+    with open(path, "wb", buffering=0) as file:
+        file.write(text.encode())
+
+
+def check(result: int, about: str = "") -> int:
+    """Return what a call gave, unless it failed."""
+    if result < 0:
+        number = ctypes.get_errno()
+        raise OSError(number, os.strerror(number), *([about] if about else []))
+    return result

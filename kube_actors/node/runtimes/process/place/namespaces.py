@@ -1,0 +1,114 @@
+"""The namespaces of one pod, each held by a process that waits for the end of a pipe from here.
+
+That is the first process of a container, too, as with ``docker run --init``: the program takes
+signals as anywhere else, and when the pipe ends, however that comes, the kernel kills all in there.
+"""
+
+import os
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+from kube_actors.node.runtimes.process.group import ProcessGroup, Stdin
+from kube_actors.node.runtimes.process.place.launching import Joined, Launcher
+from kube_actors.node.runtimes.protocol import ContainerConfig, MemoryVolume, Mount, SandboxConfig
+
+_HOLDER = {"argv": ["cat"], "env": {"PATH": os.defpath}, "directory": "/"}
+_SHARED_BYTES = 64 << 20
+# As containerd has them.
+_NET_DEFAULTS = (("net.ipv4.ip_unprivileged_port_start", "0"),)
+
+
+class PodNamespaces:
+    """``network`` is the path of its network namespace, "" for the machine's.
+
+    The runtime takes holders out of ``unwatched``, and reaps them.
+    """
+
+    def __init__(self, launcher: Launcher, config: SandboxConfig, network: str) -> None:
+        self.launcher, self._config, self._network = launcher, config, network
+        self.has_pids = "pid" in launcher.can and "pid" not in config.of_node
+        self._ipc = ("ipc",) * ("ipc" not in config.of_node)
+        self._shared = (*self._ipc, *("net",) * bool(network))
+        self._holders: dict[str, ProcessGroup] = {}
+        self.unwatched: list[ProcessGroup] = []
+        assert config.directory is not None
+        self.hostname = config.hostname or config.name
+        shm = MemoryVolume(config.directory / "shm", _SHARED_BYTES)
+        self._memory = (*config.memory, shm)
+        self._remembered = 0
+        self.shared_memory = Mount("/dev/shm", shm.place if self._ipc else Path("/dev/shm"))
+
+    def _remember(self) -> None:
+        """A launcher that was killed takes what was in memory from containers that start later."""
+        group = self._config.fs_group if "users" in self.launcher.can else None
+        for volume in self._memory:
+            volume.place.mkdir(parents=True, exist_ok=True)
+            options = "mode=0777" if group is None else f"mode=2777,gid={group}"
+            options += f",size={volume.bytes_max}" if volume.bytes_max else ""
+            self.launcher.ask({"memory": (str(volume.place), options)})
+        self._remembered = self.launcher.lives
+
+    def forget(self) -> None:
+        """Give back what the pod has in memory."""
+        for volume in self._memory:
+            with suppress(OSError):
+                self.launcher.ask({"forget": str(volume.place)})
+
+    @property
+    def alive(self) -> bool:
+        """Whether a holder is not reaped yet; one ends after all others in its namespace."""
+        return any(each.pidfd >= 0 for each in self._holders.values())
+
+    def for_container(self, config: ContainerConfig) -> Joined:
+        """Return what a new run joins; it is made if it is not there. Raises as a start does."""
+        if self._remembered != self.launcher.lives:
+            self._remember()
+        pod = self._living("") or self._hold("", self._pod_order())
+        first = pod
+        if self.has_pids and not self._config.shares_processes:
+            runs = [name for name in self._holders if name.startswith(f"{config.target}/")]
+            target = self._living(runs[-1]) if runs else None
+            first = target or self._hold(_run(config), {"new": ("pid",)})
+        return (pod, self._shared), (first, ("pid",) * self.has_pids)
+
+    def is_alone(self, config: ContainerConfig) -> bool:
+        """Say whether a container is to see no processes but its own."""
+        return not (self._config.shares_processes or config.target)
+
+    def beside(self, running: ProcessGroup) -> Joined:
+        """Return what a program joins that is to run beside a container's own."""
+        return ((running, ("mnt", "uts", *self._shared, *("pid",) * self.has_pids)),)
+
+    def end(self, config: ContainerConfig | None = None) -> None:
+        """Kill whatever is left of a run, or of the whole pod."""
+        for name, holder in list(self._holders.items()):
+            if config is None or name == _run(config):
+                holder.kill()
+
+    def _pod_order(self) -> dict[str, Any]:
+        config = self._config
+        own_net = bool(self._network) and "net" not in config.of_node
+        sysctls = (*_NET_DEFAULTS, *config.sysctls)
+        return {
+            "new": (*self._ipc, *("pid",) * (self.has_pids and config.shares_processes)),
+            # Never those of the machine.
+            "sysctls": [e for e in sysctls if (own_net if e[0].startswith("net.") else self._ipc)],
+            **({"network": self._network} if self._network else {}),
+        }
+
+    def _living(self, name: str) -> ProcessGroup | None:
+        holder = self._holders.get(name)
+        return holder if holder is not None and holder.pidfd >= 0 else None
+
+    def _hold(self, name: str, order: dict[str, Any]) -> ProcessGroup:
+        holder = self.launcher.start(_HOLDER | order, Stdin.PIPE)
+        for end in list(holder.outputs):
+            holder.close_output(end)
+        self._holders = {n: h for n, h in self._holders.items() if h.pidfd >= 0} | {name: holder}
+        self.unwatched.append(holder)
+        return holder
+
+
+def _run(config: ContainerConfig) -> str:
+    return f"{config.name}/{config.attempt}"

@@ -1,0 +1,55 @@
+"""All that is mounted into one run of a container, its termination log among it."""
+
+from collections.abc import Iterable
+from pathlib import Path
+
+from kube_actors.node.confinement import Escapes, parts_below, read_start
+from kube_actors.node.runtimes.protocol import ContainerConfig, Mount, RuntimeRefused
+
+MESSAGE_BYTES_MAX = 4096
+
+
+class Volumes:
+    """``mounts`` are by path, outer ones first; the pod's own cover ``defaults``.
+
+    ``message`` is made as the termination log. Raises RuntimeRefused, OSError.
+    """
+
+    def __init__(
+        self, config: ContainerConfig, message: Path, defaults: Iterable[Mount] = ()
+    ) -> None:
+        self._message = message
+        message.parent.mkdir(parents=True, exist_ok=True)
+        message.touch()
+        message.chmod(0o666)
+        log = Mount(config.termination_message_path, message)
+        found = {
+            clean(m.container_path): m for m in (log, *defaults, *config.managed, *config.mounts)
+        }
+        if "/" in found:
+            raise RuntimeRefused("CreateContainerError", "a volume cannot be mounted at /")
+        self.mounts = dict(sorted(found.items(), key=lambda item: item[0].count("/")))
+
+    @property
+    def order(self) -> list[tuple[str, str, str, bool, bool]]:
+        """The mounts as the launcher takes them."""
+        return [
+            (path, str(each.host_path), str(each.volume or ""), each.read_only, each.follows)
+            for path, each in self.mounts.items()
+        ]
+
+    def termination_message(self) -> str:
+        """Return the start of what the program wrote to its termination log."""
+        try:
+            found = read_start(self._message.parent, (self._message.name,), MESSAGE_BYTES_MAX)
+        except OSError:
+            return ""
+        return found.decode("utf-8", "replace")
+
+
+def clean(path: str) -> str:
+    """Return a container's path from its root. Raises RuntimeRefused."""
+    try:
+        return "/" + "/".join(parts_below(path))
+    except Escapes as error:
+        raise RuntimeRefused("CreateContainerError", str(error)) from None

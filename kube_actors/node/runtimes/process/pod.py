@@ -1,0 +1,139 @@
+"""One pod of the process runtime: its namespaces, its images, and which place a container gets."""
+
+import hashlib
+import os
+from collections.abc import Callable, Sequence
+from pathlib import Path
+
+from attrs import Factory, define, evolve
+
+from kube_actors.node.images import PYTHON, BadImage, Catalogue, Image, StoredImage
+from kube_actors.node.runtimes.process.cgroups import Cgroup
+from kube_actors.node.runtimes.process.container import ProcessContainer
+from kube_actors.node.runtimes.process.place import (
+    BundlePlace,
+    LinkedPlace,
+    MountedPlace,
+    Place,
+    PodNamespaces,
+)
+from kube_actors.node.runtimes.protocol import (
+    ContainerConfig,
+    ContainerState,
+    ContainerStatus,
+    ImageStatus,
+    Mount,
+    RuntimeRefused,
+    SandboxConfig,
+    SandboxStatus,
+)
+
+
+@define
+class ProcessPod:
+    """``oci`` is the program that runs its images, None if the machine's files stand in for them.
+
+    ``images`` are held until it is removed, so that nobody collects them; ``pulls`` have not
+    succeeded yet.
+    """
+
+    config: SandboxConfig
+    status: SandboxStatus
+    namespaces: PodNamespaces | None
+    oci: str | None
+    node_dir: Path
+    containers: list[ProcessContainer] = Factory(list)
+    images: list[tuple[str, StoredImage]] = Factory(list)
+    pulls: dict[str, ImageStatus] = Factory(dict)
+
+    @property
+    def alive(self) -> bool:
+        """Whether any process of it is not reaped yet."""
+        held = self.namespaces is not None and self.namespaces.alive
+        return held or any(each.group for each in self.containers)
+
+    def stored(self, name: str) -> StoredImage | None:
+        """Return what an image's name meant when it was last pulled."""
+        return dict(self.images).get(name)
+
+    def hold(self, name: str, image: StoredImage) -> None:
+        """Let a name mean this image from now on."""
+        if (known := self.stored(name)) and known.id == image.id:
+            image.close()
+        else:
+            self.images.append((name, image))
+
+    def create(
+        self,
+        config: ContainerConfig,
+        catalogue: Catalogue,
+        cgroups: Sequence[Path],
+        now: float,
+        clock: Callable[[], float],
+    ) -> ProcessContainer:
+        """Make a run's place on the disk; nothing runs yet. Raises RuntimeRefused."""
+        key = f"{self.config.directory}/{config.name}/{config.attempt}/{self.status.created_at}"
+        digest, stored = hashlib.sha256(key.encode()).hexdigest(), self.stored(config.image)
+        image = stored.program if stored else catalogue.find(config.image) or Image()
+        status = ContainerStatus(
+            f"{'oci' if stored else 'process'}://{digest}", config.pod_uid, config.name,
+            config.attempt, ContainerState.CREATED, config.image,
+            stored.id if stored else f"process://{config.image}", now, origin=config.origin,
+        )  # fmt: skip
+        try:
+            asked = config.security
+            if text := asked.refusal(stored.user(asked.user, 0)[0] if stored else os.geteuid()):
+                raise RuntimeRefused("CreateContainerConfigError", text)
+            place, cgroup = self._place(config, image, stored), Cgroup(cgroups, digest[:16])
+            made = ProcessContainer(
+                config, self.config, image, place, self._env(), status, cgroup, clock
+            )
+        except (OSError, BadImage) as error:
+            raise RuntimeRefused("CreateContainerError", str(error)) from error
+        self.containers.append(made)
+        return made
+
+    def kill(self) -> None:
+        """Kill all of it without grace; the ends are noted when they are reaped."""
+        for container in self.containers:
+            if container.group is not None:
+                container.group.kill()
+        if self.namespaces is not None:
+            self.namespaces.end()
+
+    def release(self) -> None:
+        """Let go of what it holds outside of its directory."""
+        for container in self.containers:
+            container.log.end()
+            container.cgroup.remove()
+        while self.images:
+            self.images.pop()[1].close()
+
+    def _place(self, config: ContainerConfig, image: Image, stored: StoredImage | None) -> Place:
+        assert self.config.directory is not None
+        own = self.config.directory / "containers" / config.name / str(config.attempt)
+        if self.namespaces is None:
+            config = evolve(config, mounts=(*_directories(image), *config.mounts))
+            return LinkedPlace(
+                own, config, config.working_dir or image.working_dir, self.config.namespace
+            )
+        if stored and self.oci:
+            return BundlePlace(self.namespaces, own, config, stored, self.oci)
+        config = evolve(config, managed=(*_directories(image), *config.managed))
+        return MountedPlace(self.namespaces, own, config, image, self.node_dir)
+
+    def _env(self) -> dict[str, str]:
+        return {
+            "PATH": f"{Path(PYTHON).parent}:{os.environ.get('PATH', os.defpath)}",
+            "HOSTNAME": self.config.hostname or self.config.name,
+            "KUBE_ACTORS_NODE_DIR": str(self.node_dir),
+            "KUBE_ACTORS_POD_DIR": str(self.config.directory),
+            "POD_IP": self.config.ip,
+            "POD_NAME": self.config.name,
+            "POD_NAMESPACE": self.config.namespace,
+            "NODE_NAME": self.config.node_name,
+        }
+
+
+def _directories(image: Image) -> list[Mount]:
+    return [Mount(path, Path(ours).absolute(), True) for path, ours in image.directories.items()]

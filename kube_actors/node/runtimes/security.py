@@ -1,0 +1,89 @@
+"""As whom a container runs, what it may do and how much it may use. Pure."""
+
+from attrs import frozen
+
+_NAMES = """
+CHOWN DAC_OVERRIDE DAC_READ_SEARCH FOWNER FSETID KILL SETGID SETUID SETPCAP LINUX_IMMUTABLE
+NET_BIND_SERVICE NET_BROADCAST NET_ADMIN NET_RAW IPC_LOCK IPC_OWNER SYS_MODULE SYS_RAWIO SYS_CHROOT
+SYS_PTRACE SYS_PACCT SYS_ADMIN SYS_BOOT SYS_NICE SYS_RESOURCE SYS_TIME SYS_TTY_CONFIG MKNOD LEASE
+AUDIT_WRITE AUDIT_CONTROL SETFCAP MAC_OVERRIDE MAC_ADMIN SYSLOG WAKE_ALARM BLOCK_SUSPEND AUDIT_READ
+PERFMON BPF CHECKPOINT_RESTORE
+"""
+CAPABILITIES = tuple(_NAMES.split())
+"""By their numbers in linux/capability.h."""
+# What container engines leave to root, but for making device nodes: those would open any disk.
+_USUAL = frozenset(CAPABILITIES[n] for n in (0, 1, 3, 4, 5, 6, 7, 8, 10, 13, 18, 29, 31))
+_CALLS = """
+acct add_key bpf clock_settime delete_module finit_module init_module io_uring_setup kexec_file_load
+kexec_load keyctl open_by_handle_at perf_event_open pivot_root reboot request_key settimeofday
+swapoff swapon userfaultfd
+"""
+_ADMIN_CALLS = (
+    "fsmount",
+    "fsopen",
+    "mount",
+    "move_mount",
+    "open_tree",
+    "setns",
+    "umount2",
+    "unshare",
+)
+MASKED_PATHS = ("/proc/acpi", "/proc/kcore", "/proc/keys", "/proc/timer_list", "/sys/firmware")
+READ_ONLY_PATHS = ("/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger")
+CPU_PERIOD_US = 100_000
+
+
+@frozen
+class Security:
+    """A container's ``securityContext`` over its pod's; None is the image's user or group.
+
+    ``seccomp`` asks for the runtime's default profile.
+    """
+
+    user: int | None = None
+    group: int | None = None
+    groups: tuple[int, ...] = ()
+    non_root: bool = False
+    add: tuple[str, ...] = ()
+    drop: tuple[str, ...] = ()
+    privileged: bool = False
+    no_new_privileges: bool = False
+    read_only_root: bool = False
+    seccomp: bool = False
+
+    @property
+    def capabilities(self) -> tuple[str, ...]:
+        """What it has as root: ALL is added and dropped first, then single ones."""
+        first = () if "ALL" in self.drop else CAPABILITIES if "ALL" in self.add else _USUAL
+        held = {*first, *self.add}.difference(self.drop)
+        return tuple(name for name in CAPABILITIES if self.privileged or name in held)
+
+    @property
+    def denied_calls(self) -> tuple[str, ...]:
+        """The system calls that fail with EPERM."""
+        if not self.seccomp or self.privileged:
+            return ()
+        return (*_CALLS.split(), *(() if "SYS_ADMIN" in self.capabilities else _ADMIN_CALLS))
+
+    def refusal(self, image_user: int) -> str:
+        """Say why it must not run; "" if it may."""
+        if unknown := sorted({*self.add, *self.drop} - {"ALL", *CAPABILITIES}):
+            return f"there is no capability {unknown[0]}: see capabilities(7)"
+        if self.non_root and self.user == 0:
+            return "container's runAsUser breaks non-root policy"
+        if self.non_root and self.user is None and image_user == 0:
+            return "container has runAsNonRoot and image will run as root"
+        return ""
+
+
+@frozen
+class Limits:
+    """Millicores and bytes; 0 is no limit."""
+
+    cpu_m: int = 0
+    memory_bytes: int = 0
+
+    @property
+    def quota_us(self) -> int:
+        """Processor time in each ``CPU_PERIOD_US``; the kernel takes no less than a millisecond."""
+        return self.cpu_m and max(self.cpu_m * CPU_PERIOD_US // 1000, 1000)

@@ -1,0 +1,88 @@
+"""The way from this machine to Services: an address for each of type LoadBalancer, and node ports.
+
+The pool is the cluster's block of loopback addresses, and nothing has to be allocated: the way to
+240.N.x.y is 127.N.x.y. Where Services have loopback addresses anyway, these are the way.
+"""
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from functools import partial
+from typing import Any
+
+import anyio
+
+from kube_actors.actor import Actor, ActorError, Address
+from kube_actors.api import Object, StatusError
+from kube_actors.client import Client, EventRecorder, Informer
+from kube_actors.proxy.frontends import Frontends, tell_refused
+from kube_actors.proxy.limits import Limits
+from kube_actors.proxy.routing import Frontend, Route
+
+_USER = "system:serviceaccount:kube-system:service-controller"
+_AGAIN_S = 5.0
+
+
+def on_loopback(address: str) -> str:
+    """Return where this machine's programs find an address of the cluster."""
+    return f"127.{address.partition('.')[2]}"
+
+
+def _exposed(service: Object) -> Object:
+    return service if service["spec"].get("type") in ("LoadBalancer", "NodePort") else {}
+
+
+def _is_ours(service: Object) -> bool:
+    return service["spec"]["type"] == "LoadBalancer" and "loadBalancerClass" not in service["spec"]
+
+
+def _routes(service: Object, nodes: Sequence[str]) -> Iterator[tuple[Frontend, Route]]:
+    spec, name = service["spec"], "{namespace}/{name}".format_map(service["metadata"])
+    for port in spec.get("ports") or ():
+        ways = [(node, port["nodePort"]) for node in nodes if port.get("nodePort")]
+        fronts: dict[Any, Any] = {way: (way,) for way in ways}
+        if _is_ours(service):
+            # By the node ports, as a cloud's: a node that must not take it refuses, and is passed.
+            own = (spec["clusterIP"], port["port"])
+            fronts[own] = tuple(ways) if ways and port["protocol"] == "TCP" else (own,)
+        for (address, number), backends in fronts.items() if port["protocol"] != "SCTP" else ():
+            yield (
+                Frontend(on_loopback(address), number, port["protocol"]),
+                Route(name, "", backends),
+            )
+
+
+async def run_load_balancer(
+    actor: Actor, apiservers: Sequence[Address], nodes: Sequence[str]
+) -> None:
+    """Never returns; ``nodes`` are the addresses of those that are not on loopback."""
+    client = Client(actor, apiservers, user=_USER, groups=("system:authenticated",))
+    services, news = Informer(client, "services", project=_exposed), anyio.Event()
+    services.subscribe(lambda old, new: news.set() if old or new else None)
+    events = EventRecorder(client, "service-controller", actor.clock)
+    async with anyio.create_task_group() as tasks:
+        tasks.start_soon(services.run)
+        tasks.start_soon(events.run)
+        refused = partial(tell_refused, events)
+        frontends = Frontends(tasks, actor.random, actor.clock.monotonic, refused, Limits())
+        while True:
+            with anyio.move_on_after(_AGAIN_S):
+                await news.wait()
+            news, exposed = anyio.Event(), list(filter(None, services.values()))
+            frontends.apply(dict(way for each in exposed if nodes for way in _routes(each, nodes)))
+            frontends.retry_failed()
+            for each in filter(_is_ours, exposed):
+                await _announce(client, events, each)
+
+
+async def _announce(client: Client, events: EventRecorder, service: Object) -> None:
+    spec, status = service["spec"], service.get("status") or {}
+    if not (status.get("loadBalancer") or {}).get("ingress"):
+        ingress = {"ingress": [{"ip": on_loopback(spec["clusterIP"]), "ipMode": "Proxy"}]}
+        for field in filter(spec.get, ("loadBalancerIP", "loadBalancerSourceRanges")):
+            text = f"{field} is not followed: the address is for all programs of this machine"
+            about = {key: service["metadata"][key] for key in ("namespace", "name", "uid")}
+            events.record(
+                about | {"apiVersion": "v1", "kind": "Service"}, "Warning", "NotEnforced", text
+            )
+        with suppress(StatusError, ActorError):
+            await client.update_status({**service, "status": {**status, "loadBalancer": ingress}})

@@ -1,0 +1,36 @@
+"""Keeps a node's nftables equal to its routes: one transaction a sync, of what has changed."""
+
+from itertools import chain
+
+from kube_actors.actor.loop import run_aside
+from kube_actors.network import NodeNetwork
+from kube_actors.proxy import rules
+
+
+class Nftables:
+    """Owned by one proxy; the first sync replaces what one before it has left."""
+
+    def __init__(self, network: NodeNetwork) -> None:
+        self._network = network
+        self._routes: rules.Routes | None = None
+
+    async def apply(self, routes: rules.Routes) -> None:
+        """Raises OSError, and then nothing has changed."""
+        old = self._routes or {}
+        frontends = rules.changed(old, routes)
+
+        def script() -> list[str]:
+            first = rules.empty(self._network.pod_cidr) if self._routes is None else []
+            changes = (rules.change(each, old.get(each), routes.get(each)) for each in frontends)
+            return [*first, *chain(*changes)]
+
+        if frontends or self._routes is None:
+            await self._network.nft(await run_aside(script))
+        self._routes = routes
+        # Datagrams have no end at which a client would find the new way.
+        for each in frontends:
+            kept = set(routes[each].backends) if each in routes else set()
+            if each.protocol == "UDP" and (
+                each not in old or not kept.issuperset(old[each].backends)
+            ):
+                await self._network.forget_flows(f"-p udp -d {each.address} --dport {each.port}")

@@ -1,0 +1,6 @@
+"""NetworkPolicy, by each node's nftables. ``rules`` is pure; one actor serves all nodes."""
+
+from kube_actors.proxy.policies.actor import USER, run_network_policies
+from kube_actors.proxy.policies.rules import Peer
+
+__all__ = ["USER", "Peer", "run_network_policies"]

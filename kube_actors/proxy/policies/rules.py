@@ -1,0 +1,122 @@
+"""What a node lets through to and from its pods, after Services have been resolved. Pure.
+
+A pod that a policy selects is isolated in that direction, and all rules of all such policies add
+up. Answers pass, and so does all between a pod and its own node. See the documentation, "Network
+Policies".
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from ipaddress import IPv4Address, IPv4Network
+from itertools import product
+
+from attrs import frozen
+
+from kube_actors.api import Object, containers_of
+from kube_actors.api.selectors import from_label_selector
+from kube_actors.network import table
+
+_SIDES = {"Egress": ("saddr", "daddr", "to"), "Ingress": ("daddr", "saddr", "from")}
+
+
+@frozen
+class Peer:
+    """A pod as policies see it; ``ports`` are name, protocol and number."""
+
+    address: IPv4Address | None
+    namespace: str
+    labels: Mapping[str, str]
+    ports: tuple[tuple[str, str, int], ...] = ()
+
+
+def peer_of(pod: Object) -> Peer:
+    """Keep what policies ask; one that has ended or is on its node's network has no address."""
+    spec, status, address = pod["spec"], pod.get("status") or {}, None
+    if not spec.get("hostNetwork") and status.get("phase") not in ("Succeeded", "Failed"):
+        with suppress(ValueError):
+            address = IPv4Address(status.get("podIP", ""))
+    ports = (port for each in containers_of(spec) for port in each.get("ports") or ())
+    named = tuple((p["name"], p["protocol"], p["containerPort"]) for p in ports if p.get("name"))
+    return Peer(address, pod["metadata"]["namespace"], pod["metadata"].get("labels") or {}, named)
+
+
+@frozen
+class Policies:
+    """``peers`` are those with an address, ``namespaces`` the labels of each."""
+
+    policies: Sequence[Object]
+    peers: Sequence[Peer]
+    namespaces: Mapping[str, Mapping[str, str]]
+
+    def rules(self, pod_cidr: str) -> list[str]:
+        """Return the transaction that gives a node its table."""
+        network = IPv4Network(pod_cidr)
+        here = [each for each in self.peers if each.address in network]
+        lines: list[str] = []
+        for side, (own, _, _) in _SIDES.items() if self.policies else ():
+            lines += (f"chain {side} {{", "type filter hook forward priority 0")
+            lines += ("ct state established,related accept", f"ip {own} != {pod_cidr} accept")
+            free = here
+            for policy in (each for each in self.policies if side in each["spec"]["policyTypes"]):
+                namespace, spec = policy["metadata"]["namespace"], policy["spec"]
+                chosen = self._chosen({"podSelector": spec.get("podSelector")}, namespace, here)
+                free = [each for each in free if each not in chosen]
+                for rule in spec.get(side.lower()) or ():
+                    lines += (
+                        f"{match} accept" for match in self._matches(side, rule, namespace, chosen)
+                    )
+            # A pod runs before the API has its address: until then it is taken to be isolated.
+            lines += (*(f"{match} accept" for match in _among(own, free)), "drop", "}")
+        return table("network-policy", lines)
+
+    def _chosen(self, said: Object, namespace: str, peers: Sequence[Peer]) -> list[Peer]:
+        names = {namespace}
+        if said.get("namespaceSelector") is not None:
+            fits = from_label_selector(said["namespaceSelector"]).matches
+            names = {name for name, labels in self.namespaces.items() if fits(labels)}
+        fits = from_label_selector(said.get("podSelector") or {}).matches
+        return [each for each in peers if each.namespace in names and fits(each.labels)]
+
+    def _matches(
+        self, side: str, rule: Object, namespace: str, chosen: Sequence[Peer]
+    ) -> Iterator[str]:
+        own, other, field = _SIDES[side]
+        whom = [] if rule.get(field) else [""]
+        for said in rule.get(field) or ():
+            if block := said.get("ipBlock"):
+                with suppress(ValueError):
+                    cidr, *but = (
+                        IPv4Network(e, strict=False)
+                        for e in (block["cidr"], *block.get("except", ()))
+                    )
+                    whom.append(f"ip {other} {cidr}" + "".join(f" ip {other} != {e}" for e in but))
+            else:
+                whom += _among(other, self._chosen(said, namespace, self.peers))
+        ports = (
+            [m for each in rule.get("ports") or () for m in self._port(each)]
+            if rule.get("ports")
+            else [""]
+        )
+        return map(" ".join, product(_among(own, chosen), whom, ports))
+
+    def _port(self, said: Object) -> list[str]:
+        protocol, port = said.get("protocol", "TCP"), said.get("port")
+        match = f"meta l4proto {protocol.lower()}"
+        if isinstance(port, str):
+            meant = {
+                f"{p.address} . {e[2]}"
+                for p in self.peers
+                for e in p.ports
+                if e[:2] == (port, protocol)
+            }
+            return (
+                [f"{match} ip daddr . th dport {{ {', '.join(sorted(meant))} }}"] if meant else []
+            )
+        return [
+            f"{match} th dport >= {port} th dport <= {said.get('endPort', port)}" if port else match
+        ]
+
+
+def _among(field: str, peers: Sequence[Peer]) -> list[str]:
+    addresses = ", ".join(sorted({str(each.address) for each in peers}))
+    return [f"ip {field} {{ {addresses} }}"] if peers else []

@@ -1,0 +1,75 @@
+"""A node's routes as the API has them: only those of a Service that has changed are made anew."""
+
+from typing import Any
+
+import anyio
+from anyio.abc import TaskGroup
+
+from kube_actors.api import Object
+from kube_actors.client import Client, Informer
+from kube_actors.proxy.routing import Frontend, Route, make_routes, project_service, project_slice
+
+SETTLE_S = 0.005
+OURS = "!service.kubernetes.io/service-proxy-name,!service.kubernetes.io/headless"
+"""What kube-proxy selects: Services that no other proxy serves."""
+
+
+def _zone(node: Object) -> tuple[str, str]:
+    labels = node["metadata"].get("labels") or {}
+    return node["metadata"]["name"], labels.get("topology.kubernetes.io/zone", "")
+
+
+class RoutingTable:
+    """``start`` it, then take ``routes`` and wait until it has ``changed``, again and again."""
+
+    def __init__(self, client: Client, node: str, node_address: str) -> None:
+        self._node, self._address = node, node_address
+        self._services = Informer(client, "services", project=project_service, label_selector=OURS)
+        self._slices = Informer(
+            client,
+            "endpointslices",
+            project=project_slice,
+            label_selector=OURS,
+            indexes={"service": lambda s: (f"{s.namespace}/{s.service}",)},
+        )
+        self._nodes = Informer(client, "nodes", project=_zone)
+        self._made: dict[tuple[str, str], dict[Frontend, Route]] = {}
+        self._news = anyio.Event()
+
+    async def start(self, tasks: TaskGroup, *, zones: bool) -> None:
+        """Watch, and wait until all is known; zones matter where nodes have their own traffic."""
+        views: list[Informer[Any]] = [self._services, self._slices]
+        views += [self._nodes] * zones
+        for view in views:
+            view.subscribe(self._heard)
+            tasks.start_soon(view.run)
+        for view in views:
+            await view.wait_synced()
+
+    async def changed(self) -> None:
+        """Wait for news since ``routes``; a rollout brings them in bursts, and one table serves."""
+        await self._news.wait()
+        await anyio.sleep(SETTLE_S)
+
+    def routes(self) -> dict[Frontend, Route]:
+        """Return all; the first Service by name wins a disputed frontend."""
+        self._news, zones = anyio.Event(), dict(self._nodes.values())
+        zone = {name for name, each in zones.items() if each and each == zones.get(self._node)}
+        for service in self._services.values():
+            if (key := (service.namespace, service.name)) not in self._made:
+                slices = {key: self._slices.indexed("service", "/".join(key))}
+                self._made[key] = make_routes(
+                    (service,), slices, node=self._node, node_address=self._address, zone=zone
+                )
+        routes: dict[Frontend, Route] = {}
+        for key in sorted(self._made, reverse=True):
+            routes.update(self._made[key])
+        return routes
+
+    def _heard(self, old: Any, new: Any) -> None:
+        for each in filter(None, (old, new) if old != new else ()):
+            if isinstance(each, tuple):
+                self._made.clear()
+            else:
+                self._made.pop((each.namespace, getattr(each, "service", each.name)), None)
+            self._news.set()

@@ -1,0 +1,72 @@
+"""Images made on the spot."""
+
+import gzip
+import hashlib
+import io
+import shutil
+import subprocess
+import tarfile
+from pathlib import Path
+from typing import Any
+
+import orjson
+
+from kube_actors.node.images import ARCHITECTURE
+
+BUSYBOX = shutil.which("busybox")
+OCI = "application/vnd.oci.image"
+
+
+def tar(*entries: tuple[str, bytes | str | dict[str, Any]]) -> bytes:
+    """Bytes are a file, a text is a link's target, a dict the header's fields."""
+    with tarfile.open(fileobj=(out := io.BytesIO()), mode="w") as archive:
+        for name, what in entries:
+            member, data = tarfile.TarInfo(name), what if isinstance(what, bytes) else b""
+            fields = {"type": tarfile.SYMTYPE, "linkname": what} if isinstance(what, str) else what
+            member.mode, member.size = 0o755, len(data)
+            for field, value in fields.items() if isinstance(fields, dict) else ():
+                setattr(member, field, value)
+            archive.addfile(member, io.BytesIO(data))
+    return out.getvalue()
+
+
+def digest(data: bytes) -> str:
+    return f"sha256:{hashlib.sha256(data).hexdigest()}"
+
+
+def layout(name: str, *layers: bytes, **config: Any) -> dict[str, bytes]:
+    """Return the files of an OCI layout: configuration, layers, manifest, index."""
+    files: dict[str, bytes] = {}
+
+    def blob(kind: str, data: Any) -> dict[str, Any]:
+        data = data if isinstance(data, bytes) else orjson.dumps(data)
+        files["blobs/" + digest(data).replace(":", "/")] = data
+        return {"mediaType": f"{OCI}.{kind}", "digest": digest(data), "size": len(data)}
+
+    machine = {"os": "linux", "architecture": ARCHITECTURE}
+    root = {"type": "layers", "diff_ids": list(map(digest, layers))}
+    manifest = {
+        "schemaVersion": 2,
+        "config": blob("config.v1+json", machine | {"config": config, "rootfs": root}),
+        "layers": [blob("layer.v1.tar+gzip", gzip.compress(each, 1, mtime=0)) for each in layers],
+    }
+    entry = blob("manifest.v1+json", manifest) | {"annotations": {"io.containerd.image.name": name}}
+    files["index.json"] = orjson.dumps(
+        {"schemaVersion": 2, "manifests": [entry | {"platform": machine}]}
+    )
+    return files | {"oci-layout": b'{"imageLayoutVersion": "1.0.0"}'}
+
+
+def saved(path: Path, files: dict[str, bytes]) -> Path:
+    path.write_bytes(tar(*files.items()))
+    return path
+
+
+def busybox() -> bytes:
+    applets = subprocess.check_output(["busybox", "--list"], text=True).split()
+    return tar(
+        ("bin/busybox", Path(str(BUSYBOX)).read_bytes()),
+        *((f"bin/{each}", "/bin/busybox") for each in applets if each != "busybox"),
+        ("etc/passwd", b"root:x:0:0::/:/bin/sh\nann:x:7:8::/:/bin/sh\n"),
+        ("tmp", {"type": tarfile.DIRTYPE, "mode": 0o1777}),
+    )

@@ -1,0 +1,94 @@
+"""Clusters of each runtime and network that the machine allows; others are skipped, with why."""
+
+import subprocess
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+
+import pytest
+
+from kube_actors import InvalidConfig, NodeSpec, Timings
+from kube_actors.node.images import ImageStore, load
+from kube_actors.testing import BlockingCluster
+from tests.node.real.archives import BUSYBOX, busybox, layout, saved
+from tests.node.real.site import IMAGE, Site
+from tests.node.runtimes.namespaces import namespaces_refused
+
+CONTAINERD = """
+version = 2
+root = "{0}/root"
+[plugins."io.containerd.internal.v1.opt"]
+path = "{0}/opt"
+[plugins."io.containerd.grpc.v1.cri"]
+sandbox_image = "{1}"
+restrict_oom_score_adj = true
+disable_apparmor = true
+cni = {{bin_dir = "/usr/lib/cni", conf_dir = "{0}"}}
+"""
+CNI = """{"cniVersion": "0.4.0", "name": "pods", "plugins": [{"type": "bridge", "isGateway": true,
+"ipam": {"type": "host-local", "subnet": "10.88.0.0/16", "dataDir": "/run/cni"}}]}"""
+
+
+@pytest.fixture(scope="module")
+def mode() -> str:
+    return "process namespaces"
+
+
+@pytest.fixture(scope="module")
+def real_cluster(mode: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[BlockingCluster]:
+    if refused := namespaces_refused() or (not BUSYBOX and "there is no busybox"):
+        pytest.skip(refused)
+    (runtime, network), directory = mode.split(), tmp_path_factory.mktemp("real")
+    own = {"Entrypoint": ["sh", "-c"], "Cmd": ["echo $(id -u):$(id -g) $A $PWD"], "Env": ["A=b"]}
+    archives = [
+        saved(directory / "box", layout(IMAGE, busybox(), Cmd=["sleep", "9999"])),
+        saved(
+            directory / "own", layout(f"{IMAGE}-own", busybox(), User="ann", WorkingDir="/w", **own)
+        ),
+    ]
+    with ExitStack() as stack:
+        stack.enter_context(pytest.MonkeyPatch.context()).setenv(
+            "KUBE_ACTORS_IMAGES", f"{directory}/images"
+        )
+        if runtime == "cri":
+            stack.enter_context(containerd(directory, archives))
+        for each in archives:
+            load(ImageStore(), each)
+        try:
+            nodes = [
+                NodeSpec(runtime, labels={"topology.kubernetes.io/zone": zone}) for zone in "aab"
+            ]
+            timings = Timings(restart_backoff_s=0.2, node_grace_s=600)
+            cluster = stack.enter_context(
+                BlockingCluster(1, nodes, pod_network=network, timings=timings)
+            )
+        except InvalidConfig as lacking:
+            pytest.skip(str(lacking))
+        yield cluster
+
+
+@pytest.fixture
+def site(real_cluster: BlockingCluster, mode: str) -> Iterator[Site]:
+    yield (site := Site(real_cluster, mode))
+    real_cluster.chaos("heal")
+    for kind in ("pods", "networkpolicies"):
+        real_cluster.run(site.client.delete_collection, kind, site.namespace, grace_period_s=0)
+
+
+@contextmanager
+def containerd(directory: Path, archives: list[Path]) -> Iterator[None]:
+    """It builds bridges and mounts: ``test_contract`` has made namespaces for that."""
+    assert not Path("/run/containerd").exists(), "this is not for a machine's own containerd"
+    (directory / "config").write_text(CONTAINERD.format(directory, IMAGE))
+    (directory / "pods.conflist").write_text(CNI)
+    with subprocess.Popen(["containerd", "-l", "error", "-c", directory / "config"]) as daemon:
+        try:
+            for each in archives:
+                subprocess.run(
+                    ["ctr", "--connect-timeout=120s", "-n", "k8s.io", "images", "import", each],
+                    check=True,
+                )
+            yield
+            assert not subprocess.check_output(["ctr", "-n", "k8s.io", "containers", "ls", "-q"])
+        finally:
+            daemon.terminate()

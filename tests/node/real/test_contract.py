@@ -1,0 +1,183 @@
+"""What a pod may count on, whatever runs it: processes, runc, crun, containerd; root or not."""
+
+import os
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.node.real.site import IMAGE, Site, box
+
+CHOSEN = os.environ.get("KUBE_ACTORS_TEST_MODE")
+MODES = (
+    [CHOSEN]
+    if CHOSEN
+    else ["process loopback", "process namespaces", "runc namespaces", "crun loopback"]
+)
+VOLUME = "volumeMounts: [{name: v, mountPath: /v}]"
+STATUS = "grep -E '^({})' /proc/self/status | cut -f2"
+
+
+@pytest.fixture(scope="module", params=MODES)
+def mode(request: pytest.FixtureRequest) -> str:
+    return str(request.param)
+
+
+def test_it_has_its_name_its_files_and_its_last_words(site: Site) -> None:
+    site.make("ConfigMap", "m", "data: {k: text}")
+    script = (
+        "hostname; cat /v/k; touch /v/x 2>&- || echo ' ro'; echo bye >/dev/termination-log; exit 3"
+    )
+    site.pod("a", script, VOLUME, "volumes: [{name: v, configMap: {name: m}}]")
+    ended = site.ended("a")
+    assert (site.log("a"), ended["exitCode"], ended["message"]) == ("a text ro", 3, "bye\n")
+
+
+@pytest.mark.parametrize("shared", [False, True])
+def test_containers_of_a_pod_share_memory_and_processes_if_they_say_so(
+    site: Site, shared: bool
+) -> None:
+    other = box("d", "echo x > /dev/shm/x; exec sleep 777")
+    site.running("a", "exec sleep 999", "", f"shareProcessNamespace: {shared}", other)
+    site.comes(lambda: site.exec("a", "cat /dev/shm/x"), "x")
+    seen = site.exec("a", "ps")
+    assert ("777" in seen, "python" in seen) == (shared, False)
+    ipc = {site.exec("a", "readlink /proc/self/ns/ipc", each) for each in "cd"}
+    assert len(ipc - {os.readlink("/proc/self/ns/ipc")}) == len(ipc) == 1
+
+
+def test_it_gives_up_what_it_says_and_so_does_a_command_in_it(site: Site) -> None:
+    context = """securityContext: {runAsUser: 0, readOnlyRootFilesystem: true,
+        allowPrivilegeEscalation: false, seccompProfile: {type: RuntimeDefault},
+        capabilities: {drop: [ALL], add: [KILL]}}"""
+    script = STATUS.format("CapEff|NoNewPrivs|Seccomp:") + "; touch /x 2>&- || echo ro"
+    site.running("a", f"{script}; exec sleep 999", context)
+    assert site.exec("a", f"{script}; unshare -U echo free 2>&-") == "0000000000000020 1 2 ro"
+    site.comes(lambda: site.log("a"), "0000000000000020 1 2 ro")
+    assert site.says(STATUS.format("NoNewPrivs") + "; touch /x && echo rw") == "0 rw"
+
+
+def test_it_is_whom_it_says(site: Site) -> None:
+    if not site.mode.startswith("process"):
+        site.needs_root()
+    context = "securityContext: {runAsUser: 1234, runAsGroup: 56, runAsNonRoot: true}"
+    script = "id -u; id -g; touch /v/x /tmp/x; wc -c /var/run/secrets/*/*/namespace > /dev/null"
+    assert (
+        site.says(script, f"{context}, {VOLUME}", "volumes: [{name: v, emptyDir: {}}]") == "1234 56"
+    )
+
+
+def test_its_volumes_belong_to_its_group(site: Site) -> None:
+    site.needs_root()
+    site.make("Secret", "s", "stringData: {k: text}")
+    spec = """securityContext: {runAsUser: 5, runAsGroup: 6, fsGroup: 7, supplementalGroups: [8]},
+        volumes: [{name: v, secret: {secretName: s, defaultMode: 0400}}]"""
+    assert site.says("id -G; stat -Lc '%a %g' /v/k; cat /v/k", VOLUME, spec) == "6 7 8 440 7 text"
+
+
+def test_root_is_refused_where_it_says_so_and_what_it_does_not_get_is_said(site: Site) -> None:
+    site.pod(
+        "a",
+        "true",
+        "securityContext: {runAsUser: 0, runAsNonRoot: true, seLinuxOptions: {user: u}}",
+    )
+    site.comes(
+        lambda: site.events("Failed"), ["Error: container's runAsUser breaks non-root policy"]
+    )
+    assert site.events("NotEnforced") == ["this node does not enforce seLinuxOptions"]
+
+
+def test_it_is_killed_above_its_memory_unless_it_is_given_more(site: Site) -> None:
+    site.needs_root()
+    limit, greedy = (
+        "resources: {limits: {memory: 64Mi}}",
+        "dd if=/dev/zero of=/dev/null bs=100M count=1",
+    )
+    site.pod("a", f"exec {greedy}", limit)
+    ended = site.ended("a")
+    if site.events("NotEnforced"):
+        pytest.skip("this machine gives no cgroups")
+    # containerd 1.6 may hear of the end before it hears of the reason.
+    assert (ended["exitCode"], ended["reason"] == "OOMKilled" or "cri" in site.mode) == (137, True)
+    site.running("b", "exec sleep 999", limit)
+    more = "spec: {containers: [{name: c, resources: {limits: {memory: 256Mi}}}]}"
+    site.patch("pods", "b", more, type="strategic", subresource="resize")
+    site.wait("pod/b", "jsonpath={.status.containerStatuses[0].resources.limits.memory}=256Mi")
+    assert site.exec("b", f"{greedy} 2>/dev/null && echo lives") == "lives"
+
+
+def test_it_is_probed_talked_to_and_asked_to_end(site: Site, tmp_path: Path) -> None:
+    probe = "readinessProbe: {exec: {command: [cat, /tmp/x]}, periodSeconds: 1, timeoutSeconds: 60}"
+    script = "trap 'exit 7' TERM; touch /tmp/x; sleep 999 & wait"
+    site.running("a", script, probe, "terminationGracePeriodSeconds: 100")
+    command = ["sh", "-c", "read x; echo $x >&2; exit 4"]
+    done = site.cluster.run(site.client.exec, site.namespace, "a", command, stdin=b"hello\n")
+    assert (done.returncode, done.stdout, done.stderr) == (4, b"", b"hello\n")
+    config = site.cluster.write_kubeconfig(tmp_path / "config")
+    kubectl = [
+        Path(sys.executable).with_name("kubectl"),
+        "--kubeconfig",
+        config,
+        "--cache-dir",
+        tmp_path,
+    ]
+    ours, its = os.openpty()
+    with open(ours), open(its):
+        asked = ("-n", site.namespace, "exec", "-it", "a", "--", "sh", "-c", "test -t 0 && exit 5")
+        assert subprocess.call([*kubectl, *asked], stdin=its, stdout=its) == 5, os.read(ours, 999)
+    site.patch("pods", "a", "metadata: {finalizers: [a.b/c]}")
+    site.cluster.delete("pods", "a", site.namespace)
+    assert site.ended("a")["exitCode"] == 7
+
+
+def test_an_image_brings_its_program_user_directory_and_environment(site: Site) -> None:
+    site.needs_root()
+    spec = ""
+    if site.mode.startswith("process"):
+        if not shutil.which("runc"):
+            pytest.skip("there is no runc")
+        site.make("RuntimeClass", "real", "handler: runc")
+        spec = "runtimeClassName: real"
+    assert site.says("", f"image: '{IMAGE}-own', command: null", spec) == "7:8 b /w"
+    site.pod("a", "", "image: '127.0.0.1:1/none:1'", spec)
+    site.wait("pod/a", lambda pod: "onnection refused" in str(pod["status"]))
+
+
+def test_a_service_leads_to_it_from_this_machine(site: Site) -> None:
+    script = "echo hello > /tmp/index.html; exec httpd -f -p $POD_IP:8080 -h /tmp"
+    site.running("a", script, "readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 1}")
+    site.make(
+        "Service", "s", "spec: {type: LoadBalancer, selector: {app: a}, ports: [{port: 8080}]}"
+    )
+    service = site.wait("service/s", "jsonpath={.status.loadBalancer.ingress}")
+    address = service["status"]["loadBalancer"]["ingress"][0]["ip"]
+    site.comes(lambda: subprocess.getoutput(f"busybox wget -Y off -qO- {address}:8080"), "hello")
+
+
+APART = "unshare --net --pid --fork --kill-child --mount-proc sh -c"
+FURNISHED = 'ip link set lo up; for d in /run /var/lib; do mount -t tmpfs x $d; done; "$@"; exit $?'
+NOBODY = ("unshare", "--map-user=1000", "--map-group=1000")
+
+
+@pytest.mark.skipif(os.geteuid() != 0 or bool(CHOSEN), reason="root tries these, once")
+@pytest.mark.parametrize("chosen", ["cri loopback", "process loopback", "runc namespaces"])
+def test_all_this_with_containerd_and_without_root(chosen: str, tmp_path: Path) -> None:
+    around = (*APART.split(), FURNISHED, "sh") if "cri" in chosen else NOBODY
+    probe = ("sh", "-c", "containerd -v && ls /usr/lib/cni" if "cri" in chosen else "runc -v")
+    if (tried := subprocess.run([*around, *probe], capture_output=True, check=False)).returncode:
+        pytest.skip(tried.stderr.decode())
+    again = (
+        sys.executable,
+        "-m",
+        "pytest",
+        __file__,
+        "-q",
+        "-p",
+        "no:cacheprovider",
+        f"--basetemp={tmp_path}/t",
+    )
+    env = os.environ | {"KUBE_ACTORS_TEST_MODE": chosen}
+    done = subprocess.run([*around, *again], env=env, capture_output=True, text=True, check=False)
+    assert (done.returncode, " passed" in done.stdout) == (0, True), done.stdout + done.stderr

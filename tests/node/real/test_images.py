@@ -1,0 +1,163 @@
+"""Images from files and from a registry; and what hostile ones cannot do."""
+
+import gzip
+import tarfile
+import threading
+from collections.abc import Iterator
+from contextlib import closing
+from functools import partial
+from http.server import BaseHTTPRequestHandler, HTTPServer
+from pathlib import Path
+from typing import Any
+
+import orjson
+import pytest
+from click.testing import CliRunner
+
+from kube_actors.cli import main
+from kube_actors.node.images import BadImage, ImageStore, load, pull
+from kube_actors.node.images.layers import Allowance
+from tests.node.real.archives import digest, layout, saved, tar
+
+LAYER = tar(("a", b"1"))
+
+
+@pytest.fixture
+def store(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> ImageStore:
+    monkeypatch.setenv("KUBE_ACTORS_IMAGES", str(tmp_path / "store"))
+    return ImageStore()
+
+
+def files_of(store: ImageStore, *layers: bytes) -> list[str]:
+    load(store, saved(store.directory.with_name("archive"), layout("x:1", *layers)))
+    with closing(store.open("x:1")) as image:
+        found = (
+            each for each in image.root.rglob("*") if not each.is_dir() and not each.is_symlink()
+        )
+        return sorted(str(each.relative_to(image.root)) for each in found)
+
+
+def test_later_layers_take_away(store: ImageStore) -> None:
+    first = tar(("a", b""), ("b", b""), ("d/old", b""), ("d/e/old", b""))
+    second = tar(
+        (".wh.a", b""),
+        ("d/e/new", b""),
+        ("d/.wh..wh..opq", b""),
+        ("c", {"type": tarfile.LNKTYPE, "linkname": "b"}),
+    )
+    assert files_of(store, first, second) == ["b", "c", "d/e/new"]
+
+
+def test_no_link_leads_out_and_no_device_comes_in(store: ImageStore, tmp_path: Path) -> None:
+    (victim := tmp_path / "victim").write_text("safe")
+    layer = tar(
+        *(("out", str(tmp_path)), ("out/.wh.victim", b""), ("out/victim", b"x")),
+        *(("up", "../../../../.."), ("up/y", b"x"), ("file", str(victim)), ("file", b"x")),
+        ("disk", {"type": tarfile.BLKTYPE}),
+    )
+    assert set(files_of(store, layer)) == {"file", str(victim)[1:], "y"}
+    assert victim.read_text() == "safe"
+
+
+@pytest.mark.parametrize(
+    ("entries", "said"),
+    [
+        ([("../a", b"")], "must not contain '..'"),
+        ([(".wh...", b"")], "must not contain '..'"),
+        ([("a", {"type": tarfile.LNKTYPE, "linkname": "/etc/passwd"})], "No such file"),
+        ([("a", "a"), ("a/b", b"")], "too many levels"),
+        ([("a", bytes(4 << 20))], "unpacks to more"),
+        ([(str(number), b"") for number in range(11)], "unpacks to more"),
+        ([("a" * (2 << 20), b"")], "a header of"),
+    ],
+)
+def test_what_is_refused_leaves_nothing(
+    store: ImageStore, monkeypatch: pytest.MonkeyPatch, entries: Any, said: str
+) -> None:
+    monkeypatch.setattr("kube_actors.node.images.store.Allowance", partial(Allowance, 3 << 20, 10))
+    with pytest.raises(BadImage, match=said):
+        files_of(store, tar(*entries))
+    assert sorted(each.name for each in store.directory.rglob("*")) == ["images", "lock", "names"]
+
+
+@pytest.mark.parametrize("part", range(3))
+def test_a_digest_that_lies_is_found_out(store: ImageStore, tmp_path: Path, part: int) -> None:
+    files = layout("x:1", LAYER)
+    name = list(files)[part]
+    files[name] = gzip.compress(tar(("b", b""))) if part == 1 else files[name] + b" "
+    with pytest.raises(BadImage, match="should be sha256:"):
+        load(store, saved(tmp_path / "archive", files))
+
+
+def test_the_command_takes_every_form_and_what_is_in_use_stays(
+    store: ImageStore, tmp_path: Path
+) -> None:
+    def images(*arguments: object) -> str:
+        return CliRunner().invoke(main, ["images", *map(str, arguments)]).output
+
+    files = layout("x:1", LAYER)
+    for name, data in files.items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_bytes(data)
+    listing = orjson.dumps([{"Config": "c", "RepoTags": ["me/y:2"], "Layers": ["l"]}])
+    docker = saved(
+        tmp_path / "docker", {"manifest.json": listing, "c": next(iter(files.values())), "l": LAYER}
+    )
+    assert images("load", docker) == "loaded docker.io/me/y:2\n"
+    assert images("load", tmp_path, "--name", "z") == "loaded docker.io/library/z:latest\n"
+    assert images("load", tmp_path / "index.json").startswith("error: ")
+    with closing(store.open("z")) as used:
+        assert images("list").count(used.id[:19]) == 2
+        assert (images("remove", "z") + images("remove", "me/y:2")).count("removed") == 2
+        assert (used.root / "a").exists()
+    assert "see `images list`" in images("remove", "z")
+    assert not used.root.exists()
+
+
+class Registry(BaseHTTPRequestHandler):
+    """It gives tokens to ann:pw, and keeps its blobs elsewhere."""
+
+    files = layout("x:1", LAYER)
+
+    def do_GET(self) -> None:
+        shown, last = self.headers["authorization"], self.path.rpartition("/")[2]
+        self.server.asked.append(self.path)
+        data = self.files.get("index.json" if last == "1" else f"blobs/sha256/{last[7:]}")
+        code, header = 200 if data else 404, ("x", "")
+        if self.path.startswith("/token"):
+            code, data = 200 if shown == "Basic YW5uOnB3" else 401, b'{"token": "t"}'
+        elif self.path.startswith("/elsewhere"):
+            code = 400 if shown else code
+        elif shown != "Bearer t":
+            code, header = (
+                401,
+                ("www-authenticate", f'Bearer realm="http://{self.headers["host"]}/token"'),
+            )
+        elif "/blobs/" in self.path:
+            code, header = 307, ("location", f"/elsewhere/{last}")
+        self.send_response_only(code)
+        self.send_header(*header)
+        self.end_headers()
+        self.wfile.write(data if code == 200 else b"")
+
+
+@pytest.fixture
+def registry() -> Iterator[Any]:
+    with HTTPServer(("127.0.0.1", 0), Registry) as server:
+        server.asked = []
+        threading.Thread(target=server.serve_forever, args=(0.01,)).start()
+        yield server
+        server.shutdown()
+
+
+def test_a_pull_takes_the_login_that_works_and_no_layer_twice(
+    store: ImageStore, registry: Any
+) -> None:
+    name, wanted = f"127.0.0.1:{registry.server_port}/x", threading.Event()
+    for tag, logins, said in (("1", ("bob:pw",), "401"), ("2", ("ann:pw",), "404")):
+        with pytest.raises(BadImage, match=f"answers {said}"):
+            pull(store, f"{name}:{tag}", logins, wanted)
+    pull(store, f"{name}:1", ("bob:pw", "ann:pw"), wanted)
+    _, layer, manifest, *_ = map(digest, Registry.files.values())
+    pull(store, f"{name}@{manifest}", ("ann:pw",), wanted)
+    assert (len(store.names()), registry.asked.count(f"/elsewhere/{layer}")) == (2, 1)
