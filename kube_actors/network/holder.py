@@ -47,6 +47,7 @@ def _new(routes: int) -> int:
     with open("/proc/self/ns/net") as home:
         _check(_libc.unshare(_NEWNET))
         _write("/proc/sys/net/ipv4/ip_forward", str(routes))
+        _write("/proc/sys/net/ipv4/ip_unprivileged_port_start", "0")
         # Policies go by addresses: no pod is to send with another's.
         _write("/proc/sys/net/ipv4/conf/all/rp_filter", "1")
         _write("/proc/sys/net/ipv4/conf/default/rp_filter", "1")

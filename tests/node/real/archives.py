@@ -3,8 +3,10 @@
 import gzip
 import hashlib
 import io
+import os
 import shutil
 import subprocess
+import sys
 import tarfile
 from pathlib import Path
 from typing import Any
@@ -12,6 +14,7 @@ from typing import Any
 import orjson
 
 from kube_actors.node.images import ARCHITECTURE
+from kube_actors.node.images.catalogue import WEB_PROGRAM
 
 BUSYBOX = shutil.which("busybox")
 OCI = "application/vnd.oci.image"
@@ -70,3 +73,24 @@ def busybox() -> bytes:
         ("etc/passwd", b"root:x:0:0::/:/bin/sh\nann:x:7:8::/:/bin/sh\n"),
         ("tmp", {"type": tarfile.DIRTYPE, "mode": 0o1777}),
     )
+
+
+_NEEDED = """
+import runpy, sys, encodings.idna
+runpy.run_path(sys.argv[1])
+print(*(getattr(each, "__file__", "") for each in sys.modules.values()))
+print(open("/proc/self/maps").read())
+"""
+
+
+def web_image() -> dict[str, bytes]:
+    """The demo's program with as much of this Python as it takes."""
+    python = os.path.realpath(sys.executable)
+    said = subprocess.check_output([python, "-I", "-S", "-c", _NEEDED, WEB_PROGRAM], text=True)
+    said += subprocess.check_output(["ldd", python], text=True)
+    paths = {
+        each for each in (*said.split(), WEB_PROGRAM) if each[0] == "/" and os.path.isfile(each)
+    }
+    layer = tar(*((each, Path(each).read_bytes()) for each in sorted(paths)))
+    program = {"Entrypoint": [python, "-I", "-S", WEB_PROGRAM], "Env": ["VERSION=1"]}
+    return layout("docker.io/kube-actors/web:1", layer, **program)

@@ -7,13 +7,18 @@ from pathlib import Path
 
 import pytest
 
-from kube_actors import InvalidConfig, NodeSpec, Timings
+from kube_actors import Image, InvalidConfig, NodeSpec, Timings
 from kube_actors.node.images import ImageStore, load
 from kube_actors.testing import BlockingCluster
-from tests.node.real.archives import BUSYBOX, busybox, layout, saved
+from tests.node.real.archives import BUSYBOX, busybox, layout, saved, web_image
 from tests.node.real.site import IMAGE, Site
 from tests.node.runtimes.namespaces import namespaces_refused
 
+IMAGES = {
+    "echo": Image(
+        ("echo", "entry"), ("default",), {"A": "b"}, "/w", {"/own": Path(__file__).parent}
+    )
+}
 CONTAINERD = """
 version = 2
 root = "{0}/root"
@@ -41,7 +46,7 @@ def real_cluster(mode: str, tmp_path_factory: pytest.TempPathFactory) -> Iterato
     (runtime, network), directory = mode.split(), tmp_path_factory.mktemp("real")
     own = {"Entrypoint": ["sh", "-c"], "Cmd": ["echo $(id -u):$(id -g) $A $PWD"], "Env": ["A=b"]}
     archives = [
-        saved(directory / "box", layout(IMAGE, busybox(), Cmd=["sleep", "9999"])),
+        saved(directory / "box", layout(IMAGE, busybox(), Cmd=["/bin/sleep", "9999"])),
         saved(
             directory / "own", layout(f"{IMAGE}-own", busybox(), User="ann", WorkingDir="/w", **own)
         ),
@@ -51,7 +56,8 @@ def real_cluster(mode: str, tmp_path_factory: pytest.TempPathFactory) -> Iterato
             "KUBE_ACTORS_IMAGES", f"{directory}/images"
         )
         if runtime == "cri":
-            stack.enter_context(containerd(directory, archives))
+            web = saved(directory / "web", web_image())
+            stack.enter_context(containerd(directory, [*archives, web]))
         for each in archives:
             load(ImageStore(), each)
         try:
@@ -60,7 +66,7 @@ def real_cluster(mode: str, tmp_path_factory: pytest.TempPathFactory) -> Iterato
             ]
             timings = Timings(restart_backoff_s=0.2, node_grace_s=600)
             cluster = stack.enter_context(
-                BlockingCluster(1, nodes, pod_network=network, timings=timings)
+                BlockingCluster(1, nodes, pod_network=network, timings=timings, images=IMAGES)
             )
         except InvalidConfig as lacking:
             pytest.skip(str(lacking))

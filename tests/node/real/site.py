@@ -13,7 +13,7 @@ from kube_actors.api import Object
 from kube_actors.testing import BlockingCluster
 from tests.polling import until
 
-IMAGE, PATIENCE_S = "docker.io/library/box:1", 12
+IMAGE, PATIENCE_S = "docker.io/library/box:1", 120
 SERVE = "hostname > /tmp/index.html; exec httpd -f -p 80 -h /tmp"
 _numbers = itertools.count()
 

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from kube_actors.client import ApiRequest
 from tests.node.real.site import IMAGE, Site, box
 
 CHOSEN = os.environ.get("KUBE_ACTORS_TEST_MODE")
@@ -154,6 +155,16 @@ def test_a_service_leads_to_it_from_this_machine(site: Site) -> None:
     service = site.wait("service/s", "jsonpath={.status.loadBalancer.ingress}")
     address = service["status"]["loadBalancer"]["ingress"][0]["ip"]
     site.comes(lambda: subprocess.getoutput(f"busybox wget -Y off -qO- {address}:8080"), "hello")
+
+
+def test_the_demos_application_runs(site: Site) -> None:
+    site.cluster.run(
+        site.client.apply, Path(__file__).parents[3] / "examples/web", namespace=site.namespace
+    )
+    site.wait("deployment/web", "Available")
+    page = ApiRequest("GET", f"/apis/metrics.k8s.io/v1beta1/namespaces/{site.namespace}/pods")
+    site.comes(lambda: b"memory" in bytes(site.cluster.run(site.client.raw, page).body), True)
+    site.cluster.delete("deployments", "web", site.namespace)
 
 
 APART = "unshare --net --pid --fork --kill-child --mount-proc sh -c"

@@ -7,7 +7,7 @@ objects and parameters at the version that is wanted. Behaviour and words are ku
 
 from attrs import field, frozen
 
-from kube_actors.apiserver.admission.policies.invocations import (
+from kube_actors.apiserver.admission.policies.invocation import (
     Invocation,
     Misconfigured,
     invocations,

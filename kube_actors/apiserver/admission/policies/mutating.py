@@ -32,7 +32,7 @@ from kube_actors.apiserver.admission.policies.composition import (
     Evaluation,
     Failed,
 )
-from kube_actors.apiserver.admission.policies.invocations import Binding, Invocation, Misconfigured
+from kube_actors.apiserver.admission.policies.invocation import Binding, Invocation, Misconfigured
 
 _OBJECT = "Object"
 _UNTESTED = "test failed"

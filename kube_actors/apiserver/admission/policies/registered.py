@@ -4,7 +4,7 @@ from collections.abc import Callable
 from typing import Generic
 
 from kube_actors.api import Object
-from kube_actors.apiserver.admission.policies.invocations import Binding, Bound, P
+from kube_actors.apiserver.admission.policies.invocation import Binding, Bound, P
 from kube_actors.apiserver.cache import WatchCache
 
 _GROUP = "admissionregistration.k8s.io"

@@ -26,7 +26,7 @@ from kube_actors.apiserver.admission.policies.composition import (
     Failed,
     OutOfBudget,
 )
-from kube_actors.apiserver.admission.policies.invocations import (
+from kube_actors.apiserver.admission.policies.invocation import (
     Binding,
     Invocation,
     Misconfigured,

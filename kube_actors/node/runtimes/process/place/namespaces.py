@@ -15,8 +15,6 @@ from kube_actors.node.runtimes.protocol import ContainerConfig, MemoryVolume, Mo
 
 _HOLDER = {"argv": ["cat"], "env": {"PATH": os.defpath}, "directory": "/"}
 _SHARED_BYTES = 64 << 20
-# As containerd has them.
-_NET_DEFAULTS = (("net.ipv4.ip_unprivileged_port_start", "0"),)
 
 
 class PodNamespaces:
@@ -89,7 +87,7 @@ class PodNamespaces:
     def _pod_order(self) -> dict[str, Any]:
         config = self._config
         own_net = bool(self._network) and "net" not in config.of_node
-        sysctls = (*_NET_DEFAULTS, *config.sysctls)
+        sysctls = config.sysctls
         return {
             "new": (*self._ipc, *("pid",) * (self.has_pids and config.shares_processes)),
             # Never those of the machine.

@@ -1,0 +1,149 @@
+"""Real pods: from creation to Ready on each runtime, and what Services cost with nftables.
+
+python benchmarks/node_pods.py [--smoke] [--json] [--image NAME] [--cri]
+
+Runtimes with images are measured if one is named that has ``sleep``.
+"""
+
+import argparse
+import sys
+import time
+
+import anyio
+from report import Row, median, publish
+
+from kube_actors import Cluster, InvalidConfig
+from kube_actors.network import NodeNetwork, connect_tcp
+from kube_actors.proxy import Frontend, Nftables, Route
+
+WEB = """
+apiVersion: v1
+kind: Pod
+metadata: {name: web, labels: {app: web}}
+spec:
+  containers:
+  - {name: c, image: "kube-actors/web:1", readinessProbe: {httpGet: {port: 8080}, periodSeconds: 1}}
+---
+{apiVersion: v1, kind: Service, metadata: {name: web},
+ spec: {selector: {app: web}, ports: [{port: 8080}]}}
+"""
+
+
+async def start(cluster: Cluster, name: str, image: str) -> float:
+    began, container = (
+        time.perf_counter(),
+        {"name": "c", "image": image, "command": ["sleep", "999"]},
+    )
+    pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}}
+    await cluster.client.create(pod | {"spec": {"containers": [container]}})
+    await cluster.wait_for(f"pod/{name}", "Ready", timeout_s=300)
+    return time.perf_counter() - began
+
+
+async def requests_per_s(address: str, count: int) -> float:
+    async def ask() -> None:
+        async with await connect_tcp(address, 8080) as stream:
+            for _ in range(count):
+                await stream.send(b"GET / HTTP/1.1\r\nhost: x\r\n\r\n")
+                assert b" 200 " in await stream.receive()
+
+    began = time.perf_counter()
+    async with anyio.create_task_group() as tasks:
+        for _ in range(8):
+            tasks.start_soon(ask)
+    return 8 * count / (time.perf_counter() - began)
+
+
+async def traffic(cluster: Cluster, count: int) -> list[Row]:
+    service = (await cluster.client.apply(WEB))[1]["spec"]["clusterIP"]
+    pod = (await cluster.wait_for("pod/web", "Ready", timeout_s=300))["status"]["podIP"]
+    while True:
+        try:
+            await (await connect_tcp(service, 8080)).aclose()
+            break
+        except OSError:
+            await anyio.sleep(0.1)
+    pairs = [[await requests_per_s(each, count * 10) for each in (service, pod)] for _ in range(7)]
+    if cluster.wiring.fabric is None:
+        return [
+            Row(
+                "  HTTP through a Service, the client in its process",
+                median([p[0] for p in pairs]),
+                "1/s",
+                "≥ 5000",
+            )
+        ]
+    return [
+        Row("  HTTP through a Service", median([a / b for a, b in pairs]), "× direct", "≥ 0.9"),
+        *await syncs(cluster, count * 100),
+    ]
+
+
+async def syncs(cluster: Cluster, services: int) -> list[Row]:
+    kernel = Nftables(NodeNetwork(cluster.wiring.fabric, "10.0.0.1", "10.1.0.0/25"))
+    routes = {
+        Frontend(f"10.2.{n >> 8}.{n & 255}", 80, "TCP"): Route(
+            "", "", (("10.1.0.2", 80), ("10.1.0.3", 80))
+        )
+        for n in range(services)
+    }
+    taken = []
+    for frontend in list(routes)[:10]:
+        routes, began = routes | {frontend: Route("", "", (("10.1.0.4", 80),))}, time.perf_counter()
+        await kernel.apply(routes)
+        taken.append(time.perf_counter() - began)
+    return [
+        Row(f"  {services} Services", taken[0], "s", "≤ 3"),
+        Row("  one change of them", median(taken[1:]) * 1000, "ms", "≤ 50"),
+    ]
+
+
+async def measure(
+    name: str, goal: str, image: str, count: int, options: dict[str, str]
+) -> list[Row]:
+    async with Cluster(1, 2, listen=None, **options) as cluster:
+        await cluster.wait_for("configmap/kube-root-ca.crt", "create")
+        taken = [await start(cluster, f"a{number}", image) for number in range(count)]
+        rows = [Row(f"{name}: to Ready", median(taken) * 1000, "ms", goal)]
+        if name.startswith("isolated"):
+            began = time.perf_counter()
+            async with anyio.create_task_group() as tasks:
+                for number in range(2 * count):
+                    tasks.start_soon(start, cluster, f"b{number}", image)
+            rows.append(Row(f"  {2 * count} at once", time.perf_counter() - began, "s", "≤ 3"))
+            rows += await traffic(cluster, count)
+        return rows
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    for flag in ("--smoke", "--json", "--cri"):
+        parser.add_argument(flag, action="store_true")
+    parser.add_argument("--image")
+    asked, rows = parser.parse_args(), []
+    count = 1 if asked.smoke else 50
+    for name, goal, wanted, options in (
+        ("plain", "", True, {"isolation": "none"}),
+        ("isolated", "", True, {}),
+        ("isolated, with a network", "", True, {"pod_network": "namespaces"}),
+        ("oci", "≤ 150", asked.image, {"runtime": "oci"}),
+        ("containerd", "≤ 400", asked.image and asked.cri, {"runtime": "cri"}),
+    ):
+        try:
+            rows += (
+                anyio.run(measure, name, goal, asked.image or "any:1", count, options)
+                if wanted
+                else ()
+            )
+        except InvalidConfig as lacking:
+            print(f"{name}: {lacking}", file=sys.stderr)
+    publish(
+        "node_pods",
+        f"sleep on two nodes, one after the other, median of {count}",
+        rows,
+        as_json=asked.json,
+    )
+
+
+if __name__ == "__main__":
+    main()
