@@ -33,9 +33,10 @@ from kube_actors.client.messages import (
     WatchBatch,
     WatchEvent,
 )
-from kube_actors.client.sessions import (
+from kube_actors.client.talks import (
     InputTaken,
     OpenSession,
+    PodStream,
     SessionEnded,
     SessionInput,
     SessionOpened,
@@ -67,6 +68,7 @@ __all__ = [
     "NoAddress",
     "NodeUsage",
     "OpenSession",
+    "PodStream",
     "PodUsage",
     "QUEUE_MEANINGS",
     "REQUEST_MEANINGS",

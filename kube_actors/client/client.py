@@ -4,20 +4,23 @@ Besides the API's verbs it has what is made of them: pods' own subresources, ``a
 until an object is as wanted. Failures are those of ``Verbs``.
 """
 
-from collections.abc import Sequence
+from collections.abc import AsyncIterator, Sequence
+from contextlib import AbstractAsyncContextManager, asynccontextmanager, suppress
 from pathlib import Path
 from subprocess import CompletedProcess
 
-import orjson
+import anyio
 
-from kube_actors.actor import Actor, Address, Blob, Metrics
-from kube_actors.api import BUILTIN, Kind, Kinds, Object, from_status
+from kube_actors.actor import Actor, Address, Metrics
+from kube_actors.actor.loop import only
+from kube_actors.api import BUILTIN, Kind, Kinds, Object
 from kube_actors.client.apply import apply_all
 from kube_actors.client.conditions import Predicate
 from kube_actors.client.door import Door, status_of
-from kube_actors.client.messages import ApiRefused, ApiRequest, ApiResponse
+from kube_actors.client.messages import ApiRequest
 from kube_actors.client.paths import object_path
-from kube_actors.client.verbs import Verbs, delete_options, query_of
+from kube_actors.client.talks import PodStream, open_stream
+from kube_actors.client.verbs import Query, Verbs, delete_options, query_of
 from kube_actors.client.waiting import wait_for
 
 Objects = list[Object]
@@ -123,23 +126,49 @@ class Client(Verbs):
         """
         if isinstance(command, str):
             raise TypeError(f"a command is a list of words, as in {['sh', '-c', command]}")
-        # A read may be repeated: it finds a server that answers.
-        await self.get("pods", pod, namespace)
         query = query_of(container=container, stdin=bool(stdin), stdout=True, stderr=True)
         query += tuple(("command", word) for word in command)
-        path = object_path(BUILTIN.find("pods"), namespace, pod, "exec")
-        request = self.door.signed(ApiRequest("GET", path, query, body=Blob(stdin)))
-        try:
-            async with self.actor.stream(self.door.apiserver, request) as stream:
-                *said, end = [item async for item in stream]
-        except ApiRefused as refusal:
-            raise status_of(ApiResponse(refusal.status, refusal.body)) from None
-        status = orjson.loads(end.body)
-        if "code" in status:
-            raise from_status(status, status["code"])
-        code = 0 if status["status"] == "Success" else status["details"]["causes"][0]["message"]
-        outputs = (b"".join(s.data for s in said if s.stream == n) for n in ("stdout", "stderr"))
-        return CompletedProcess(command, int(code), *outputs)
+        said: dict[str, list[bytes]] = {"stdout": [], "stderr": []}
+
+        async def feed() -> None:
+            with suppress(anyio.BrokenResourceError):
+                await stream.send(stdin)
+                await stream.send_eof()
+
+        async with self._talk(namespace, pod, "exec", query) as stream:
+            try:
+                async with anyio.create_task_group() as tasks:
+                    tasks.start_soon(feed)
+                    async for data in stream:
+                        said[stream.source].append(data)
+                    tasks.cancel_scope.cancel()
+            except ExceptionGroup as group:
+                raise only(group) from None
+        assert stream.exit_code is not None
+        return CompletedProcess(command, stream.exit_code, *map(b"".join, said.values()))
+
+    def attach(
+        self, namespace: str, pod: str, *, container: str = "", stdin: bool = False
+    ) -> AbstractAsyncContextManager[PodStream]:
+        """``async with`` it to hear a container's own program, and with ``stdin`` to talk to it."""
+        query = query_of(container=container, stdin=stdin, stdout=True, stderr=True)
+        return self._talk(namespace, pod, "attach", query)
+
+    def port_forward(
+        self, namespace: str, pod: str, port: int
+    ) -> AbstractAsyncContextManager[PodStream]:
+        """``async with`` it for one TCP connection to a pod's port, wherever its node is."""
+        return self._talk(namespace, pod, "portforward", (("ports", str(port)),))
+
+    @asynccontextmanager
+    async def _talk(
+        self, namespace: str, pod: str, how: str, query: Query
+    ) -> AsyncIterator[PodStream]:
+        # A read may be repeated: it finds a server that answers.
+        await self.get("pods", pod, namespace)
+        path = object_path(BUILTIN.find("pods"), namespace, pod, how)
+        async with open_stream(self.door, ApiRequest("GET", path, query)) as stream:
+            yield stream
 
     async def apply(
         self,

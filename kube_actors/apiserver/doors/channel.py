@@ -1,14 +1,12 @@
 """The channel door: ``ApiRequest`` in, ``ApiResponse`` or batches of watch events out."""
 
 import math
-from contextlib import suppress
 
 import anyio
-import orjson
 
 from kube_actors.actor import Actor, Blob, Delivery, StreamWriter
 from kube_actors.api import errors
-from kube_actors.apiserver.doors.talks import told
+from kube_actors.apiserver.doors.talks import ChannelTalks
 from kube_actors.apiserver.pipeline import handle
 from kube_actors.apiserver.request import (
     ANONYMOUS,
@@ -30,7 +28,7 @@ from kube_actors.client import (
     ApiRequest,
     ApiResponse,
     LogChunk,
-    SessionOutput,
+    SessionInput,
     WatchBatch,
 )
 
@@ -66,9 +64,12 @@ class Door:
         self._in_flight = 0
         self._streams: dict[int, tuple[Delivery, anyio.CancelScope]] = {}
         self._opened = 0
+        self._talks = ChannelTalks()
 
     def dispatch(self, actor: Actor, delivery: Delivery) -> None:
         """Answer ``delivery`` in a child of ``actor``, or refuse it at once when too many are."""
+        if isinstance(delivery.message, SessionInput):
+            actor.spawn(self._talks.take, delivery)
         if not isinstance(delivery.message, ApiRequest) or delivery.expects == "nothing":
             return
         if delivery.expects == "stream":
@@ -108,7 +109,9 @@ class Door:
             detail = f"{delivery.source} acts for the node {node}, not as {message.user!r}"
             return answer_error(errors.forbidden(None, "", detail))
         answer = await handle(self._server, to_request(message, delivery.source))
-        if isinstance(answer, ProxyAnswer) or (isinstance(answer, TalkAnswer) and answer.dial):
+        if isinstance(answer, ProxyAnswer) or (
+            isinstance(answer, TalkAnswer) and answer.dial and len(answer.ports) != 1
+        ):
             return answer_error(_HTTP_ONLY)
         # A message is whole.
         return await answer.whole() if isinstance(answer, PiecesAnswer) else answer
@@ -129,7 +132,7 @@ class Door:
                 if isinstance(answer, WatchAnswer):
                     await _pump(answer, writer)
                 elif isinstance(answer, TalkAnswer):
-                    await _run(answer, delivery)
+                    await self._talks.hold(answer, delivery, ticket)
                 else:
                     await _copy(answer, writer)
             writer.close()
@@ -153,29 +156,6 @@ async def _copy(answer: StreamAnswer, writer: StreamWriter) -> None:
     async with answer.chunks as chunks:
         async for chunk in chunks:
             await writer.send(LogChunk(Blob(chunk)))
-
-
-async def _run(answer: TalkAnswer, delivery: Delivery) -> None:
-    """The request's body is the program's input; its output is followed by its ``Status``."""
-
-    async def feed() -> None:
-        await talk.write(delivery.message.body)
-        await talk.end_input()
-
-    async def tell() -> None:
-        writer = delivery.open()
-        with suppress(anyio.BrokenResourceError):
-            status = await told(
-                talk, lambda name, data: writer.send(SessionOutput(name, Blob(data)))
-            )
-            await writer.send(ApiResponse(200, Blob(orjson.dumps(status))))
-        tasks.cancel_scope.cancel()
-
-    async with answer.talk as talk, anyio.create_task_group() as tasks:
-        tasks.start_soon(feed)
-        tasks.start_soon(tell)
-        await delivery.wait_cancelled()
-        tasks.cancel_scope.cancel()
 
 
 async def _whole(answer: StreamAnswer) -> Answer:

@@ -41,7 +41,7 @@ _LOOK_S = 5.0
 async def connect(kubeconfig: str | Path | None = None, context: str = "") -> AsyncIterator[Client]:
     """``async with connect() as client:`` of $KUBECONFIG, of the pod's own cluster, or of a file.
 
-    The client acts as the file's user, whatever it is told, and has no ``exec``. A write whose
+    The client acts as the file's user, whatever it is told, and talks to no pod. A write whose
     connection broke is a 504: nobody knows whether it happened. Raises BadKubeconfig.
     """
     access = find_access(kubeconfig, context)

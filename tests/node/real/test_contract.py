@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from kube_actors.api import StatusError
 from kube_actors.client import ApiRequest
 from tests.node.real.site import IMAGE, Site, box
 
@@ -131,6 +132,26 @@ def test_it_is_probed_talked_to_and_asked_to_end(site: Site, tmp_path: Path) -> 
     site.patch("pods", "a", "metadata: {finalizers: [a.b/c]}")
     site.cluster.delete("pods", "a", site.namespace)
     assert site.ended("a")["exitCode"] == 7
+
+
+def test_a_program_attaches_to_it_and_connects_to_its_port(site: Site) -> None:
+    script = "echo page > /tmp/p; httpd -p $POD_IP:8080 -h /tmp; while read x; do echo $x$x; done"
+    site.running(
+        "a", script, "stdin: true, readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 1}"
+    )
+
+    async def talk() -> None:
+        async with site.client.attach(site.namespace, "a", stdin=True) as stream:
+            await stream.send(b"a\n")
+            assert (await stream.receive(), stream.source) == (b"aa\n", "stdout")
+        async with site.client.port_forward(site.namespace, "a", 8080) as stream:
+            await stream.send(b"GET /p HTTP/1.0\r\n\r\n")
+            assert b"".join([each async for each in stream]).endswith(b"page\n")
+        with pytest.raises(StatusError, match="error forwarding port 1:"):
+            async with site.client.port_forward(site.namespace, "a", 1) as stream:
+                await stream.receive()
+
+    site.cluster.run(talk)
 
 
 def test_an_image_brings_its_program_user_directory_and_environment(site: Site) -> None:

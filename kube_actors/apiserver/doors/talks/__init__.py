@@ -4,7 +4,8 @@ Neither end runs ahead of the other by more than a bound, and a client that leav
 was begun for it.
 """
 
+from kube_actors.apiserver.doors.talks.actors import ChannelTalks
 from kube_actors.apiserver.doors.talks.commands import told
 from kube_actors.apiserver.doors.talks.negotiation import hold
 
-__all__ = ["hold", "told"]
+__all__ = ["ChannelTalks", "hold", "told"]

@@ -1,0 +1,50 @@
+"""Talks of actors with programs and ports, in the words that a kubelet is talked to."""
+
+from contextlib import suppress
+
+import anyio
+import orjson
+
+from kube_actors.actor import Blob, Delivery
+from kube_actors.apiserver.doors.talks.commands import told
+from kube_actors.apiserver.request import Talk, TalkAnswer
+from kube_actors.client import ApiResponse, InputTaken, SessionOpened, SessionOutput
+
+
+class ChannelTalks:
+    """Those of one apiserver; who opened one, and nobody else, may write to it."""
+
+    def __init__(self) -> None:
+        self._held: dict[tuple[str, int], Talk] = {}
+
+    async def hold(self, answer: TalkAnswer, delivery: Delivery, number: int) -> None:
+        """Tell its ``number``, its output, and at last its ``Status``. Raises ``StatusError``."""
+
+        async def tell() -> None:
+            writer = delivery.open()
+            with suppress(anyio.BrokenResourceError):
+                await writer.send(SessionOpened(number))
+                status = await told(
+                    talk, lambda name, data: writer.send(SessionOutput(name, Blob(data)))
+                )
+                await writer.send(ApiResponse(200, Blob(orjson.dumps(status))))
+            tasks.cancel_scope.cancel()
+
+        opening = answer.dial(str(answer.ports[0])) if answer.dial else answer.talk
+        async with opening as talk, anyio.create_task_group() as tasks:
+            self._held[delivery.source, number] = talk
+            try:
+                tasks.start_soon(tell)
+                await delivery.wait_cancelled()
+                tasks.cancel_scope.cancel()
+            finally:
+                del self._held[delivery.source, number]
+
+    async def take(self, delivery: Delivery) -> None:
+        """Pass a ``SessionInput`` on; of one for a talk that is over, nothing is taken."""
+        said = delivery.message
+        if talk := self._held.get((delivery.source, said.session)):
+            await talk.write(said.data)
+            if said.last:
+                await talk.end_input()
+        delivery.reply(InputTaken(len(said.data) if talk else 0))

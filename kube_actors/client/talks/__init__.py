@@ -1,0 +1,24 @@
+"""Talking to programs and ports in pods: what is said on the way, and a client's end of it."""
+
+from kube_actors.client.talks.sessions import (
+    InputTaken,
+    OpenSession,
+    SessionEnded,
+    SessionInput,
+    SessionOpened,
+    SessionOutput,
+    SessionSize,
+)
+from kube_actors.client.talks.stream import PodStream, open_stream
+
+__all__ = [
+    "InputTaken",
+    "OpenSession",
+    "PodStream",
+    "SessionEnded",
+    "SessionInput",
+    "SessionOpened",
+    "SessionOutput",
+    "SessionSize",
+    "open_stream",
+]

@@ -1,0 +1,88 @@
+"""A program or a port in a pod as a byte stream, through an API server and the pod's kubelet."""
+
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import asynccontextmanager, suppress
+from functools import partial
+from typing import Any
+
+import anyio
+import orjson
+from anyio.abc import ByteStream
+
+from kube_actors.actor import ActorError, Blob
+from kube_actors.api import errors, from_status
+from kube_actors.client.door import Door, status_of
+from kube_actors.client.messages import ApiRefused, ApiRequest, ApiResponse
+from kube_actors.client.talks.sessions import SessionInput, SessionOutput
+
+_PIECE_BYTES = 1 << 18
+_READ_S = 86400.0
+"""A program may leave its input alone for long."""
+
+
+class PodStream(ByteStream):
+    """What was received last came from ``source``; ``exit_code`` is known at the end."""
+
+    def __init__(
+        self, items: AsyncIterator[Any], ask: Callable[[Any], Awaitable[Any]], number: int
+    ) -> None:
+        self._items, self._ask, self._number = items, ask, number
+        self._rest = b""
+        self.source = ""
+        self.exit_code: int | None = None
+
+    async def receive(self, max_bytes: int = 65536) -> bytes:
+        """Raises ``EndOfStream``, and ``StatusError`` if it could not begin or its node is lost."""
+        while not self._rest:
+            item = await anext(self._items, None)
+            if isinstance(item, SessionOutput):
+                self.source, self._rest = item.stream, bytes(item.data)
+            elif item is None:
+                raise anyio.EndOfStream
+            else:
+                self.exit_code = _exit_code(orjson.loads(item.body))
+        data, self._rest = self._rest[:max_bytes], self._rest[max_bytes:]
+        return data
+
+    async def send(self, item: bytes) -> None:
+        """Wait until it is taken; raises ``BrokenResourceError`` when the talk is over."""
+        for begin in range(0, len(item), _PIECE_BYTES):
+            if not await self._say(item[begin : begin + _PIECE_BYTES]):
+                raise anyio.BrokenResourceError
+
+    async def send_eof(self) -> None:
+        """Say that no more comes."""
+        await self._say(b"", last=True)
+
+    async def aclose(self) -> None:
+        """End the input; all else ends with the block that opened it."""
+        await self.send_eof()
+
+    async def _say(self, data: bytes, *, last: bool = False) -> int:
+        with suppress(ActorError):
+            return int((await self._ask(SessionInput(self._number, Blob(data), last))).count)
+        return 0
+
+
+def _exit_code(status: dict[str, Any]) -> int:
+    if status.get("reason") == "NonZeroExitCode":
+        return int(status["details"]["causes"][0]["message"])
+    if status["status"] != "Success":
+        raise (
+            from_status(status, status["code"])
+            if "code" in status
+            else errors.internal(status["message"])
+        )
+    return 0
+
+
+@asynccontextmanager
+async def open_stream(door: Door, request: ApiRequest) -> AsyncIterator[PodStream]:
+    """Begin to talk, at one server and never twice. Raises ``StatusError``, ``ActorError``."""
+    server = door.apiserver
+    try:
+        async with door.actor.stream(server, door.signed(request)) as items:
+            ask = partial(door.actor.call, server, timeout_s=_READ_S)
+            yield PodStream(items, ask, (await anext(items)).number)
+    except ApiRefused as refusal:
+        raise status_of(ApiResponse(refusal.status, refusal.body)) from None
