@@ -12,6 +12,7 @@ from kube_actors.boundary.json_values import parse_json
 from kube_actors.boundary.private_files import (
     make_private_directory,
     private_opener,
+    remove_tree,
     write_private,
 )
 from kube_actors.boundary.refusal import Malformed, shown
@@ -22,6 +23,7 @@ __all__ = [
     "make_private_directory",
     "parse_json",
     "private_opener",
+    "remove_tree",
     "shown",
     "write_private",
 ]

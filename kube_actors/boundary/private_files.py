@@ -6,6 +6,8 @@ who starts the process: here the mode is an argument of the call that creates.
 
 import errno
 import os
+import shutil
+import subprocess
 from contextlib import suppress
 from pathlib import Path
 
@@ -53,3 +55,13 @@ def write_private(path: Path, data: bytes) -> None:
 def private_opener(path: "str | os.PathLike[str]", flags: int) -> int:
     """Open a file, for its owner alone if it is made by that: an ``opener`` for ``open``."""
     return os.open(path, flags | os.O_CLOEXEC, FILE_MODE)
+
+
+def remove_tree(path: str | Path) -> None:
+    """Remove it, however deep it is and whatever its owner has closed to himself."""
+    with suppress(RecursionError):
+        shutil.rmtree(path, ignore_errors=True)
+    if os.path.isdir(path) and not os.path.islink(path):
+        with suppress(OSError):
+            for command in (("chmod", "-R", "u+rwX"), ("rm", "-rf")):
+                subprocess.run([*command, "--", path], capture_output=True, check=False)

@@ -7,13 +7,12 @@ depends on, and a second cluster must not change, are kept beside it.
 
 import fcntl
 import os
-import shutil
 import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from kube_actors.boundary import make_private_directory, private_opener, write_private
+from kube_actors.boundary import make_private_directory, private_opener, remove_tree, write_private
 
 SCRATCH = "kube-actors-"
 MARK = "scratch"
@@ -36,7 +35,7 @@ def cluster_directory(data_dir: Path | None) -> Iterator[Path]:
         try:
             yield scratch
         finally:
-            shutil.rmtree(scratch, ignore_errors=True)
+            remove_tree(scratch)
             os.close(held)
         return
     lock = _hold(data_dir)
@@ -57,7 +56,7 @@ def sweep_scratch() -> None:
         try:
             if os.fstat(held).st_uid == os.geteuid():
                 fcntl.flock(held, fcntl.LOCK_EX | fcntl.LOCK_NB)
-                shutil.rmtree(lock.parent, ignore_errors=True)
+                remove_tree(lock.parent)
         except OSError:
             # Its process lives.
             continue

@@ -7,6 +7,7 @@ import shutil
 import socket
 import subprocess
 import sys
+from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from functools import partial
 from ipaddress import IPv4Network
@@ -18,6 +19,8 @@ from kube_actors.network.routes import ROUTES
 
 _TOOLS = {"nsenter": "util-linux", "ip": "iproute2", "nft": "nftables", "conntrack": "conntrack"}
 _ANSWER_S_MAX = 120.0
+_BATCH_CHARACTERS = 10_000
+"""Only root may send the kernel more than 208 kB at once, and a rule grows tenfold on its way."""
 
 
 class NoNetwork(OSError):
@@ -107,11 +110,17 @@ class Fabric:
             f"numgen random mod 1000 <= {math.ceil(loss * 1000) - 1} drop"
             for (one, other), loss in losses.items()
         )
-        await self.run(
-            self.number,
-            "nft -f -",
-            table("faults", ["chain links {", "type filter hook forward priority 0", *rules, "}"]),
-        )
+        hook = "type filter hook forward priority 0"
+        await self.nft(self.number, table("faults", {"links": (hook, *rules)}))
+
+    async def nft(self, number: int, commands: Iterable[str]) -> None:
+        """Change nftables in there, in one transaction; without root in several, if it is long."""
+        batches, size = defaultdict(list), 0
+        for command in commands:
+            size += len(command)
+            batches[size // _BATCH_CHARACTERS if self.inside else 0].append(command)
+        for batch in batches.values():
+            await self.run(number, "nft -f -", batch)
 
     def _ask(self, order: str) -> int:
         self._orders.send(order.encode())
@@ -123,6 +132,15 @@ class Fabric:
         return descriptors[0] if descriptors else int(answer)
 
 
-def table(name: str, lines: Iterable[str]) -> list[str]:
-    """Return the transaction that puts a table of nftables in the place of any of that name."""
-    return [f"add table ip {name}", f"delete table ip {name}", f"table ip {name} {{", *lines, "}"]
+def table(name: str, chains: Mapping[str, Iterable[str]], *sets: str) -> list[str]:
+    """Return the commands that put a table of nftables in the place of any of that name.
+
+    The first line of a chain says where it hangs, the others are its rules.
+    """
+    lines = {chain: iter(each) for chain, each in chains.items()}
+    return [
+        *(f"{verb} table ip {name}" for verb in ("add", "delete", "add")),
+        *(f"add {each}" for each in sets),
+        *(f"add chain ip {name} {chain} {{ {next(each)}; }}" for chain, each in lines.items()),
+        *(f"add rule ip {name} {chain} {rule}" for chain, each in lines.items() for rule in each),
+    ]

@@ -34,6 +34,7 @@ class NodeNetwork:
         self.link, self.path = f"node{self.number}", fabric.path(self.number)
         self._pods: dict[str, _Pod] = {}
         self._links = itertools.count(1)
+        self._used: set[str] = set()
         self._changing = anyio.Lock()
 
     async def open(self) -> None:
@@ -46,8 +47,8 @@ class NodeNetwork:
         fabric.route(self.pod_cidr, self.number)
 
     async def nft(self, lines: Iterable[str]) -> None:
-        """Change the node's nftables in one transaction."""
-        await self.fabric.run(self.number, "nft -f -", lines)
+        """Change the node's nftables, a command a line."""
+        await self.fabric.nft(self.number, lines)
 
     async def forget_flows(self, which: str) -> None:
         """Have the next packet of some flows routed anew, as conntrack(8) chooses them."""
@@ -61,6 +62,10 @@ class NodeNetwork:
         pod = self._pods[uid] = _Pod(self.fabric.namespace(), address, ports)
         try:
             await self._wire((self.number, self.address), f"pod{next(self._links)}", pod[:2])
+            # Flows of an earlier pod would pass this one's policies.
+            for end in ("--orig-src", "--reply-src") * (address in self._used):
+                await self.forget_flows(f"{end} {address}")
+            self._used.add(address)
             if ports:
                 await self._open_ports()
         except OSError:
@@ -71,7 +76,7 @@ class NodeNetwork:
     async def detach(self, uid: str) -> None:
         """Take that away again, if it has any; nothing is raised."""
         if pod := self._pods.pop(uid, None):
-            with suppress(OSError):
+            with suppress(OSError), anyio.CancelScope(shield=True):
                 self.fabric.drop(pod.number)
                 if pod.ports:
                     await self._open_ports()
@@ -104,8 +109,7 @@ class NodeNetwork:
                 for each in pod.ports
                 if each.address in ("", "0.0.0.0", self.address)
             ]
-            chains = (
-                (f"chain {hook} {{", f"type nat hook {hook} priority -101", *rules, "}")
-                for hook in ("prerouting", "output")
-            )
-            await self.nft(table("host-ports", itertools.chain(*chains)))
+            hooks = ("prerouting", "output")
+            chains = {hook: (f"type nat hook {hook} priority -101", *rules) for hook in hooks}
+            await self.nft(table("host-ports", chains))
+        await self.forget_flows(f"-p udp -d {self.address}")

@@ -7,11 +7,9 @@ one above it and never through a link (``openat`` with ``O_NOFOLLOW``).
 
 import errno
 import os
-import shutil
 import stat
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
-from itertools import filterfalse
 from pathlib import Path, PurePosixPath
 
 _DIRECTORY = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
@@ -139,17 +137,6 @@ def inside_of(base: Path, parts: Sequence[str]) -> Path:
     if not real.exists():
         make_directory(root, real.relative_to(root).parts)
     return base.joinpath(*parts)
-
-
-def remove_tree(path: Path) -> None:
-    """Remove what can be removed, also directories that their owner has closed to himself."""
-    shutil.rmtree(path, ignore_errors=True)
-    if os.geteuid() != 0 and path.exists():
-        for above, names, _ in os.walk(path):
-            for each in filterfalse(Path.is_symlink, (Path(above, name) for name in names)):
-                with suppress(OSError):
-                    each.chmod(0o700)
-        shutil.rmtree(path, ignore_errors=True)
 
 
 def _step(base: Path, part: str, descriptor: int) -> int:

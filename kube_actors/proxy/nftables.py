@@ -15,7 +15,7 @@ class Nftables:
         self._routes: rules.Routes | None = None
 
     async def apply(self, routes: rules.Routes) -> None:
-        """Raises OSError, and then nothing has changed."""
+        """Raises OSError, after which only a new proxy knows what is there."""
         old = self._routes or {}
         frontends = rules.changed(old, routes)
 

@@ -18,24 +18,23 @@ _KEY, _KEY_TYPE = "ip daddr . meta l4proto . th dport", "ipv4_addr . inet_proto 
 def empty(pod_cidr: str) -> list[str]:
     """Return the table of a node without any Service."""
     hairpins = ", ".join(f"{each} . {each}" for each in IPv4Network(pod_cidr))
-    lines = [
-        f"map services {{ type {_KEY_TYPE} : verdict; }}",
-        f"set refused {{ type {_KEY_TYPE}; }}",
-    ]
-    for hook in ("prerouting", "output"):
-        lines += (
-            f"chain {hook} {{ type nat hook {hook} priority -100; {_KEY} vmap @services; }}",
-            f"chain refuse-{hook} {{ type filter hook {hook} priority -110",
-            f"ct state new {_KEY} @refused meta l4proto tcp reject with tcp reset",
-            f"ct state new {_KEY} @refused reject; }}",
-        )
     # Answers must come back this way: those of a pod to itself, and between two that are elsewhere.
-    lines += (
-        "chain postrouting { type nat hook postrouting priority 100",
-        f"ct status dnat ip saddr . ip daddr {{ {hairpins} }} masquerade",
-        f"ct status dnat ip saddr != {pod_cidr} ip daddr != {pod_cidr} masquerade; }}",
-    )
-    return table("kube-proxy", lines)
+    chains = {
+        "postrouting": [
+            "type nat hook postrouting priority 100",
+            f"ct status dnat ip saddr . ip daddr {{ {hairpins} }} masquerade",
+            f"ct status dnat ip saddr != {pod_cidr} ip daddr != {pod_cidr} masquerade",
+        ]
+    }
+    for hook in ("prerouting", "output"):
+        chains[hook] = [f"type nat hook {hook} priority -100", f"{_KEY} vmap @services"]
+        chains[f"refuse-{hook}"] = [
+            f"type filter hook {hook} priority -110",
+            f"ct state new {_KEY} @refused meta l4proto tcp reject with tcp reset",
+            f"ct state new {_KEY} @refused reject",
+        ]
+    services = f"map {_TABLE} services {{ type {_KEY_TYPE} : verdict; }}"
+    return table("kube-proxy", chains, services, f"set {_TABLE} refused {{ type {_KEY_TYPE}; }}")
 
 
 def changed(old: Routes, new: Routes) -> list[Frontend]:

@@ -6,6 +6,7 @@ the message says so. A name matches with its tag first, then without it, and a p
 """
 
 import os
+import signal
 import sys
 from collections.abc import Mapping
 from pathlib import Path
@@ -35,6 +36,7 @@ class Image:
     env: Mapping[str, str] = field(factory=dict, repr=False)
     working_dir: str = ""
     directories: Mapping[str, str | Path] = field(factory=dict)
+    stop_signal: int = signal.SIGTERM
 
 
 BUILTIN_IMAGES: Mapping[str, Image] = {

@@ -13,16 +13,17 @@ import tarfile
 import tempfile
 import zlib
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import AbstractContextManager, contextmanager, suppress
+from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from http.client import HTTPException
 from pathlib import Path
+from signal import Signals
 from typing import IO, Any
 from urllib.parse import quote, unquote
 
 import orjson
 
-from kube_actors.boundary import make_private_directory
-from kube_actors.node.confinement import read_start, remove_tree
+from kube_actors.boundary import make_private_directory, remove_tree
+from kube_actors.node.confinement import read_start
 from kube_actors.node.images.catalogue import Image, full_name
 from kube_actors.node.images.layers import Allowance, BadImage, lay, within
 
@@ -45,9 +46,18 @@ def _program(config: bytes) -> tuple[Image, str]:
     said = orjson.loads(config).get("config") or {}
     env = dict(each.partition("=")[::2] for each in said.get("Env") or ())
     entry, arguments = (tuple(map(str, said.get(key) or ())) for key in ("Entrypoint", "Cmd"))
-    return Image(entry, arguments, env, str(said.get("WorkingDir") or "")), str(
-        said.get("User") or 0
+    stop = str(said.get("StopSignal")).upper().removeprefix("SIG")
+    number = next(
+        (each for each in Signals if stop in (each.name[3:], f"{each:d}")), Signals.SIGTERM
     )
+    program = Image(entry, arguments, env, str(said.get("WorkingDir") or ""), stop_signal=number)
+    return program, str(said.get("User") or 0)
+
+
+def _id(text: str) -> int:
+    if not 0 <= int(text) < 1 << 31:
+        raise ValueError(text)
+    return int(text)
 
 
 class StoredImage:
@@ -70,8 +80,8 @@ class StoredImage:
         groups = self._table("group")
         group = next((each[2] for each in groups if each[0] == group), group) or user[3]
         try:
-            others = [int(each[2]) for each in groups if user[0] and user[0] in each[3].split(",")]
-            return int(user[2]), int(group) if gid is None else gid, others
+            others = [_id(each[2]) for each in groups if user[0] and user[0] in each[3].split(",")]
+            return _id(user[2]), _id(group) if gid is None else gid, others
         except ValueError:
             raise BadImage(f"the image has no user {self._user!r} in /etc/passwd") from None
 
@@ -111,13 +121,18 @@ class ImageStore:
     def add(self, names: Sequence[str], config: bytes, layers: Sequence[Layer]) -> None:
         """Give an image names; its layers are read only if it is new. Raises BadImage."""
         place = self.directory / "images" / hashlib.sha256(config).hexdigest()
-        with refusing(), self._changing() as scratch:
-            if not place.exists():
-                _unpack(config, layers, scratch / "new")
-                (scratch / "new").rename(place)
-            for name in names:
-                (scratch / "link").symlink_to(f"../images/{place.name}")
-                (scratch / "link").replace(self._link(name))
+        # Nodes that want the same image fetch it once; a slow one keeps next to no other waiting.
+        with refusing(), self._alone(place.name[:2]) as own, ExitStack() as held:
+            try:
+                held.callback(StoredImage(place).close)
+            except OSError:
+                _unpack(config, layers, own / "new")
+            with self._changing():
+                if not place.exists():
+                    (own / "new").rename(place)
+                for name in names:
+                    (own / "link").symlink_to(f"../images/{place.name}")
+                    (own / "link").replace(self._link(name))
 
     def remove(self, name: str) -> None:
         """Take a name away. Raises OSError."""
@@ -128,19 +143,26 @@ class ImageStore:
         return self.directory / "names" / quote(full_name(name), safe="")
 
     @contextmanager
-    def _changing(self) -> Iterator[Path]:
-        """One at a time on the machine: so nodes that want the same image fetch it once."""
-        scratch = self.directory / "scratch"
-        for each in ("images", "names"):
+    def _changing(self) -> Iterator[None]:
+        with self._alone("names") as scratch:
+            try:
+                yield
+            finally:
+                self._collect(scratch)
+
+    @contextmanager
+    def _alone(self, name: str) -> Iterator[Path]:
+        """Give an empty directory to one of the machine's processes at a time."""
+        scratch = self.directory / "scratch" / name
+        for each in ("images", "names", "scratch"):
             make_private_directory(self.directory / each)
-        with (self.directory / "lock").open("w") as lock:
+        with scratch.with_suffix(".lock").open("w") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)
             remove_tree(scratch)
-            make_private_directory(scratch)
+            scratch.mkdir()
             try:
                 yield scratch
             finally:
-                self._collect(scratch)
                 remove_tree(scratch)
 
     def _collect(self, scratch: Path) -> None:

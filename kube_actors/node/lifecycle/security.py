@@ -11,7 +11,7 @@ from kube_actors.node.runtimes import Limits, SandboxConfig, Security
 _SAID_PLAINLY = (
     *("appArmorProfile", "capabilities", "fsGroup", "hostPID", "localhostProfile", "privileged"),
     *("readOnlyRootFilesystem", "resourceClaims", "seLinuxOptions", "supplementalGroups"),
-    "volumeDevices",
+    *("ephemeral-storage", "volumeDevices"),
 )
 _SAID_BY_VALUE = (
     ("allowPrivilegeEscalation", False, "allowPrivilegeEscalation"),
@@ -19,6 +19,7 @@ _SAID_BY_VALUE = (
     ("medium", "Memory", "emptyDir.medium"),
     ("mountPropagation", "Bidirectional", "Bidirectional mountPropagation"),
     ("procMount", "Unmasked", "procMount"),
+    ("supplementalGroupsPolicy", "Strict", "supplementalGroupsPolicy"),
     ("type", "RuntimeDefault", "seccompProfile"),
 )
 _OF_NODE = {"hostNetwork": "net", "hostPID": "pid", "hostIPC": "ipc"}
@@ -83,6 +84,7 @@ def unenforced(spec: Object, config: SandboxConfig, enforced: Container[str]) ->
     places = (
         *(spec, *every, *contexts),
         *(each.get("seccompProfile") or {} for each in contexts),
+        *((each.get("resources") or {}).get("limits") or {} for each in every),
         *(mount for each in every for mount in each.get("volumeMounts") or ()),
         *(each.get("emptyDir") or {} for each in spec.get("volumes") or ()),
     )

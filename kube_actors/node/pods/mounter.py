@@ -4,7 +4,6 @@ Below the pod's directory each volume is ``volumes/<name>``; hostPath volumes ar
 paths. Disk work runs in a thread.
 """
 
-import shutil
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from pathlib import Path
@@ -13,6 +12,7 @@ from typing import Any
 import anyio.to_thread
 
 from kube_actors.api import Object, parse_quantity
+from kube_actors.boundary import remove_tree
 from kube_actors.node.config import KubeletConfig
 from kube_actors.node.confinement import inside_of, parts_below, read_start, segment
 from kube_actors.node.env import Sources, expand
@@ -200,7 +200,7 @@ class VolumeMounter:
         self._claimed.pop(entry.uid, None)
         directory = self.pod_directory(entry)
         if directory is not None:
-            shutil.rmtree(directory, ignore_errors=True)
+            remove_tree(directory)
 
 
 def _write(wanted: Mapping[Path, Mapping[str, File]], empty: list[Path], group: int | None) -> None:

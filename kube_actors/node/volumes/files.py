@@ -12,7 +12,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
 
-from kube_actors.boundary import make_private_directory
+from kube_actors.boundary import make_private_directory, remove_tree
 from kube_actors.node.confinement import make_directory, parts_below, write_new
 from kube_actors.node.volumes.sources import File
 
@@ -57,7 +57,7 @@ def write_volume(directory: Path, files: Mapping[str, File]) -> bool:
     staged.rename(link)
     _link_names(directory, {path.partition("/")[0] for path in files})
     if old is not None:
-        shutil.rmtree(directory / old, ignore_errors=True)
+        remove_tree(directory / old)
     return True
 
 

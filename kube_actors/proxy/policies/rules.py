@@ -49,12 +49,12 @@ class Policies:
     namespaces: Mapping[str, Mapping[str, str]]
 
     def rules(self, pod_cidr: str) -> list[str]:
-        """Return the transaction that gives a node its table."""
+        """Return the commands that give a node its table."""
         network = IPv4Network(pod_cidr)
         here = [each for each in self.peers if each.address in network]
-        lines: list[str] = []
+        chains: dict[str, list[str]] = {}
         for side, (own, _, _) in _SIDES.items() if self.policies else ():
-            lines += (f"chain {side} {{", "type filter hook forward priority 0")
+            lines = chains[side] = ["type filter hook forward priority 0; policy drop"]
             lines += ("ct state established,related accept", f"ip {own} != {pod_cidr} accept")
             free = here
             for policy in (each for each in self.policies if side in each["spec"]["policyTypes"]):
@@ -66,8 +66,8 @@ class Policies:
                         f"{match} accept" for match in self._matches(side, rule, namespace, chosen)
                     )
             # A pod runs before the API has its address: until then it is taken to be isolated.
-            lines += (*(f"{match} accept" for match in _among(own, free)), "drop", "}")
-        return table("network-policy", lines)
+            lines += (f"{match} accept" for match in _among(own, free))
+        return table("network-policy", chains)
 
     def _chosen(self, said: Object, namespace: str, peers: Sequence[Peer]) -> list[Peer]:
         names = {namespace}

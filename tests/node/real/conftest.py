@@ -77,8 +77,9 @@ def real_cluster(mode: str, tmp_path_factory: pytest.TempPathFactory) -> Iterato
 def site(real_cluster: BlockingCluster, mode: str) -> Iterator[Site]:
     yield (site := Site(real_cluster, mode))
     real_cluster.chaos("heal")
-    for kind in ("pods", "networkpolicies"):
+    for kind in ("pods", "networkpolicies", "services"):
         real_cluster.run(site.client.delete_collection, kind, site.namespace, grace_period_s=0)
+    site.comes(lambda: list(real_cluster.cluster._files.glob("nodes/*/pods/*")), [])
 
 
 @contextmanager

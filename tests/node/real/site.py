@@ -3,6 +3,7 @@
 import itertools
 import os
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 import anyio
@@ -100,14 +101,18 @@ class Site:
 
     def fetch(self, name: str, where: str, times: int = 1) -> str:
         """Say who answers, each once and in order; "-" for nobody."""
-        script = f"for _ in `seq {times}`; do timeout 2 wget -qO- {where} || echo -; done"
+        once = f"timeout 2 wget -qO- {where} || exec echo -"
+        script = f"for _ in `seq {times}`; do {once}; done"
         return " ".join(sorted(set(self.exec(name, f"({script}) 2>/dev/null").split())))
 
     def comes(self, ask: Callable[[], object], wanted: object) -> None:
         """Rules and files follow the API a moment later."""
         seen: list[object] = []
         try:
-            anyio.run(until, lambda: seen.append(ask()) or seen[-1] == wanted)
+            anyio.run(
+                partial(until, timeout_s=PATIENCE_S),
+                lambda: seen.append(ask()) or seen[-1] == wanted,
+            )
         except TimeoutError:
             pytest.fail(f"it stays {seen[-1]!r}, not {wanted!r}")
 

@@ -10,6 +10,7 @@ import pytest
 
 from kube_actors.api import StatusError
 from kube_actors.client import ApiRequest
+from kube_actors.node.runtimes.process.cgroups import find_parents
 from tests.node.real.site import IMAGE, Site, box
 
 CHOSEN = os.environ.get("KUBE_ACTORS_TEST_MODE")
@@ -88,7 +89,7 @@ def test_root_is_refused_where_it_says_so_and_what_it_does_not_get_is_said(site:
     site.comes(
         lambda: site.events("Failed"), ["Error: container's runAsUser breaks non-root policy"]
     )
-    assert site.events("NotEnforced") == ["this node does not enforce seLinuxOptions"]
+    site.comes(lambda: site.events("NotEnforced"), ["this node does not enforce seLinuxOptions"])
 
 
 def test_it_is_killed_above_its_memory_unless_it_is_given_more(site: Site) -> None:
@@ -99,7 +100,7 @@ def test_it_is_killed_above_its_memory_unless_it_is_given_more(site: Site) -> No
     )
     site.pod("a", f"exec {greedy}", limit)
     ended = site.ended("a")
-    if site.events("NotEnforced"):
+    if not find_parents():
         pytest.skip("this machine gives no cgroups")
     # containerd 1.6 may hear of the end before it hears of the reason.
     assert (ended["exitCode"], ended["reason"] == "OOMKilled" or "cri" in site.mode) == (137, True)
@@ -178,6 +179,42 @@ def test_a_service_leads_to_it_from_this_machine(site: Site) -> None:
     site.comes(lambda: subprocess.getoutput(f"busybox wget -Y off -qO- {address}:8080"), "hello")
 
 
+def test_what_cannot_start_says_why_and_what_is_large_or_deep_does_no_harm(site: Site) -> None:
+    site.pod("a", "", "command: [nope]")
+    ended = site.ended("a")
+    assert (ended["exitCode"], ended["reason"], "nope" in ended["message"]) == (
+        128,
+        "StartError",
+        True,
+    )
+    site.make("ConfigMap", "m", data=dict.fromkeys("ABC", "x" * 80_000))
+    site.pod(
+        "b",
+        f"mkdir -p /v/{'a/' * 1100} && echo ${{#C}}",
+        f"{VOLUME}, envFrom: [{{configMapRef: {{name: m}}}}]",
+        "volumes: [{name: v, emptyDir: {}}]",
+    )
+    assert (site.ended("b")["exitCode"], site.log("b")) == (0, "80000")
+
+
+def test_many_rules_reach_the_kernel(site: Site) -> None:
+    if "namespaces" not in site.mode:
+        pytest.skip("there are no rules on loopback")
+    ports = [{"name": f"p{n}", "port": n, "targetPort": 80} for n in range(1, 101)]
+    blocks = [{"ipBlock": {"cidr": f"{n}.0.0.0/8"}} for n in range(201, 241)]
+    site.make(
+        "NetworkPolicy",
+        "p",
+        spec={"ingress": [{"from": blocks, "ports": [{"port": n} for n in range(71, 81)]}]},
+    )
+    for number in range(7):
+        site.make("Service", f"s{number}", spec={"selector": {"app": "a"}, "ports": ports})
+    site.serving("a", 1)
+    site.cluster.chaos("crash", "proxy/node-2")
+    site.serving("b", 2)
+    site.comes(lambda: site.fetch("b", "s4:100"), "a")
+
+
 def test_the_demos_application_runs(site: Site) -> None:
     site.cluster.run(
         site.client.apply, Path(__file__).parents[3] / "examples/web", namespace=site.namespace
@@ -185,7 +222,8 @@ def test_the_demos_application_runs(site: Site) -> None:
     site.wait("deployment/web", "Available")
     page = ApiRequest("GET", f"/apis/metrics.k8s.io/v1beta1/namespaces/{site.namespace}/pods")
     site.comes(lambda: b"memory" in bytes(site.cluster.run(site.client.raw, page).body), True)
-    site.cluster.delete("deployments", "web", site.namespace)
+    site.patch("deployments", "web", "spec: {replicas: 0}")
+    site.wait("deployment/web", lambda web: not web["status"].get("replicas"))
 
 
 APART = "unshare --net --pid --fork --kill-child --mount-proc sh -c"
@@ -193,6 +231,7 @@ FURNISHED = 'ip link set lo up; for d in /run /var/lib; do mount -t tmpfs x $d; 
 NOBODY = ("unshare", "--map-user=1000", "--map-group=1000")
 
 
+@pytest.mark.timeout(1800)
 @pytest.mark.skipif(os.geteuid() != 0 or bool(CHOSEN), reason="root tries these, once")
 @pytest.mark.parametrize("chosen", ["cri loopback", "process loopback", "runc namespaces"])
 def test_all_this_with_containerd_and_without_root(chosen: str, tmp_path: Path) -> None:

@@ -66,6 +66,7 @@ def test_no_link_leads_out_and_no_device_comes_in(store: ImageStore, tmp_path: P
         ([(".wh...", b"")], "must not contain '..'"),
         ([("a", {"type": tarfile.LNKTYPE, "linkname": "/etc/passwd"})], "No such file"),
         ([("a", "a"), ("a/b", b"")], "too many levels"),
+        ([("a/" * 1100 + "f", b""), ("..", b"")], "must not contain '..'"),
         ([("a", bytes(4 << 20))], "unpacks to more"),
         ([(str(number), b"") for number in range(11)], "unpacks to more"),
         ([("a" * (2 << 20), b"")], "a header of"),
@@ -77,7 +78,7 @@ def test_what_is_refused_leaves_nothing(
     monkeypatch.setattr("kube_actors.node.images.store.Allowance", partial(Allowance, 3 << 20, 10))
     with pytest.raises(BadImage, match=said):
         files_of(store, tar(*entries))
-    assert sorted(each.name for each in store.directory.rglob("*")) == ["images", "lock", "names"]
+    assert [each.suffix for each in store.directory.glob("*/*")] == [".lock"]
 
 
 @pytest.mark.parametrize("part", range(3))
@@ -112,6 +113,18 @@ def test_the_command_takes_every_form_and_what_is_in_use_stays(
         assert (used.root / "a").exists()
     assert "see `images list`" in images("remove", "z")
     assert not used.root.exists()
+
+
+def test_an_image_says_how_it_is_stopped_and_cannot_be_just_anybody(
+    store: ImageStore, tmp_path: Path
+) -> None:
+    load(
+        store,
+        saved(tmp_path / "archive", layout("x:1", LAYER, User="9" * 23, StopSignal="SIGQUIT")),
+    )
+    with closing(store.open("x:1")) as image, pytest.raises(BadImage, match="no user"):
+        image.user(None, None)
+    assert image.program.stop_signal == 3
 
 
 class Registry(BaseHTTPRequestHandler):

@@ -70,7 +70,9 @@ def test_affinity_is_switched_on_and_off(site: Site, kind: str) -> None:
         site.patch(
             "services", "web", f"spec: {{sessionAffinity: {affinity}, sessionAffinityConfig: null}}"
         )
-        site.comes(lambda: site.fetch("web-1", where, 25).count("web"), count)
+        site.comes(
+            lambda: [each[:3] for each in site.fetch("web-1", where, 25).split()], ["web"] * count
+        )
 
 
 def test_ports_of_nodes_and_external_addresses(site: Site) -> None:

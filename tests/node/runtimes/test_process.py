@@ -268,6 +268,14 @@ async def test_cancelled_at_any_moment_it_leaves_no_process(tmp_path: Path, afte
     assert marked_processes(f"KUBE_ACTORS_NODE_DIR={tmp_path}") == []
 
 
+async def test_a_kubelet_that_ends_leaves_no_run_that_nobody_starts(tmp_path: Path) -> None:
+    async with open_bench(tmp_path) as bench:
+        with anyio.CancelScope() as kubelet:
+            kubelet.cancel()
+            await bench.start("sleep", "100")
+        assert [each.state for each in bench.runtime.containers(UID)] == [ContainerState.RUNNING]
+
+
 _OWNER = """
 import sys, time, anyio
 from pathlib import Path

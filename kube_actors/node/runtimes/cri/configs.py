@@ -1,6 +1,6 @@
 """Our sandboxes and containers in CRI's words. Pure."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from kube_actors.node.env import expand_all
@@ -94,6 +94,17 @@ def container_config(
             | {"namespace_options": namespaces},
         },
     )
+
+
+def check_parts(mounts: Iterable[Mount], others: Sequence[Mount]) -> None:
+    """Raise OSError for a subPath that others could make a link of: the engine follows it."""
+    for each in mounts:
+        if each.volume and each.host_path != each.volume:
+            above = (o for o in others if not o.read_only and o.host_path in each.host_path.parents)
+            if any(above):
+                raise OSError(
+                    f"the subPath at {each.container_path} is another container's to change"
+                )
 
 
 def resources(limits: Limits) -> Any:

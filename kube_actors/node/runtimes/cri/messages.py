@@ -43,6 +43,7 @@ message SandboxMetadata
   name 1 string
   uid 2 string
   namespace 3 string
+  attempt 4 uint32
 message SandboxConfig
   metadata 1 SandboxMetadata
   hostname 2 string

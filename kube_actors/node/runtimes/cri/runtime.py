@@ -20,8 +20,7 @@ import anyio
 from anyio.abc import TaskGroup
 from attrs import Factory, define, evolve
 
-from kube_actors.boundary import make_private_directory
-from kube_actors.node.confinement import remove_tree
+from kube_actors.boundary import make_private_directory, remove_tree
 from kube_actors.node.runtimes import protocol
 from kube_actors.node.runtimes.cri import configs
 from kube_actors.node.runtimes.cri.container import RUNNING, CriContainer
@@ -38,7 +37,7 @@ from kube_actors.node.runtimes.protocol import (
 from kube_actors.node.runtimes.security import Limits
 from kube_actors.node.runtimes.session import Session, SessionConfig
 
-_RELIST_S, _RELISTS_PER_STATS, _PULL_S = 0.25, 8, 3600.0
+_RELIST_S, _RELISTS_PER_STATS, _PULL_S, _AGAIN_S = 0.25, 8, 3600.0, 5.0
 _Errand = Callable[[], Awaitable[None]]
 
 
@@ -73,6 +72,7 @@ class CriRuntime:
         self._stats: dict[str, protocol.ContainerStats] = {}
         self._errands: list[_Errand] = []
         self._tasks: TaskGroup | None = None
+        self._tries = count()
         self.attach(lambda uid: None, float)
 
     @classmethod
@@ -182,6 +182,8 @@ class CriRuntime:
         asked = pb.RunSandbox(
             config=configs.sandbox_config(config, self._labels), runtime_handler=config.handler
         )
+        # An engine keeps the name of a try whose answer was lost.
+        asked.config.metadata.attempt = next(self._tries)
         # What the engine has made must be on record here, whatever becomes of this kubelet.
         with anyio.CancelScope(shield=True):
             made = (await self._engine.call("RunPodSandbox", asked)).text
@@ -205,10 +207,14 @@ class CriRuntime:
                 self._containers.pop(each.id).end(137, "Error", "", self._now())
             await self._end("Remove", pod.id)
 
-    async def _end(self, verb: str, sandbox: str) -> None:
-        """What an engine keeps that does not answer now goes when this node ends."""
-        with suppress(EngineError):
+    async def _end(self, verb: str, sandbox: str, after_s: float = 0.0) -> None:
+        """An engine that does not answer now is asked again, for as long as this node lives."""
+        await anyio.sleep(after_s)
+        try:
             await self._engine.call(f"{verb}PodSandbox", sandbox)
+        except EngineError as error:
+            if error.code != "NOT_FOUND":
+                self._begin(partial(self._end, verb, sandbox, _AGAIN_S))
 
     async def create_container(self, config: protocol.ContainerConfig, now: float) -> str:
         """Have it made from the image that its name means now."""
@@ -219,6 +225,8 @@ class CriRuntime:
             image = await self._image(config.image)
             if text := config.security.refusal(image.uid.value):
                 raise RuntimeRefused("CreateContainerConfigError", text)
+            living = (c.config.mounts for c in self._containers.values() if not c.ended)
+            configs.check_parts(config.mounts, [each for mounts in living for each in mounts])
             volumes = Volumes(config, log.with_suffix(".message"))
             made = configs.container_config(
                 config, pod.config, image, volumes.mounts, runs.get(config.target, "")

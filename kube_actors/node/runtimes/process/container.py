@@ -1,6 +1,7 @@
 """One container run as a process group: what it is started with and how it ended."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 
 from attrs import evolve
 
@@ -76,8 +77,9 @@ class ProcessContainer:
         stdin = Stdin.PIPE if self.config.stdin else Stdin.NOTHING
         stdin = Stdin.TERMINAL if self.config.tty else stdin
         self.cgroup.limit(self.config.limits)
-        self.group = group = self._limited(self.place.start(self.argv(), self._env(stdin), stdin))
-        self.pid_file.write_text(f"{group.pid} {group.started_ticks}\n")
+        with self._kept(self.place.start(self.argv(), self._env(stdin), stdin)) as group:
+            self.pid_file.write_text(f"{group.pid} {group.started_ticks}\n")
+        self.group, group.stop_signal = group, self.image.stop_signal
         return group
 
     def spawn_beside(self, argv: Sequence[str], stdin: Stdin = Stdin.NOTHING) -> ProcessGroup:
@@ -88,7 +90,10 @@ class ProcessContainer:
         """
         if self.group is None:
             raise RuntimeRefused("ExecError", "container is not running")
-        return self._limited(self.place.start_beside(argv, self._env(stdin), self.group, stdin))
+        with self._kept(
+            self.place.start_beside(argv, self._env(stdin), self.group, stdin)
+        ) as group:
+            return group
 
     def limit(self, limits: Limits) -> None:
         """Change the limits of what runs. Raises OSError."""
@@ -97,14 +102,16 @@ class ProcessContainer:
         for pid in family(group.pid) if group and had_none else ():
             self.cgroup.take(pid)
 
-    def _limited(self, group: ProcessGroup) -> ProcessGroup:
+    @contextmanager
+    def _kept(self, group: ProcessGroup) -> Iterator[ProcessGroup]:
+        """Limit a new group; nobody else knows of it yet, so it ends if anything fails."""
         try:
             self.cgroup.take(group.pid)
+            yield group
         except OSError:
             group.kill_and_reap(REAP_S_MAX)
             group.close()
             raise
-        return group
 
     def _env(self, stdin: Stdin) -> Mapping[str, str]:
         return {"TERM": "xterm", **self.env} if stdin is Stdin.TERMINAL else self.env
@@ -122,6 +129,8 @@ class ProcessContainer:
     def ended(self, exit_code: int, now: float, reason: str = "", message: str = "") -> None:
         """Note the end; the message is what the program left in its termination log."""
         self.log.end()
+        if isinstance(self.place, BundlePlace) and (failure := self.place.failure()):
+            exit_code, reason, message = START_FAILED, "StartError", failure
         reason = reason or ("OOMKilled" if exit_code and self.cgroup.has_killed() else "")
         message = message or self.place.termination_message()
         if not message and exit_code and self.config.message_from_log:

@@ -99,6 +99,7 @@ class ProcessGroup:
     """
 
     stands_in = False
+    stop_signal: int = signal.SIGTERM
 
     def __init__(self, spawn: Spawn, stdin: Stdin = Stdin.NOTHING) -> None:
         """Spawn it behind its gate. Raises what ``spawn`` raises, OSError."""
@@ -162,7 +163,7 @@ class ProcessGroup:
     def terminate(self) -> None:
         """Ask the leader, and only the leader, to end: as a container's first process is asked."""
         with contextlib.suppress(ProcessLookupError):
-            signal.pidfd_send_signal(self.pidfd, signal.SIGTERM)
+            signal.pidfd_send_signal(self.pidfd, self.stop_signal)
 
     def poll(self) -> int | None:
         """Reap the leader; its exit code (128 + signal when killed) or None while it runs."""

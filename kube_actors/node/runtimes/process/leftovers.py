@@ -2,8 +2,7 @@
 
 from pathlib import Path
 
-from kube_actors.boundary import make_private_directory
-from kube_actors.node.confinement import remove_tree
+from kube_actors.boundary import make_private_directory, remove_tree
 from kube_actors.node.runtimes.process.group import start_ticks
 from kube_actors.node.runtimes.process.keeper import kill_group
 

@@ -17,9 +17,8 @@ from pathlib import Path
 import anyio
 from attrs import evolve
 
-from kube_actors.boundary import make_private_directory
+from kube_actors.boundary import make_private_directory, remove_tree
 from kube_actors.network import NodeNetwork
-from kube_actors.node.confinement import remove_tree
 from kube_actors.node.images import Catalogue, Image
 from kube_actors.node.runtimes.process.cgroups import find_parents
 from kube_actors.node.runtimes.process.container import START_FAILED, ProcessContainer
@@ -258,12 +257,15 @@ class ProcessRuntime:
 
     async def start_container(self, container_id: str, now: float) -> None:
         """Spawn the group, put it on record with the keeper, then let it begin."""
-        container = self._containers[container_id]
+        # A kubelet that ends now must leave a run that has begun or failed: no other starts it.
+        with anyio.CancelScope(shield=True):
+            await self._start(self._containers[container_id], now)
+
+    async def _start(self, container: ProcessContainer, now: float) -> None:
         namespaces = self._pods[container.config.pod_uid].namespaces
         await self._isolation.open()
         try:
-            # In a thread: on a busy machine this takes longer than the loop may stand still. It is
-            # not left alone when this task is cancelled, so no process is lost.
+            # In a thread: on a busy machine this takes longer than the loop may stand still.
             group = await anyio.to_thread.run_sync(container.spawn)
         except (RuntimeRefused, OSError) as error:
             text = error.message if isinstance(error, RuntimeRefused) else str(error)

@@ -9,12 +9,13 @@ import os
 import shutil
 import threading
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
 import orjson
 
-from kube_actors.node.confinement import remove_tree
+from kube_actors.boundary import remove_tree
 from kube_actors.node.images import StoredImage
 from kube_actors.node.runtimes.process.group import ProcessGroup, Stdin
 from kube_actors.node.runtimes.process.place.namespaces import PodNamespaces
@@ -71,7 +72,9 @@ class BundlePlace:
         """Write the bundle and start the runtime, behind its gate."""
         spec = self._spec() | {"process": self._process(argv, env, stdin)}
         (self._directory / "config.json").write_bytes(orjson.dumps(spec))
-        order = self._order("run", "--no-new-keyring", "--pid-file", "pid", "container")
+        order = self._order(
+            "--log", "log", "run", "--no-new-keyring", "--pid-file", "pid", "container"
+        )
         order |= {
             "bundle": str(self._directory),
             "image": str(self._image.root),
@@ -102,6 +105,13 @@ class BundlePlace:
         group = self._pod.launcher.start(order, stdin, joined)
         group.stands_in = True
         return group
+
+    def failure(self) -> str:
+        """Say, once the runtime has ended, why it could not start the program; "" if it could."""
+        with suppress(OSError, IndexError):
+            if not (self._directory / "pid").exists():
+                return (self._directory / "log").read_text(errors="replace").splitlines()[-1]
+        return ""
 
     def remove(self) -> None:
         """Take the bundle off the disk, with all that the container wrote."""

@@ -103,7 +103,11 @@ class Launcher:
     def _ask(self, order: Mapping[str, Any], descriptors: Sequence[int]) -> list[int]:
         if self._orders is None:
             raise OSError("the launcher of this node's containers is not running")
-        socket.send_fds(self._orders, [marshal.dumps(dict(order))], list(descriptors))
+        # An environment may be larger than any message.
+        with open(os.memfd_create("order"), "w+b") as file:
+            marshal.dump(dict(order), file)
+            file.flush()
+            socket.send_fds(self._orders, [b"!"], [*descriptors, file.fileno()])
         answered = select.poll()
         answered.register(self._orders, select.POLLIN)
         if not answered.poll(_ANSWER_S_MAX * 1000):

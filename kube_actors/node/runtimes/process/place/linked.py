@@ -11,6 +11,7 @@ import shutil
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from kube_actors.boundary import remove_tree
 from kube_actors.node.confinement import Escapes, inside_of, parts_below, place_link, read_start
 from kube_actors.node.runtimes.process.group import ProcessGroup, Stdin, behind_shell
 from kube_actors.node.runtimes.process.place.kubeconfig import write_kubeconfig
@@ -80,7 +81,7 @@ class LinkedPlace:
 
     def remove(self) -> None:
         """Take the root with its links off the disk."""
-        shutil.rmtree(self._root, ignore_errors=True)
+        remove_tree(self._root)
 
 
 def build_root(root: Path, mounts: Sequence[Mount], working_dir: str) -> Path:

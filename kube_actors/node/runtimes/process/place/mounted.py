@@ -11,14 +11,14 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from kube_actors.node.confinement import remove_tree
+from kube_actors.boundary import remove_tree
 from kube_actors.node.images import Image
 from kube_actors.node.runtimes.process.group import ProcessGroup, Stdin
 from kube_actors.node.runtimes.process.place.namespaces import PodNamespaces
 from kube_actors.node.runtimes.process.place.seccomp import compiled
 from kube_actors.node.runtimes.process.place.volumes import Volumes, clean
 from kube_actors.node.runtimes.protocol import ContainerConfig, Mount
-from kube_actors.node.runtimes.security import CAPABILITIES, Security
+from kube_actors.node.runtimes.security import CAPABILITIES, READ_ONLY_PATHS, Security
 
 # Of these a container has its own; everything else of the machine is there, read-only.
 _PRIVATE = ("dev", "proc", "run", "sys", "tmp")
@@ -58,7 +58,7 @@ class MountedPlace:
             "hostname": pod.hostname,
             "hidden": [str(hidden)],
             "mounts": volumes.order,
-            "protected": os.geteuid() == 0 and not config.security.privileged,
+            "protected": READ_ONLY_PATHS * (os.geteuid() == 0 and not config.security.privileged),
             "sealed": config.security.read_only_root,
         }
 

@@ -41,12 +41,13 @@ def main() -> None:
         orders.send(f"refused: {error}".encode())
         return
     while True:
-        data, ancillary, _, _ = orders.recvmsg(1 << 20, 256, _socket.MSG_CMSG_CLOEXEC)
+        data, ancillary, _, _ = orders.recvmsg(1, 256, _socket.MSG_CMSG_CLOEXEC)
         if not data:
             return
         received = memoryview(b"".join(part for _, _, part in ancillary)).cast("i").tolist()
+        order = marshal.loads(os.pread(received[-1], os.fstat(received[-1]).st_size, 0))
         try:
-            answer: Any = _carry_out(marshal.loads(data), received)
+            answer: Any = _carry_out(order, received[:-1])
         except OSError as error:
             answer = str(error)
         for descriptor in received:

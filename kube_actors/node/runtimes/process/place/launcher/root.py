@@ -21,8 +21,6 @@ from kube_actors.node.runtimes.process.place.launcher.kernel import (
 
 _DEVICES = ("full", "null", "ptmx", "pts", "random", "tty", "urandom", "zero")
 _DEVICE_LINKS = {"fd": "", "stdin": "/0", "stdout": "/1", "stderr": "/2"}
-# What root could otherwise change of the machine.
-_PROTECTED = ("/proc/sys", "/proc/sysrq-trigger")
 
 
 def furnish(order: dict[str, Any]) -> None:
@@ -40,7 +38,9 @@ def furnish(order: dict[str, Any]) -> None:
     ]
     _own_processes(order)
     own = [("/proc", clone_tree("/proc")), ("/sys", clone_tree("/sys", True))]
-    own += [(f"/dev/{e}", clone_tree(f"/dev/{e}")) for e in _DEVICES if os.path.exists(f"/dev/{e}")]
+    # They are the machine's own: a read-only device can be written, but not given another mode.
+    devices = filter(os.path.exists, (f"/dev/{name}" for name in _DEVICES))
+    own += [(path, clone_tree(path, path != "/dev/pts")) for path in devices]
     wanted = [(path, _is_directory(tree)) for path, tree in mounts]
     layers = _missing([*wanted, (order["directory"], True)], order["layers"], private)
     mount(root, root, "", MS_BIND)
@@ -64,7 +64,7 @@ def furnish(order: dict[str, Any]) -> None:
     for path, mode in (("/", 0o755), ("/run", 0o755), ("/tmp", 0o1777)):
         os.makedirs(path, exist_ok=True)
         os.chmod(path, mode)
-    for path in filter(os.path.exists, _PROTECTED if order["protected"] else ()):
+    for path in filter(os.path.exists, order["protected"]):
         _attach(clone_tree(path, True), path)
     for path in order["hidden"]:
         if os.path.isdir(path):
