@@ -16,7 +16,7 @@ from kube_actors.client import parse_condition
 from kube_actors.trials.record import State
 
 Check = Callable[[Mapping[str, list[Object]]], object]
-"""Gets all objects by resource, as in ``objects["pods"]``; raises AssertionError or gives False."""
+"""Gets all objects by resource, as in ``objects["pods"]``; raises AssertionError or is false."""
 
 
 class _Objects(defaultdict[str, list[Object]]):
@@ -57,11 +57,11 @@ def failure(checks: Sequence[Check], state: State) -> str:
     for check in checks:
         name = getattr(check, "__name__", "a check")
         try:
-            if check(objects) is False:
+            if (result := check(objects)) is not None and not result:
                 return f"{name} is false"
         except AssertionError as error:
             return str(error) or f"{name} fails"
-        except LookupError as error:
+        except Exception as error:
             return f"{name} raises {error!r}"
     return ""
 

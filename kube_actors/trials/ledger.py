@@ -1,6 +1,7 @@
 """Keeps the record of a run as it goes: what is in the store, and since when nothing happens."""
 
 import hashlib
+import re
 from base64 import b64decode
 from collections import Counter
 from collections.abc import Callable
@@ -19,9 +20,10 @@ from kube_actors.trials.checks import failure
 from kube_actors.trials.record import NOISE, Change, Key, Moment, Record, Remark, is_write
 from kube_actors.trials.trial import Trial
 
-_WRITES_MAX, _READS_MAX = 100, 2000
-"""Of one object in one step: more is a loop, whose end need not be waited for."""
+_WRITES_MAX, _READS_MAX, _COUNTED_S = 100, 1000, 10
+"""Of one object in that time: more is a loop, whose end need not be waited for."""
 _SECRET_MIN = 8
+_NO_SECRET = re.compile(r"(user|name|namespace|host|database|db|type|\.crt|\.pub)$", re.IGNORECASE)
 _AGAIN_S = 0.1
 
 
@@ -35,12 +37,13 @@ class Ledger:
         self._trial, self._record = trial, record
         self.objects: dict[Key, Object] = {}
         self.state: dict[Key, Object] = {}
-        self.secrets: dict[str, Key] = {}
+        self.secrets: dict[str, str] = {}
         self.revision, self.step = 1, -1
         self.story = anyio.CancelScope()
         self.relent: Callable[[], bool] = bool
-        self._began_s = self.stirred_s = anyio.current_time()
-        self._asked: Counter[tuple[int, str]] = Counter()
+        self._began_s = self._counted_s = self.stirred_s = anyio.current_time()
+        self._asked: Counter[str] = Counter()
+        self._known: set[tuple[int, str]] = set()
 
     def breach(self, oracle: str, text: str) -> None:
         """End the story with ``text``, unless that is empty or the oracle is not asked."""
@@ -58,13 +61,20 @@ class Ledger:
 
     def hear(self, line: Traced) -> None:
         """Note what has passed the API's door."""
-        self._note(evolve(line, user_agent=""), stirs=is_write(line))
-        self._asked[self.step, line.about] += line.resource not in NOISE and bool(line.code)
-        times = self._asked[self.step, line.about]
-        if times == _WRITES_MAX // 5 and is_write(line):
-            self.relent()
-        elif times == (_WRITES_MAX if is_write(line) else _READS_MAX):
-            self.restless(f"`{line.about}` came {times} times in one step")
+        if anyio.current_time() > self._counted_s + _COUNTED_S * self._trial.operator.pace:
+            self._asked, self._counted_s = Counter(), anyio.current_time()
+        # To ask the same again and again in vain is what a timer does: that disturbs no rest.
+        asked = bool(line.code) and line.resource not in NOISE
+        new = asked and (self.step, line.about) not in self._known
+        failed = is_write(line) and line.code >= (429 if line.verb == "create" else 409)
+        self._note(evolve(line, user_agent=""), stirs=new or failed)
+        if asked:
+            self._known.add((self.step, line.about))
+            self._asked[line.about] = times = self._asked[line.about] + 1
+            if times == (_WRITES_MAX if is_write(line) else _READS_MAX):
+                self.restless(f"`{line.about}` came {times} times within {_COUNTED_S} s")
+            elif failed and times >= _WRITES_MAX // 10:
+                self.relent()
 
     def restless(self, text: str) -> None:
         """To try again and again is right for as long as a fault lasts: then that ends instead."""
@@ -106,9 +116,10 @@ class Ledger:
         def hashes(values: dict[str, str]) -> dict[str, str]:
             return {n: f"#{hashlib.sha256(v.encode()).hexdigest()[:8]}" for n, v in values.items()}
 
-        for value in (data := secret.get("data") or {}).values():
-            if len(plain := b64decode(value).decode(errors="replace")) >= _SECRET_MIN:
-                self.secrets[plain] = self.secrets[value] = key
+        for name, value in (data := secret.get("data") or {}).items():
+            plain = b64decode(value).decode(errors="replace")
+            if len(plain) >= _SECRET_MIN and not _NO_SECRET.search(name):
+                self.secrets[plain] = self.secrets[value] = f"{name} of {key}"
         # kubectl and kopf keep a copy of the whole object there.
         notes = {"annotations": hashes(secret["metadata"].get("annotations") or {})}
         return {**secret, "data": hashes(data), "metadata": secret["metadata"] | notes}

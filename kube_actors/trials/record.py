@@ -21,6 +21,7 @@ ORACLES: Mapping[str, str] = {
     "no-leak": "what the operator made for something goes with it",
     "no-secret-logged": "no value of a Secret is in the operator's output",
     "alive": "the operator starts, and does not end again and again",
+    "at-work": "without faults the operator writes something, and may write all that it tries to",
     "ours": "kube_actors does not crash: our promise, not your operator's; please report it",
 }
 NOISE = ("events", "leases")

@@ -22,7 +22,7 @@ from kube_actors.trials.lives import Lives
 from kube_actors.trials.mishaps import Mishap
 from kube_actors.trials.operators import Output, Stage
 from kube_actors.trials.record import Key, Record, Remark, is_write, key_of
-from kube_actors.trials.trial import Step, Trial
+from kube_actors.trials.trial import BadTrial, Step, Trial
 from kube_actors.trials.user import User
 
 _ALONE = Timings(store_tick_s=0.5)
@@ -48,6 +48,9 @@ def live_through(
     try:
         with TemporaryDirectory(prefix="kube-actors-trial-") as directory:
             trial.operator.drive(partial(run.live, mishaps, Path(directory)), seed)
+    except determinism.Nondeterminism as error:
+        why = str(error).partition(" in a simulated run")[0]
+        raise BadTrial(f"it cannot run on virtual time, for {why}: try it as a process") from None
     except determinism.Livelock as error:
         run.record.breaches["rest"] = f"it spins without waiting for anything: {error}"
     except ExceptionGroup as group:
@@ -69,6 +72,17 @@ class _Crashes(logging.Handler):
         elif record.name.startswith("kube_actors.apiserver"):
             # What concerns secrets is logged without its exception.
             self._record.breaches.setdefault("ours", record.getMessage().partition("\n")[0])
+
+
+def _idleness(record: Record) -> str:
+    """An operator that does nothing would survive everything."""
+    worked = any(is_write(line) and line.code < 300 for line in record.lines)
+    for line in record.lines:
+        if line.code == 403 and (is_write(line) or not worked):
+            return f"`{line.about}` is forbidden to it"
+    return (
+        "" if worked else "it writes nothing: see its output in the report, or give it more quiet"
+    )
 
 
 class _Run:
@@ -104,8 +118,8 @@ class _Run:
                 there_before = set(ledger.state)
                 for step in trial.steps:
                     await self._take(step)
-                cluster.faults.heal()
                 await self._judge()
+                cluster.faults.heal()
                 await self._clear_away(there_before)
             cluster.app.faults.listeners.clear()
             self.record.lasted_s = anyio.current_time() - began_s
@@ -114,10 +128,10 @@ class _Run:
     def finished(self) -> Record:
         """Look for secrets in what the operator said, and take them out of all that is kept."""
         record = self.record
-        record.log = self._output.getvalue()
+        record.log = self._output.getvalue().decode(errors="replace")
         for secret, key in self._ledger.secrets.items():
             if secret in record.log and "no-secret-logged" not in self._trial.without:
-                record.breaches.setdefault("no-secret-logged", f"a value of {key} is in its output")
+                record.breaches.setdefault("no-secret-logged", f"{key} is in its output")
             hidden = secret, f"‹{key}›"
             record.log = record.log.replace(*hidden)
             record.breaches = {
@@ -149,11 +163,17 @@ class _Run:
 
     async def _judge(self) -> None:
         ledger, trial, faultless = self._ledger, self._trial, self._faultless
+        # What has not struck yet stays armed: the operator may be backing off.
+        ledger.relent()
+        if faultless is None:
+            await self._linger()
         await self._until(
             finalizers=self._stuck,
             expect=lambda: failure(trial.expect, ledger.objects),
             same_end=lambda: self._differs(faultless) if faultless else "",
         )
+        if faultless is None and trial.steps:
+            ledger.breach("at-work", _idleness(self.record))
         self.record.end = dict(ledger.state)
         ledger.step += 1
         if faultless:
@@ -163,6 +183,13 @@ class _Run:
             self._lives.kill()
             await self._until(idempotent=partial(self._differs, self.record))
         await anyio.lowlevel.checkpoint()
+
+    async def _linger(self) -> None:
+        """Not as long for every seed: then what merely counts time differs, and is masked."""
+        before = len(self.record.changes)
+        await anyio.sleep(self._trial.operator.linger_s * (1 + self.record.seed % 2 / 2))
+        if written(self.record) & {each.key.resource for each in self.record.changes[before:]}:
+            self._ledger.note("it writes long after it seemed at rest: more quiet would try more")
 
     async def _clear_away(self, there_before: set[Key]) -> None:
         def leaked() -> str:

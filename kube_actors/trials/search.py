@@ -1,7 +1,9 @@
 """Many runs of one trial: mishaps by seeds or each in turn, and what breaks made small."""
 
 import multiprocessing
+import os
 import re
+import threading
 from collections import deque
 from collections.abc import Callable, Generator, Iterable, Sequence
 from concurrent.futures import ProcessPoolExecutor
@@ -14,7 +16,7 @@ from kube_actors.trials.comparison import Mask
 from kube_actors.trials.mishaps import Mishap, draw, places
 from kube_actors.trials.record import Record
 from kube_actors.trials.run import live_through
-from kube_actors.trials.trial import Trial
+from kube_actors.trials.trial import BadTrial, Trial
 from kube_actors.trials.verdict import Finding, Verdict
 
 _Live = Callable[[int, Sequence[Mishap]], Record]
@@ -52,6 +54,8 @@ def search(
     chosen = set(
         range(1, explore * len(verdict.possible) + 1) if isinstance(explore, bool) else explore
     )
+    if max(chosen, default=0) > len(verdict.possible):
+        raise BadTrial(f"there is no place {max(chosen)}: this story has {len(verdict.possible)}")
     numbered = enumerate(verdict.possible, 1)
     plans = [_Plan(0, (each,), f"{option}place {n}") for n, each in numbered if n in chosen]
     explored = len(plans)
@@ -90,6 +94,7 @@ def _without_faults(trial: Trial) -> Verdict:
 
 def _count(verdict: Verdict, plan: _Plan, record: Record) -> None:
     verdict.runs += 1
+    verdict.missed += not record.happened
     verdict.broken += bool(record.breaches)
     verdict.lasted_s += record.lasted_s
     verdict.covered.update(plan.mishaps[number] for number in record.happened)
@@ -117,12 +122,22 @@ def _records(live: _Live, plans: Sequence[_Plan], jobs: int) -> Generator[Record
         yield from (live(plan.seed, plan.mishaps) for plan in plans)
         return
     forks = multiprocessing.get_context("fork")
-    with ProcessPoolExecutor(jobs, forks, _inherited.append, (live,)) as pool:
+    with ProcessPoolExecutor(jobs, forks, _begin_worker, (live,)) as pool:
         begun = (pool.submit(_in_worker, plan) for plan in plans)
         ahead = deque(islice(begun, jobs))
         while ahead:
             ahead.extend(islice(begun, 1))
             yield ahead.popleft().result()
+
+
+def _begin_worker(live: _Live) -> None:
+    def end_with_parent() -> None:
+        if parent := multiprocessing.parent_process():
+            parent.join()
+        os._exit(1)
+
+    _inherited.append(live)
+    threading.Thread(target=end_with_parent, daemon=True).start()
 
 
 def _in_worker(plan: _Plan) -> Record:

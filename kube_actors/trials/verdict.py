@@ -40,7 +40,8 @@ class Verdict:
     """Of ``possible`` places, beside ``pruned`` ones that are like them, ``covered`` were struck.
 
     ``digests`` are by seed; ``lasted_s`` is the clusters' own time in all ``runs`` with faults, of
-    which so many were ``broken``. ``lines`` says what of the operator's file never ran.
+    which so many were ``broken``, and in so many all faults ``missed`` their places.
+    ``lines`` says what of the operator's file never ran.
     """
 
     faultless: Record
@@ -52,6 +53,7 @@ class Verdict:
     digests: dict[int, str] = Factory(dict)
     runs: int = 0
     broken: int = 0
+    missed: int = 0
     lasted_s: float = 0.0
     lines: str = ""
 
@@ -61,7 +63,7 @@ class Verdict:
         if self.faultless.breaches:
             return "the operator fails without any fault"
         if not self.findings:
-            return f"the operator has survived {self.runs} runs with faults"
+            return f"the operator has survived {self.runs - self.missed} runs with faults"
         return f"the operator fails in {self.broken} of {self.runs} runs with faults"
 
     @property
@@ -75,6 +77,7 @@ class Verdict:
         lines = [
             kinds and f"places struck: {kinds}; {self.pruned} more are like these",
             f"differs without faults, so not compared: {', '.join(masked)}" if masked else "",
+            f"in {self.missed} runs no fault found its place" if self.missed else "",
             self.lines,
             *dict.fromkeys(each.text for each in remarks if each.who == "note"),
         ]

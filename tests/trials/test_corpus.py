@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from kube_actors.trials import live_through, search
+from kube_actors.trials import Mishap, live_through, search
 from tests.trials.corpus import FOLDER, NAMES, trial
 
 README = (FOLDER.parents[1] / "README.md").read_text(encoding="utf-8")
@@ -25,8 +25,10 @@ def test_the_bug_shows_where_the_table_says(name: str) -> None:
     twin = trial(name, mended=True)
     faultless = search(twin)
     assert not faultless.findings, faultless
-    struck = live_through(twin, 0, finding.mishaps, faultless.faultless, faultless.mask)
-    assert (struck.breaches, len(struck.happened)) == ({}, len(finding.mishaps))
+    # This twin never asks for what was refused to the other.
+    mishaps = (Mishap("away", 2),) if name == "kr8s_missed_deletion" else finding.mishaps
+    struck = live_through(twin, 0, mishaps, faultless.faultless, faultless.mask)
+    assert (struck.breaches, len(struck.happened)) == ({}, len(mishaps))
 
 
 @pytest.mark.soak

@@ -41,7 +41,7 @@ def run(**pods: dict[str, Any]) -> Record:
         ),
         ("cel: size(objects.pods) == 2 && size(objects.jobs) == 0", ""),
         ("cel: size(objects.pods)", "size(objects.pods): it is not true"),
-        (lambda objects: len(objects["pods"]) == 3, "<lambda> is false"),
+        (lambda objects: objects["jobs"] and True, "<lambda> is false"),
         (lambda objects: objects["pods"][0]["spec"], "<lambda> raises KeyError('spec')"),
     ],
 )

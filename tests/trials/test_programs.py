@@ -10,15 +10,16 @@ import sys
 import threading
 import time
 import uuid
+from contextlib import suppress
 from datetime import UTC, datetime
+from pathlib import Path
 from typing import Any
 
-import httpx
 import lightkube
 import pytest
 from lightkube.resources.core_v1 import Namespace
 
-from kube_actors.trials import Program, Trial, live_through
+from kube_actors.trials import BadTrial, Program, Trial, live_through
 from tests.trials.corpus import FOLDER
 
 
@@ -36,7 +37,7 @@ def test_time_and_chance_are_the_seeds_and_it_is_alone_in_its_loop() -> None:
     before = dict(os.environ), time.monotonic, socket.socket.connect
     other, first, second = (live_through(Trial(Program(curious)), seed).log for seed in (2, 1, 1))
     assert first == second
-    assert first.splitlines()[:2] == ["1.0 1.0 2026-01-01", f"default 1 {threading.get_ident()}"]
+    assert first.splitlines()[:2] == ["1.0 1.0 2026-01-02", f"default 1 {threading.get_ident()}"]
     assert set(first.splitlines()[2].split()[:3]).isdisjoint(other.split())
     assert before == (dict(os.environ), time.monotonic, socket.socket.connect)
 
@@ -44,15 +45,35 @@ def test_time_and_chance_are_the_seeds_and_it_is_alone_in_its_loop() -> None:
 @pytest.mark.parametrize(
     ("deed", "said"),
     [
-        (lambda: socket.create_connection(("127.0.0.1", 1)), "a blocking socket cannot wait"),
-        (lambda: threading.Thread().start(), "called Thread.start in a simulated run"),
-        (lambda: httpx.AsyncClient().get("http://example.com"), "is not in the simulated world"),
-        (lambda: asyncio.start_server(print, port=0), "nothing can listen"),
-        (lambda: sys.exit(3), "SystemExit: 3"),
+        (lambda: socket.create_connection(("127.0.0.1", 1)), "it blocks on a socket"),
+        (lambda: threading.Event().wait(9), "waits for a thread"),
+        (lambda: threading.Thread().start(), "called Thread.start"),
+        (lambda: asyncio.start_server(print, port=0), "it listens"),
     ],
 )
-def test_what_cannot_be_here_is_said(deed: Any, said: str) -> None:
-    assert said in live_through(Trial(Program(deed)), 0).breaches["alive"]
+def test_what_cannot_be_here_is_refused_though_it_is_swallowed(deed: Any, said: str) -> None:
+    async def swallowing() -> None:
+        with suppress(Exception):
+            await deed()
+
+    with pytest.raises(BadTrial, match=said):
+        live_through(Trial(Program(swallowing)), 0)
+
+
+FILE = """
+import asyncio, httpx, sys
+sys.stdout.reconfigure(line_buffering=True)
+assert sys.modules["__main__"].httpx
+asyncio.new_event_loop().run_until_complete(httpx.AsyncClient().get("http://example.com"))
+"""
+
+
+@pytest.mark.parametrize(
+    ("text", "said"), [(FILE, "not in the simulated world"), ("raise SystemExit(3)", "Exit: 3")]
+)
+def test_a_file_is_a_process_of_its_own(tmp_path: Path, text: str, said: str) -> None:
+    (tmp_path / "o.py").write_text(text)
+    assert said in live_through(Trial(Program(tmp_path / "o.py")), 0).breaches["alive"]
 
 
 def test_one_that_spins_ends_its_run() -> None:

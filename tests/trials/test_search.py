@@ -1,5 +1,7 @@
 """Searches as a whole: every kind of mishap, shrinking, what is said, and what is refused."""
 
+import asyncio
+import time
 from pathlib import Path
 from typing import Any
 
@@ -7,12 +9,15 @@ import coverage
 import pytest
 
 from kube_actors.apiserver.pipeline import apply
+from kube_actors.client.remote import connect
 from kube_actors.testing import World
 from kube_actors.trials import (
     MISHAPS,
     BadTrial,
     Mishap,
     OperatorBroken,
+    Program,
+    Trial,
     live_through,
     search,
     write_report,
@@ -56,11 +61,31 @@ def test_a_seed_of_several_faults_shrinks_to_the_one_that_matters(tmp_path: Path
     assert ("is killed" in page, "<ins" in page, "<script" in page) == (True, True, False)
 
 
+def test_a_bug_behind_a_back_off_is_found_and_a_timer_or_a_time_is_none() -> None:
+    async def slow() -> None:
+        made = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"generateName": "a"}}
+        async with connect() as client:
+            await client.wait_for("database/main", "create")
+            await asyncio.sleep(20)
+            if "status" not in await client.get("databases", "main", "default"):
+                await client.create(made | {"data": {"at": str(time.time())}})
+            while True:
+                await client.patch(
+                    "databases", "main", {"status": {"a": 1}}, "default", subresource="status"
+                )
+                await asyncio.sleep(1.5)
+
+    story = Trial(Program(slow), setup=SETUP, faults="crash-after", without="no-leak", settle_s=50)
+    verdict = search(story, explore=True)
+    assert (verdict.broken, verdict.runs) == (1, 2)
+    assert "there are 2, not 1" in str(verdict)
+
+
 def test_no_report_holds_a_secret(tmp_path: Path) -> None:
     secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: s}\nstringData: {p: 'could not make'}"
     verdict = search(trial("logged_secret", steps=secret, faults="lost-answer"), explore=True)
     page = write_report(verdict, tmp_path).read_text()
-    assert "‹secrets default/s›" in page
+    assert "‹p of secrets default/s›" in page
     assert ("could not make" in page, "Y291bGQgbm90IG1ha2U" in page) == (False, False)
 
 
@@ -83,10 +108,8 @@ def test_what_is_asked_for_is_judged(options: dict[str, Any], oracle: str, said:
 
 def test_an_operator_has_the_rights_of_its_account() -> None:
     account = "apiVersion: v1\nkind: ServiceAccount\nmetadata: {name: poor}"
-    record = live_through(
-        trial("skipped_relist", setup=(SETUP, account), account="default/poor"), 0
-    )
-    assert "forbidden" in record.breaches["alive"]
+    record = live_through(trial("hot_loop", setup=(SETUP, account), account="default/poor"), 0)
+    assert record.breaches == {"at-work": "`list databases` is forbidden to it"}
 
 
 def test_a_crash_of_the_cluster_is_called_ours(monkeypatch: pytest.MonkeyPatch) -> None:

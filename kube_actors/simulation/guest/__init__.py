@@ -5,7 +5,7 @@ ended between any two of its callbacks. Its connections are pipes in memory; tim
 run's. It takes ``kube-actors[operators]``.
 """
 
-from kube_actors.simulation.guest.ambient import EPOCH_S, host_guests
+from kube_actors.simulation.guest.ambient import epoch_of, host_guests
 from kube_actors.simulation.guest.loop import GuestLoop
 
-__all__ = ["EPOCH_S", "GuestLoop", "host_guests"]
+__all__ = ["epoch_of", "GuestLoop", "host_guests"]

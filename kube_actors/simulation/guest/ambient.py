@@ -2,10 +2,12 @@
 
 import asyncio
 import inspect
+import itertools
 import os
 import random
 import socket
 import ssl
+import threading
 import time
 import warnings
 from collections.abc import Awaitable, Callable, Iterator
@@ -16,36 +18,51 @@ from unittest import mock
 from kube_actors.simulation.determinism import Nondeterminism, run
 from kube_actors.simulation.patching import Patch
 
-EPOCH_S = 1_767_225_600.0
+_SLEEPS_MAX = 10_000
 _OPEN = socket.socket.__init__
 _CLOCKS = {"time": time.time, "time_ns": time.time_ns}
+
+
+def epoch_of(seed: int) -> float:
+    """Say when a run begins: not alike for all, or a time could be taken for a constant."""
+    return 1_767_225_600.0 + seed % 100 * 90_061
 
 
 def host_guests(main: Callable[[Callable[[], None]], Awaitable[None]], seed: int) -> None:
     """Run ``main`` as ``determinism.run`` does; it is given what each ``GuestLoop`` needs first.
 
     ``uuid`` and ``secrets`` follow from the seed as ``random`` does, ``datetime`` from the loop.
+    Raises the first Nondeterminism in the end, though the guest has swallowed it.
     """
     import time_machine
 
+    refused: list[str] = []
+
     async def surrounded() -> None:
-        with _ambient(seed):
-            await main(lambda: traveller.move_to(EPOCH_S + time.monotonic()))
+        with _ambient(seed, refused):
+            await main(lambda: traveller.move_to(epoch_of(seed) + time.monotonic()))
 
     # time_machine writes into the C functions of ``time``: it must find these, not the run's.
     # What is killed closes nothing, and would say so when it is collected.
     with (
-        time_machine.travel(EPOCH_S, tick=False) as traveller,
+        time_machine.travel(epoch_of(seed), tick=False) as traveller,
         warnings.catch_warnings(action="ignore"),
         mock.patch("sys.unraisablehook", _nothing),
     ):
         run(surrounded, seed=seed, tidy=True)
+    if refused:
+        raise Nondeterminism(refused[0])
 
 
 @contextmanager
-def _ambient(seed: int) -> Iterator[None]:
+def _ambient(seed: int, refused: list[str]) -> Iterator[None]:
     host, patch = asyncio.get_running_loop(), Patch()
     entropy = random.Random(f"{seed}/entropy").randbytes
+    sleeps = itertools.count()
+    patch.setattr(Nondeterminism, "__init__", lambda _, text: refused.append(text))
+    # A thread's work takes no time here; one that never ends would be all that ever happens.
+    patch.setattr(time, "sleep", lambda _: _blocking() if next(sleeps) > _SLEEPS_MAX else None)
+    patch.setattr(threading.Condition, "wait", _in_this_thread(threading.Condition.wait))
     for name, real in _CLOCKS.items():
         patch.setattr(time, name, real)
     patch.setattr(time, "monotonic", host.time)
@@ -81,11 +98,15 @@ def _as_completed(awaitables: Any, **options: Any) -> Any:
     return asyncio.tasks.as_completed(list(map(asyncio.ensure_future, ordered)), **options)
 
 
-def _blocking(*_: Any, **__: Any) -> None:
-    raise Nondeterminism(
-        "a blocking socket cannot wait on virtual time: use an asyncio client, or try the operator "
-        "as a process (kube-actors test --operator)"
+def _in_this_thread(real: Callable[..., Any]) -> Callable[..., Any]:
+    ours = threading.get_ident()
+    return lambda *args, **more: (
+        _blocking() if threading.get_ident() == ours else real(*args, **more)
     )
+
+
+def _blocking(*_: Any, **__: Any) -> None:
+    raise Nondeterminism("it blocks on a socket or waits for a thread")
 
 
 def _nothing(*_: object, **__: object) -> None:

@@ -206,4 +206,4 @@ class GuestLoop(asyncio.BaseEventLoop):
 
     async def create_server(self, *_: Any, **__: Any) -> Any:
         """Raise Nondeterminism: nobody could call it."""
-        raise Nondeterminism("nothing can listen in the simulated world: try it as a process")
+        raise Nondeterminism("it listens on a port")

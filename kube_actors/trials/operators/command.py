@@ -23,7 +23,7 @@ class Command:
     The cluster's time goes ``pace`` times as fast as the operator's: leases, CronJobs, back-offs.
     """
 
-    quiet_s, settle_s = 1.0, 30.0
+    quiet_s, settle_s, linger_s = 1.0, 30.0, 0.0
 
     def __init__(
         self,
@@ -67,10 +67,13 @@ class _Process:
             self._group = ProcessGroup(self._spawn)
             watch.admit(self._group, self._said, self._ended)
             await watch.run()
+        if self._code in (126, 127):
+            raise ValueError(f"the operator cannot be run: {self._last}")
         return f"exit code {self._code}: {self._last}".rstrip(": ")
 
     def _said(self, stream: str, data: bytes) -> None:
-        self._output.write(text := data.decode(errors="replace"))
+        self._output.write(data)
+        text = data.decode(errors="replace")
         self._last = text.strip().rpartition("\n")[2][:300] or self._last
 
     def _ended(self, code: int) -> None:

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextvars
+import io
 import logging
 import os
 import sys
@@ -19,7 +20,7 @@ from anyio.abc import ByteStream
 
 from kube_actors.actor import Clock
 from kube_actors.apiserver.http import serve_connection
-from kube_actors.simulation.guest import EPOCH_S, GuestLoop, host_guests
+from kube_actors.simulation.guest import GuestLoop, epoch_of, host_guests
 from kube_actors.simulation.surroundings import place
 from kube_actors.trials.operators.protocol import Life, Output, Stage
 
@@ -35,7 +36,7 @@ class Program:
     ValueError for what is neither, and without ``kube-actors[operators]``.
     """
 
-    quiet_s, settle_s, pace = 2.0, 150.0, 1.0
+    quiet_s, settle_s, linger_s, pace = 2.0, 150.0, 65.0, 1.0
 
     def __init__(self, source: str | Path | Main, env: Mapping[str, str] | None = None) -> None:
         if find_spec("time_machine") is None:
@@ -56,7 +57,7 @@ class Program:
 
     def cluster_options(self, seed: int) -> dict[str, Any]:
         """No socket, and nothing of the machine's."""
-        return {"listen": None, "seed": seed, "clock": Clock(EPOCH_S)}
+        return {"listen": None, "seed": seed, "clock": Clock(epoch_of(seed))}
 
     def life(self, stage: Stage) -> Life:
         """Make an event loop of its own."""
@@ -92,9 +93,9 @@ class _Guest:
                     # What the server has begun goes on when its client is dead.
                     self._stage.tasks.start_soon(serve_connection, self._stage.cluster.app, stream)
             finally:
-                said = self._stage.output.tell()
+                self._stage.output.deaf = True
                 await self._loop.end()
-                self._stage.output.truncate(self._stage.output.seek(said))
+                self._stage.output.deaf = False
         return self._how
 
     async def _live(self) -> None:
@@ -117,13 +118,14 @@ class _Guest:
 def _as_a_process(env: Mapping[str, str], output: Output) -> Iterator[None]:
     foreign = ("KUBERNETES_", "HTTP_PROXY", "ALL_PROXY")
     ours = {name: text for name, text in os.environ.items() if not name.upper().startswith(foreign)}
+    text = io.TextIOWrapper(output, "utf-8", "replace", write_through=True)
     root = logging.getLogger()
     level, handlers, root.handlers = root.level, root.handlers, []
     try:
         with (
             mock.patch.dict(os.environ, {**ours, **env}, clear=True),
             mock.patch.multiple(
-                sys, stdout=output, stderr=output, argv=["operator"], path=list(sys.path)
+                sys, stdout=text, stderr=text, argv=["operator"], path=list(sys.path)
             ),
         ):
             _tell_clients()
@@ -151,11 +153,12 @@ def _begun(main: Any, *args: Any, **_: Any) -> None:
 
 
 async def _run_file(path: Path) -> None:
-    imported = set(sys.modules)
+    imported, ours = set(sys.modules), sys.modules["__main__"]
     sys.path.insert(0, str(path.parent))
     try:
         await _loaded(path)
     finally:
+        sys.modules["__main__"] = ours
         for name in sys.modules.keys() - imported:
             own = path.parent / name.partition(".")[0]
             if str(vars(sys.modules[name]).get("__file__")).startswith(str(own)):
@@ -163,12 +166,16 @@ async def _run_file(path: Path) -> None:
 
 
 def _loaded(path: Path) -> Any:
-    module = ModuleType("__main__")
+    module = sys.modules["__main__"] = ModuleType("__main__")
     module.__file__ = str(path)
     if kopf := sys.modules.get("kopf"):
         kopf.set_default_registry(type(kopf.get_default_registry())())
     try:
-        with mock.patch("asyncio.run", _begun), mock.patch("anyio.run", _begun):
+        with (
+            mock.patch("asyncio.run", _begun),
+            mock.patch("anyio.run", _begun),
+            mock.patch("asyncio.BaseEventLoop.run_until_complete", staticmethod(_begun)),
+        ):
             exec(compile(path.read_bytes(), path, "exec"), vars(module))
     except _Begun as begun:
         return begun.args[0]

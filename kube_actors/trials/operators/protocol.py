@@ -14,12 +14,17 @@ from kube_actors.cluster import Cluster, write_kubeconfig
 OUTPUT_MAX = 4 << 20
 
 
-class Output(io.StringIO):
-    """What the operator says in all its lives, up to about ``OUTPUT_MAX`` characters."""
+class Output(io.BytesIO):
+    """What the operator says in all its lives, up to about ``OUTPUT_MAX`` bytes."""
 
-    def write(self, text: str) -> int:
+    deaf = False
+
+    def write(self, data: Any) -> int:
         """Keep it while there is room."""
-        return super().write(text) if self.tell() < OUTPUT_MAX else len(text)
+        return len(data) if self.deaf or self.tell() > OUTPUT_MAX else super().write(data)
+
+    def close(self) -> None:
+        """Stay open for the next life."""
 
 
 @frozen
@@ -61,11 +66,12 @@ class Life(Protocol):
 
 class Operator(Protocol):
     """``quiet_s`` and ``settle_s`` suit it unless a trial says otherwise; they are its own seconds,
-    of which each is ``pace`` of the cluster's.
+    of which each is ``pace`` of the cluster's. A faultless run waits ``linger_s`` for late writes.
     """
 
     quiet_s: float
     settle_s: float
+    linger_s: float
     pace: float
 
     def drive(self, main: Callable[[], Awaitable[None]], seed: int) -> None:
