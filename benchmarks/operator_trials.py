@@ -12,6 +12,7 @@ from memory import MB, held_bytes
 from report import Row, median, publish
 
 from kube_actors import Cluster
+from kube_actors.testing import BlockingCluster
 from kube_actors.trials import Program, Trial, search
 
 FOLDER = Path(__file__).parents[1] / "examples" / "operators"
@@ -21,6 +22,20 @@ async def cluster() -> tuple[float, float]:
     before, began = held_bytes(), time.perf_counter()
     async with Cluster(1, 1, runtime="simulated"):
         return time.perf_counter() - began, (held_bytes() - before) / MB
+
+
+def resets(rounds: int) -> list[float]:
+    taken = []
+    with BlockingCluster(1, 1, runtime="simulated") as lent:
+        lent.keep()
+        for _ in range(rounds):
+            lent.apply(
+                [{"apiVersion": "v1", "kind": "Secret", "metadata": {"generateName": "s"}}] * 10
+            )
+            began = time.perf_counter()
+            lent.reset()
+            taken.append((time.perf_counter() - began) * 1000)
+    return taken
 
 
 def main() -> None:
@@ -39,6 +54,7 @@ def main() -> None:
     rows = [
         Row(f"a cluster is ready, median of {boots}", median(seconds), "s", "≤ 0.15"),
         Row("the first one takes", sizes[0], "MB", "≤ 40"),
+        Row("the fixture is reset, after ten objects", median(resets(boots)), "ms", "≤ 20"),
         Row(f"{seeds} seeds in two processes", took_s, "s", "≤ 120"),
         Row("simulated time, each process", verdict.lasted_s / took_s / 2, "s/s", "≥ 10"),
     ]

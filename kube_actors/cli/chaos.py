@@ -57,6 +57,7 @@ LISTS = {
     "user": ("users", "Who asks."),
     "user-agent": ("userAgents", "With which program, such as 'kubectl/*'."),
     "address": ("addresses", "From where."),
+    "certificate": ("certificates", "With which client certificate, such as '*,O=staff'."),
     "verb": ("verbs", "get, list, watch, create, update, patch, delete, deletecollection."),
     "group": ("groups", "The API group, '' for core."),
     "resource": ("resources", "As for RBAC: pods, pods/status, 'pods/*'."),

@@ -17,6 +17,7 @@ ApiFault = Literal[
     "delay",
     "lose-request",
     "lose-answer",
+    "cut-head",
     "cut-answer",
     "slow-answer",
     "stale-read",
@@ -63,6 +64,10 @@ KINDS: Final[Mapping[str, FaultKind]] = MappingProxyType(
         ),
         "lose-answer": FaultKind(
             "the request is done, then the connection closes without an answer",
+            "networks fail at any moment",
+        ),
+        "cut-head": FaultKind(
+            "the request is done, and the connection closes in the middle of the answer's head",
             "networks fail at any moment",
         ),
         "cut-answer": FaultKind(
@@ -131,7 +136,8 @@ _PARAMETERS: Final = ("code", "retry_after_s", *_TIMES, "changes", "revision", "
 class FaultRule:
     """Which requests, when, and what happens to them; what is not said restricts nothing.
 
-    **Who**: ``users``, ``user_agents`` and ``addresses``. **What**: ``verbs`` as RBAC has them,
+    **Who**: ``users``, ``user_agents``, ``addresses`` and ``certificates`` (``CN=ann,O=staff``).
+    **What**: ``verbs`` as RBAC has them,
     ``groups`` ("" is core), ``resources`` (``pods``, ``pods/status``, ``pods/*``), ``namespaces``,
     ``names`` and a ``labels`` selector. Each is a list of which one must fit, with ``*`` for any
     text. Names and labels are those of a request's one object. A fault of events asks them of the
@@ -156,6 +162,7 @@ class FaultRule:
     users: tuple[str, ...] = ()
     user_agents: tuple[str, ...] = ()
     addresses: tuple[str, ...] = ()
+    certificates: tuple[str, ...] = ()
     verbs: tuple[str, ...] = ()
     groups: tuple[str, ...] = ()
     resources: tuple[str, ...] = ()

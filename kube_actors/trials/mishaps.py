@@ -30,6 +30,7 @@ MISHAPS: Mapping[str, str] = {
     "master": "the leading master starts again at",
 }
 _AT_ONCE_MAX = 4
+_ECHO_S = 2.0
 
 
 @frozen(order=True)
@@ -97,7 +98,11 @@ def _of_lines(record: Record, steps: int) -> Iterator[tuple[Mishap, bool]]:
     counts: Counter[tuple[int, str, str]] = Counter()
     known: set[str] = set()
     written = (-1, -1)
-    for _, step, line in record.moments:
+    # What a timer asks long after the last change comes when other runs have ended.
+    last_s = max(
+        m.at_s for m in record.moments if m.step <= steps and not isinstance(m.what, Traced)
+    )
+    for _, step, line in (each for each in record.moments if each.at_s <= last_s + _ECHO_S):
         if not isinstance(line, Traced) or line.resource in ("", *NOISE) or step > steps:
             continue
         place = (step, "event" if line.event else line.verb, line.resource)

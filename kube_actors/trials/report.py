@@ -6,9 +6,10 @@ from pathlib import Path
 import orjson
 
 from kube_actors.debug import REQUESTS, Traced
-from kube_actors.simulation.report import html
+from kube_actors.simulation.report import html, perfetto
 from kube_actors.trials.comparison import differing, fields_of, written
 from kube_actors.trials.record import ORACLES, Change, Moment, Record, Remark, is_write, key_of
+from kube_actors.trials.timeline import recording_of
 from kube_actors.trials.verdict import Finding, Verdict
 
 _ROWS_MAX, _FIELDS_SHOWN, _LOG_MAX = 3000, 4, 100_000
@@ -20,13 +21,21 @@ _HEAD = """<!doctype html><html lang="en"><meta charset="utf-8">
 
 
 def write_report(verdict: Verdict, directory: str | Path, title: str = "operator") -> Path:
-    """Write ``report.html`` and each run's requests beside it; return the page. Raises OSError."""
+    """Write ``report.html`` and return it. Raises OSError.
+
+    Beside it are each run's requests, its timeline as ``sim replay`` draws one, and Perfetto's.
+    """
     directory = Path(directory)
     directory.mkdir(parents=True, exist_ok=True)
-    runs = {f"finding-{n}": each.record for n, each in enumerate(verdict.findings, 1)}
-    for name, record in {"faultless": verdict.faultless, **runs}.items():
+    runs = {f"finding-{n}": (each.record, each.again) for n, each in enumerate(verdict.findings, 1)}
+    for name, (record, again) in {"faultless": (verdict.faultless, ""), **runs}.items():
         lines = (orjson.dumps(REQUESTS.write(line)) + b"\n" for line in record.lines)
         (directory / f"{name}.jsonl").write_bytes(b"".join(lines))
+        drawn = recording_of(record)
+        (directory / f"{name}.html").write_text(
+            html.render(drawn, title=f"{title}: {name}", command=again), "utf-8"
+        )
+        (directory / f"{name}.perfetto.json").write_text(perfetto.render(drawn), "utf-8")
     sheets = (html.ASSETS / "page.css", Path(__file__).with_suffix(".css"))
     parts = [
         f"{_HEAD}<title>{escape(title)}</title>",
@@ -57,6 +66,7 @@ def _finding(number: int, finding: Finding, verdict: Verdict) -> str:
         finding.again and f"<p>Again: {_tag('code', finding.again)}</p>",
         f'<p><a href="#parted-{number}">Where it parts from the faultless run</a></p>'
         * bool(parted),
+        f'<p><a href="finding-{number}.html">As a timeline</a></p>',
         f"<details {'open' * (number == 1)}><summary>What happened</summary>",
         _run(record, parted, number),
     ]

@@ -14,6 +14,13 @@ from kr8s.asyncio.objects import ConfigMap
 SIZE_MAX = 100
 
 
+async def ensure(wanted: dict[str, Any]) -> None:
+    """kopf may call a handler again that has succeeded."""
+    config = await ConfigMap(wanted)
+    if not await config.exists():
+        await config.create()
+
+
 @kopf.on.startup()
 def configure(settings: kopf.OperatorSettings, **_: Any) -> None:
     pki = Path(os.environ["PKI"])
@@ -45,7 +52,7 @@ async def create(
         raise kopf.TemporaryError("no disk yet", delay=0.1)
     config = {"metadata": {"name": name}, "data": {"size": str(spec["size"])}}
     kopf.adopt(config)
-    await (await ConfigMap(config)).create()
+    await ensure(config)
     patch.status["phase"] = "Ready"
     return {"tries": retry + 1}
 
@@ -62,7 +69,7 @@ async def resize(
 @kopf.on.delete("databases")
 async def delete(name: str, namespace: str, **_: Any) -> None:
     note = {"metadata": {"name": f"{name}-is-gone", "namespace": namespace}}
-    await (await ConfigMap(note)).create()
+    await ensure(note)
 
 
 @kopf.timer("databases", interval=0.2)

@@ -104,7 +104,7 @@ def test_top_shows_and_breaks(up: Up) -> None:
 
 def test_trace_tells_of_one_client(up: Up) -> None:
     assert "recording" in up.ask("trace").stderr
-    up.ask("chaos", "api", "add", "status", "--name", "b")
+    up.ask("chaos", "api", "add", "status", "--certificate", "*,O=system:masters")
     caller = Caller(up)
     assert caller.create("b", 1) == 503
     caller.close()

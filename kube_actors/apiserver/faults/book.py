@@ -38,6 +38,7 @@ class Subject:
     name: str
     labels: Mapping[str, str] | None = None
     revision: int = 0
+    certificate: str = ""
 
 
 Possible = Callable[[FaultRule], bool]
@@ -105,6 +106,7 @@ class Standing:
             and _fits(rule.users, subject.user)
             and _fits(rule.user_agents, subject.user_agent)
             and _fits(rule.addresses, subject.address)
+            and _fits(rule.certificates, subject.certificate)
         ):
             return False
         if self._labels.empty:
@@ -214,4 +216,4 @@ class RuleBook:
 
 
 def _who_and_what(subject: Subject) -> dict[str, Any]:
-    return attrs.asdict(subject, filter=attrs.filters.exclude("labels", "revision"))
+    return attrs.asdict(subject, filter=attrs.filters.exclude("labels", "revision", "certificate"))

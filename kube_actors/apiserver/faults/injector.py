@@ -17,6 +17,7 @@ from kube_actors.apiserver.decoding import decode_body, is_heavy_body
 from kube_actors.apiserver.faults.book import RuleBook, Standing, Subject
 from kube_actors.apiserver.faults.possible import is_possible, stale_revision
 from kube_actors.apiserver.faults.skew import skewed
+from kube_actors.apiserver.http import HALF_A_HEAD
 from kube_actors.apiserver.objects import decode_token, encode_token
 from kube_actors.apiserver.request import Answer, AnyAnswer, Request, User, WatchAnswer
 from kube_actors.apiserver.server import Server
@@ -42,7 +43,7 @@ class Injector:
         self._server = server
         self._bring = bring
         self._lost = False
-        self._cut = False
+        self._cut: Callable[[Send, dict[str, Any]], Awaitable[None]] | None = None
         self._slow: Standing | None = None
         self._asked: Subject | None = None
         self._as_of = 0
@@ -107,7 +108,9 @@ class Injector:
             case "lose-answer":
                 self._lost = True
             case "cut-answer":
-                self._cut = True
+                self._cut = cut_short
+            case "cut-head":
+                self._cut = _cut_head
             case "slow-answer":
                 self._slow = standing
 
@@ -121,7 +124,7 @@ class Injector:
             raise ConnectionAbortedError(INJECTED)
         if self._slow is not None:
             send = partial(_slowly, self._slow, send)
-        return partial(cut_short, send) if self._cut else send
+        return partial(self._cut, send) if self._cut else send
 
     def _trace(self, request: Request, answer: AnyAnswer) -> None:
         subject = self._asked or _refused(self._server, request)
@@ -164,6 +167,13 @@ async def _slowly(slow: Standing, send: Send, message: dict[str, Any]) -> None:
     await send(message)
 
 
+async def _cut_head(send: Send, message: dict[str, Any]) -> None:
+    await send(message)
+    # Another server than ours refuses this, and closes behind the head.
+    await send({"type": HALF_A_HEAD})
+    raise ConnectionAbortedError(INJECTED)
+
+
 async def cut_short(send: Send, message: dict[str, Any]) -> None:
     """Send the head and half of the first part of a body."""
     body = message.get("body", b"")
@@ -179,7 +189,7 @@ def subject_of(
     request: Request, user: str, target: Target, *, name: str, labels: Mapping[str, str] | None
 ) -> Subject:
     """Return whom and what a request concerns; the nearest address alone is certain."""
-    resource = target.resource
+    resource, shown = target.resource, request.credentials.user
     if target.subresource:
         resource = f"{resource}/{target.subresource}"
     return Subject(
@@ -192,6 +202,7 @@ def subject_of(
         namespace=target.namespace,
         name=name,
         labels=labels,
+        certificate=",O=".join((f"CN={shown.name}", *shown.groups)) if shown else "",
     )
 
 

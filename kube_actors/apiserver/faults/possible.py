@@ -12,7 +12,7 @@ def is_possible(rule: FaultRule, target: Target, query: Query, server: Server) -
     match rule.fault:
         case "status":
             return rule.beyond or _may_answer(rule.code, target.verb, query)
-        case "cut-answer" | "slow-answer":
+        case "cut-head" | "cut-answer" | "slow-answer":
             return target.verb != "watch"
         case "expire-page":
             return target.verb == "list" and query.has("continue")

@@ -7,7 +7,7 @@ lifespan events are not.
 """
 
 from kube_actors.apiserver.http.connection import AsgiApp, Endpoint, serve_connection
-from kube_actors.apiserver.http.exchange import ClientGone
+from kube_actors.apiserver.http.exchange import HALF_A_HEAD, ClientGone
 from kube_actors.apiserver.http.limits import Limits
 from kube_actors.apiserver.http.server import Drain, serve
 from kube_actors.apiserver.http.websocket import as_request
@@ -17,6 +17,7 @@ __all__ = [
     "ClientGone",
     "Drain",
     "Endpoint",
+    "HALF_A_HEAD",
     "Limits",
     "as_request",
     "serve",

@@ -12,6 +12,8 @@ from kube_actors.apiserver.http.parsing import BadRequest, Incoming
 from kube_actors.apiserver.http.response import CONTINUE, LAST_CHUNK, encode_chunk, encode_head
 
 Message = dict[str, Any]
+HALF_A_HEAD = "kube_actors.response.half_a_head"
+"""A message of our own, for a fault on purpose; the application aborts after it."""
 _BODILESS = frozenset((204, 304))
 _REFUSED = frozenset((401, 403, 408, 413, 429))
 """Answers after which nobody reads what is left of a body, nor what comes behind it."""
@@ -112,6 +114,9 @@ class Exchange:
             assert self._status, "a body needs a started response"
             assert not self.finished, "the response was already finished"
             await self._send_body(message.get("body", b""), message.get("more_body", False))
+        elif kind == HALF_A_HEAD:
+            head = self._begin(b"", more=True)
+            await self._line.write(head[: len(head) // 2])
         else:
             raise AssertionError(f"unknown ASGI message {kind!r}")
 

@@ -2,6 +2,7 @@
 
 from functools import partial
 
+import anyio
 import httpx
 import orjson
 import pytest
@@ -111,3 +112,13 @@ async def test_a_clock_that_is_ahead_ages_leases_and_ends_tokens() -> None:
             assert made.json()["spec"]["renewTime"] == "2026-01-01T03:00:00.000000Z"
             assert (await who()).status_code == 401
         assert (await who()).status_code == 201
+
+
+async def test_a_head_is_cut_in_its_middle() -> None:
+    async with site() as s, await anyio.connect_tcp("127.0.0.1", s.http.base_url.port) as stream:
+        s.rules.add(FaultRule("status", certificates=("CN=*",)), FaultRule("cut-head"))
+        await stream.send(
+            f"GET {MAPS} HTTP/1.1\r\nhost: x\r\nauthorization: Bearer t\r\n\r\n".encode()
+        )
+        said = b"".join([each async for each in stream])
+        assert (said[:12], b"\r\n\r\n" in said) == (b"HTTP/1.1 200", False)

@@ -24,7 +24,10 @@ __all__ = ["ups"]
 
 
 def stock(site: Site) -> dict[str, int]:
-    cluster, children = site.cluster.cluster, psutil.Process().children(recursive=True)
+    cluster = site.cluster.cluster
+    # Older children are other tests' clusters.
+    began_s = psutil.Process(cluster.wiring.fabric._holder.pid).create_time()
+    children = [each for each in psutil.Process().children() if each.create_time() >= began_s]
     ask, nodes = partial(site.cluster.run, cluster.wiring.fabric.run), cluster.wiring.nodes.values()
     questions = ("ip -o link show type veth", "ip route", "nft list table kube-proxy")
     found = Counter({q: sum(ask(n.number, q).count("\n") for n in nodes) for q in questions})
