@@ -16,7 +16,9 @@ import orjson
 from kube_actors.node.images import ARCHITECTURE
 from kube_actors.node.images.catalogue import WEB_PROGRAM
 
-BUSYBOX = shutil.which("busybox")
+BUSYBOX = "libc" not in subprocess.getoutput("ldd $(command -v busybox)") and shutil.which(
+    "busybox"
+)
 OCI = "application/vnd.oci.image"
 
 

@@ -41,7 +41,7 @@ def mode() -> str:
 
 @pytest.fixture(scope="module")
 def real_cluster(mode: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[BlockingCluster]:
-    if refused := namespaces_refused() or (not BUSYBOX and "there is no busybox"):
+    if refused := namespaces_refused() or (not BUSYBOX and "there is no static busybox"):
         pytest.skip(refused)
     (runtime, network), directory = mode.split(), tmp_path_factory.mktemp("real")
     own = {"Entrypoint": ["sh", "-c"], "Cmd": ["echo $(id -u):$(id -g) $A $PWD"], "Env": ["A=b"]}
