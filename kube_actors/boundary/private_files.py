@@ -64,4 +64,4 @@ def remove_tree(path: str | Path) -> None:
     if os.path.isdir(path) and not os.path.islink(path):
         with suppress(OSError):
             for command in (("chmod", "-R", "u+rwX"), ("rm", "-rf")):
-                subprocess.run([*command, "--", path], capture_output=True, check=False)
+                subprocess.run([*command, "--", path], env={}, capture_output=True, check=False)

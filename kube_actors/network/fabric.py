@@ -50,6 +50,7 @@ class Fabric:
                 stdin=theirs.fileno(),
                 stdout=subprocess.DEVNULL,
                 cwd="/",
+                env={},
                 start_new_session=True,
             )
         try:
@@ -97,7 +98,8 @@ class Fabric:
         tool, *arguments = command.split()
         enter = (*(self.inside or (self._tools["nsenter"],)), f"--net={self.path(number)}")
         argv, script = (*enter, self._tools[tool], *arguments), "\n".join((*lines, ""))
-        work = partial(subprocess.run, argv, input=script, capture_output=True, text=True)
+        # Not our own environment: exec fails if another thread changes that meanwhile.
+        work = partial(subprocess.run, argv, env={}, input=script, capture_output=True, text=True)
         done = await anyio.to_thread.run_sync(work)
         if done.returncode:
             raise OSError(f"{tool}: {' '.join(done.stderr.split())[:300]}")

@@ -47,8 +47,8 @@ class Ledger:
 
     def breach(self, oracle: str, text: str) -> None:
         """End the story with ``text``, unless that is empty or the oracle is not asked."""
-        if text and oracle not in self._trial.without and not self._record.breaches:
-            self._record.breaches[oracle] = text
+        if text and oracle not in self._trial.without:
+            self._record.breaches = self._record.breaches or {oracle: text}
             self.story.cancel()
 
     def remark(self, who: str, text: str) -> None:

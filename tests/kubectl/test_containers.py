@@ -114,9 +114,9 @@ def test_a_pod_for_another_runtime_does_not_run_as_a_process(kubectl: Kubectl) -
 
 def test_what_a_process_does_not_get_is_said(kubectl: Kubectl) -> None:
     create(
-        kubectl, shell("true", securityContext={"readOnlyRootFilesystem": True}), until="Completed"
+        kubectl, shell("true", securityContext={"seLinuxOptions": {"user": "u"}}), until="Completed"
     )
-    kubectl.watch("does not enforce readOnlyRootFilesystem", "events")
+    kubectl.watch("does not enforce seLinuxOptions", "events")
 
 
 def test_volumes_work_below_a_relative_data_directory(tmp_path: Path) -> None:

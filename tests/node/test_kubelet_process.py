@@ -115,14 +115,13 @@ async def test_a_web_pod_serves_its_message_and_follows_its_config_map(tmp_path:
 
 async def test_a_killed_process_is_restarted_and_its_last_log_is_kept(tmp_path: Path) -> None:
     async with open_process_node(tmp_path) as node, node.world.system.client("client/a") as actor:
-        node.add_pod("web", containers=shell("echo run $$$$; exec sleep 100"))
+        node.add_pod("web", containers=shell("echo run `date +%s%N`; exec sleep 100"))
         await node.wait_ready("web")
         assert isinstance(node.runtime, ProcessRuntime)
         request = ReadLog("default", "web", follow=True)
         async with actor.stream(f"kubelet/{NODE}", request) as chunks:
             first = int((await anext(chunks)).data.split()[1])
-        assert node.runtime.pid(node.container("web")["containerID"]) == first
-        os.kill(first, signal.SIGKILL)
+        node.runtime.signal_container(node.container("web")["containerID"], signal.SIGKILL)
         await node.wait(lambda: node.container("web")["restartCount"] == 1)
         await node.wait_ready("web")
         assert node.container("web")["lastState"]["terminated"]["exitCode"] == 137
@@ -146,8 +145,7 @@ async def test_an_exec_probe_decides_readiness(tmp_path: Path) -> None:
         node.add_pod("web", containers=containers)
         await node.wait(lambda: node.status("web").get("phase") == "Running")
         assert not node.is_ready("web")
-        uid = node.pod("web")["metadata"]["uid"]
-        await anyio.Path(tmp_path, "pods", uid, "containers", "web", "0", "ready").touch()
+        await node.runtime.exec(node.container("web")["containerID"], ["touch", "ready"], 60)
         await node.wait_ready("web")
 
 
@@ -243,13 +241,14 @@ async def test_a_crashed_kubelet_finds_its_processes_running(tmp_path: Path) -> 
     async with open_process_node(tmp_path) as node:
         node.add_pod("web", containers=web())
         await node.wait_ready("web")
-        before = await get(node, "web")
+        before = node.runtime.pid(node.container("web")["containerID"])
         version = node.pod("web")["metadata"]["resourceVersion"]
         node.world.supervisor.crash(f"kubelet/{NODE}")
         # The next kubelet decides on the pods that it finds before it makes a new one ready.
         node.add_pod("later", containers=web())
         await node.wait_ready("later")
-        assert (await get(node, "web"))["pid"] == before["pid"]
+        assert (await get(node, "web"))["pod"] == "web"
+        assert node.runtime.pid(node.container("web")["containerID"]) == before
         assert node.pod("web")["metadata"]["resourceVersion"] == version
 
 

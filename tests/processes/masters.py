@@ -23,6 +23,7 @@ from attrs import evolve, frozen
 
 from kube_actors.cluster import claim_block
 from kube_actors.cluster.processes import PkiDirectory
+from tests.ports import free_ports
 
 PROGRAM = str(Path(sys.executable).with_name("kube-actors"))
 KUBECTL = shutil.which("kubectl", path=str(Path(sys.executable).parent)) or "kubectl"
@@ -314,14 +315,3 @@ class Masters:
         number = self.names.index(name) + 1
         member = answer.body["store"]["members"][str(number)]
         return 0 if member.get("readOnly", True) else int(member["leader"])
-
-
-def free_ports(count: int) -> list[int]:
-    """Return ports of the loopback address that nobody uses now."""
-    import socket
-
-    with ExitStack() as held:
-        sockets = [held.enter_context(socket.socket()) for _ in range(count)]
-        for each in sockets:
-            each.bind(("127.0.0.1", 0))
-        return [each.getsockname()[1] for each in sockets]

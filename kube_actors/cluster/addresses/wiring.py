@@ -11,7 +11,7 @@ import anyio
 from anyio.abc import SocketListener, TaskGroup
 from attrs import Factory, define
 
-from kube_actors.actor import Child, Supervisor
+from kube_actors.actor import Actor, Child, Supervisor
 from kube_actors.client import Client, objects_of
 from kube_actors.cluster.addresses.claiming import claimed_plan
 from kube_actors.cluster.addresses.dns import dns_sockets, insist, run_cluster_dns
@@ -67,7 +67,7 @@ class Wiring:
             root.start(Child("load-balancer", balancer))
         if self.fabric is not None:
             tasks.start_soon(self._start_policies, root, client)
-            tasks.start_soon(self._follow, self.fabric, faults)
+            root.start(Child("links", partial(self._follow, self.fabric, faults)))
 
     async def _start_policies(self, root: Supervisor, client: Client) -> None:
         for each in objects_of(_RIGHTS):
@@ -77,7 +77,7 @@ class Wiring:
         known = partial(run_network_policies, nodes=list(self.nodes.values()), others=(dns,))
         root.start(Child("network-policies", partial(known, apiservers=client.door.apiservers)))
 
-    async def _follow(self, fabric: Fabric, faults: Faults) -> None:
+    async def _follow(self, fabric: Fabric, faults: Faults, actor: Actor) -> None:
         while True:
             changed = anyio.Event()
             faults.links_changed = changed.set
