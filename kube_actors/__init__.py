@@ -27,7 +27,10 @@ __all__ = ["Cluster", "FaultRule", "Image", "InvalidConfig", "NodeSpec", "NotRea
 def __getattr__(name: str) -> Any:
     # Lazily: kube_actors.raft must be importable without an event loop or the rest of the house.
     if name in __all__:
-        from kube_actors import cluster
+        from kube_actors.actor.loop import growing
+
+        with growing():
+            from kube_actors import cluster
 
         return getattr(cluster, name)
     raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

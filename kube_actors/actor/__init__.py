@@ -30,6 +30,7 @@ from kube_actors.actor.life import (
     Strategy,
     Supervisor,
     SupervisorStatistics,
+    Workers,
     tell_metrics,
 )
 from kube_actors.actor.loop import Clock
@@ -44,6 +45,7 @@ ONE_FOR_ALL = Strategy.ONE_FOR_ALL
 REST_FOR_ONE = Strategy.REST_FOR_ONE
 
 __all__ = [
+    "Workers",
     "Actor",
     "ActorCrashed",
     "ActorEnded",

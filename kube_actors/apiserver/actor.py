@@ -73,10 +73,10 @@ async def run_apiserver(
         actor.spawn(run_api_services, server, name="api-services")
     if serving is not None:
         serving(server)
-    door = Door(server)
+    door = Door(actor, server)
     actor.spawn(door.run_sweep, name="sweep")
     while True:
-        door.dispatch(actor, await actor.receive())
+        door.dispatch(await actor.receive())
 
 
 def _introduce(config: ApiServerConfig, clock: Clock, context: ssl.SSLContext) -> None:

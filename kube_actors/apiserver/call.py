@@ -29,7 +29,7 @@ def unheard(key: str, value: str) -> None:
     """Forget an annotation: there is no audit log."""
 
 
-@attrs.frozen(kw_only=True)
+@attrs.define(kw_only=True, eq=False)
 class Call:
     """``kind`` is what the path names, ``storage`` what its objects are stored as.
 

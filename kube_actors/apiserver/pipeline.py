@@ -320,6 +320,8 @@ async def _authorize(server: Server, user: User, asked: Attributes, audit: Audit
 
 def _write_options(request: Request) -> bool:
     """Return whether it is a dry run; raises ``StatusError`` 422 for options that are wrong."""
+    if request.method != "PATCH" and not request.query:
+        return False
     given, query = request.query.all("dryRun"), request.query
     causes = []
     if given not in ((), ("All",)):

@@ -80,6 +80,9 @@ class Query:
         parts = (part.partition("=") for part in text.split("&") if part)
         return cls((_plain(name), _plain(value)) for name, _, value in parts)
 
+    def __bool__(self) -> bool:
+        return bool(self._values)
+
     def get(self, name: str) -> str:
         """Return a parameter's first value, "" if there is none."""
         values = self._values.get(name)

@@ -46,14 +46,13 @@ class Target:
 
 def parse_target(kinds: Kinds, method: str, path: str, *, watching: bool = False) -> Target:
     """Read a request line. What is not served has no ``kind``; nothing is refused here."""
-    other = Target(_NON_RESOURCE_VERBS.get(method, method.lower()), path)
     parts = path.strip("/").split("/")
     if parts[0] == "api" and len(parts) > 2:
         group, version, rest = "", parts[1], parts[2:]
     elif parts[0] == "apis" and len(parts) > 3:
         group, version, rest = parts[1], parts[2], parts[3:]
     else:
-        return other
+        return Target(_NON_RESOURCE_VERBS.get(method, method.lower()), path)
     namespace = ""
     if rest[0] == "namespaces" and len(rest) > 2 and rest[2] not in ("status", "finalize"):
         namespace, rest = rest[1], rest[2:]

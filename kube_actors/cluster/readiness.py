@@ -9,6 +9,7 @@ from math import inf
 
 import anyio
 
+from kube_actors.actor.loop import growing
 from kube_actors.client import Client
 from kube_actors.cluster.config import ClusterConfig
 from kube_actors.cluster.faults import Faults
@@ -40,7 +41,7 @@ async def wait_ready(
     which this process starves does not count.
     """
     missing = "the store has no leader"
-    with anyio.move_on_after(timeout_s) as patience:
+    with anyio.move_on_after(timeout_s) as patience, growing():
         while missing:
             began_s, deadline_s, patience.deadline = anyio.current_time(), patience.deadline, inf
             await anyio.sleep(READY_POLL_S)

@@ -5,7 +5,7 @@ in-memory streams, and every wait can be cancelled. Messages are bytes; ``health
 know protobuf. Wire format: https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md
 """
 
-from kube_actors.grpc import health
+from kube_actors.grpc import health, link
 from kube_actors.grpc.call import Call
 from kube_actors.grpc.channel import Channel, Dial, Endpoint, Spawn, dial_tcp
 from kube_actors.grpc.server import (
@@ -18,10 +18,13 @@ from kube_actors.grpc.server import (
     Unary,
     common_name,
 )
+from kube_actors.grpc.signal import Signal
 from kube_actors.grpc.status import Code, GrpcError, Headers
 from kube_actors.grpc.tables import messages_of
 
 __all__ = [
+    "link",
+    "Signal",
     "Answers",
     "Call",
     "Certificate",

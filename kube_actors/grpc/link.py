@@ -111,9 +111,11 @@ class _Outbox:
 
 
 class Link:
-    """One side of a connection."""
+    """One side of a connection; ``window`` is how many bytes of a stream may come unasked."""
 
-    def __init__(self, *, client: bool, streams_max: int = 1000) -> None:
+    def __init__(
+        self, *, client: bool, streams_max: int = 1000, window: int = STREAM_WINDOW
+    ) -> None:
         config = H2Configuration(
             client_side=client,
             header_encoding=None,
@@ -123,7 +125,7 @@ class Link:
         self._h2 = H2Connection(config)
         self._outboxes: dict[int, _Outbox] = {}
         settings: dict[SettingCodes, int] = {
-            SettingCodes.INITIAL_WINDOW_SIZE: STREAM_WINDOW,
+            SettingCodes.INITIAL_WINDOW_SIZE: window,
             SettingCodes.MAX_CONCURRENT_STREAMS: streams_max,
             SettingCodes.MAX_HEADER_LIST_SIZE: 64 << 10,
             SettingCodes.ENABLE_PUSH: 0,

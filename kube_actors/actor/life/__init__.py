@@ -18,8 +18,10 @@ from kube_actors.actor.life.restarts import Strategy
 from kube_actors.actor.life.supervisor import Escalated, Supervisor
 from kube_actors.actor.life.system import ActorSystem
 from kube_actors.actor.life.telling import tell_metrics
+from kube_actors.actor.life.workers import Workers
 
 __all__ = [
+    "Workers",
     "Actor",
     "ActorSystem",
     "Child",

@@ -9,7 +9,6 @@ import random
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
 from contextlib import AbstractAsyncContextManager
 from typing import Any, Protocol
-from uuid import UUID
 
 import anyio
 from anyio.abc import TaskGroup
@@ -72,7 +71,9 @@ class Actor:
 
     def uid(self) -> str:
         """Make a name in the shape of a version 4 UUID, from this actor's own randomness."""
-        return str(UUID(int=self.random.getrandbits(128), version=4))
+        text = f"{self.random.getrandbits(128):032x}"
+        variant = "89ab"[int(text[16], 16) & 3]
+        return f"{text[:8]}-{text[8:12]}-4{text[13:16]}-{variant}{text[17:20]}-{text[20:]}"
 
     def tell(self, to: str, message: Any) -> None:
         """Send and forget; raises MalformedMessage when the message breaks its annotations."""

@@ -7,10 +7,10 @@ every loop from running, the garbage collector, can be kept short. Nothing here 
 or a message is.
 """
 
-from kube_actors.actor.loop.clock import Clock
-from kube_actors.actor.loop.collector import short_collections
+from kube_actors.actor.loop.clock import Clock, loop_time
+from kube_actors.actor.loop.collector import growing, short_collections
 from kube_actors.actor.loop.exception_groups import only
-from kube_actors.actor.loop.parking import Library, Parking
+from kube_actors.actor.loop.parking import Library, Parking, Slot
 from kube_actors.actor.loop.running import running_library
 from kube_actors.actor.loop.shortage import (
     MEMORY,
@@ -23,6 +23,9 @@ from kube_actors.actor.loop.shortage import (
 from kube_actors.actor.loop.timers import Timer, Timers
 
 __all__ = [
+    "growing",
+    "loop_time",
+    "Slot",
     "Clock",
     "Library",
     "MEMORY",

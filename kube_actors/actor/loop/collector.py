@@ -11,6 +11,7 @@ import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+_GROWING = 200_000
 BLOCKS_MIN = 1_000_000
 """Blocks of memory, about two to an object, below which it is not worth looking at all again."""
 
@@ -25,6 +26,23 @@ def short_collections() -> Iterator[None]:
     finally:
         gc.callbacks.remove(collector.collected)
         gc.unfreeze()
+
+
+@contextmanager
+def growing() -> Iterator[None]:
+    """Collect seldom while the block lasts: for one in which much is made that will stay.
+
+    Of blocks that overlap the first one counts; a higher threshold of the process stays.
+    """
+    threshold = gc.get_threshold()[0]
+    raised = 0 < threshold < _GROWING
+    if raised:
+        gc.set_threshold(_GROWING)
+    try:
+        yield
+    finally:
+        if raised and gc.get_threshold()[0] == _GROWING:
+            gc.set_threshold(threshold)
 
 
 class _Collector:

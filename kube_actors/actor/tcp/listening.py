@@ -17,14 +17,14 @@ from typing import Any
 import anyio
 from anyio.abc import (
     AnyByteStream,
+    ByteStream,
     Listener,
     SocketAttribute,
-    SocketStream,
     TaskGroup,
-    UNIXSocketStream,
 )
 from anyio.streams.tls import TLSStream
 
+from kube_actors.actor.tcp.bare_stream import BareStream
 from kube_actors.actor.tcp.config import Endpoint
 from kube_actors.actor.tcp.troubles import seldom
 
@@ -95,29 +95,22 @@ def _leave_spare(listener: socket.socket, spare: int) -> None:
         raise OSError(errno.EMFILE, os.strerror(errno.EMFILE))
 
 
-async def accept_stream(listener: socket.socket, trouble: Callable[[str], None]) -> SocketStream:
+async def accept_stream(listener: socket.socket, trouble: Callable[[str], None]) -> ByteStream:
     """Like ``accept``, for clients, who read and write a stream."""
     while True:
         sock, _ = await accept(listener, trouble, spare=SPARE)
-        stream = await _streaming(sock)
+        stream = _streaming(sock)
         if stream is not None:
             return stream
 
 
-async def _streaming(sock: socket.socket) -> SocketStream | None:
+def _streaming(sock: socket.socket) -> ByteStream | None:
     """Return the stream of a connection, None if its peer has gone again."""
-    stream: SocketStream | None = None
     try:
-        is_tcp = sock.family != socket.AF_UNIX
-        if is_tcp:
-            sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        # The loop takes the socket over at once; cancelled in between, nobody would close it.
-        taken = SocketStream if is_tcp else UNIXSocketStream
-        with anyio.CancelScope(shield=True):
-            stream = await taken.from_socket(sock)
-    except (OSError, ValueError):
+        return BareStream(sock)
+    except OSError:
         sock.close()
-    return stream
+        return None
 
 
 def _waiting(listener: socket.socket) -> list[socket.socket]:
@@ -132,7 +125,7 @@ def _waiting(listener: socket.socket) -> list[socket.socket]:
 
 async def serve(
     listener: Listener[Any],
-    handle: Callable[[SocketStream], Coroutine[Any, Any, None]],
+    handle: Callable[[ByteStream], Coroutine[Any, Any, None]],
     connections: TaskGroup,
     trouble: Callable[[str], None],
 ) -> None:
@@ -143,20 +136,13 @@ async def serve(
     """
     tell = seldom(trouble)
 
-    async def take(sock: socket.socket) -> None:
-        stream = await _streaming(sock)
-        if stream is not None:
-            connections.start_soon(handle, stream)
-
     async def take_from(one: socket.socket) -> None:
         while True:
             first, _ = await accept(one, tell, spare=SPARE)
-            # Each step takes a turn of the loop, which is long while others are served: one by one,
-            # a newcomer would wait for all who came before.
-            with anyio.CancelScope(shield=True):
-                async with anyio.create_task_group() as taking:
-                    for sock in (first, *_waiting(one)):
-                        taking.start_soon(take, sock)
+            # A turn of the loop is long while others are served: one by one, a newcomer would wait
+            # for all who came before.
+            for stream in filter(None, map(_streaming, (first, *_waiting(one)))):
+                connections.start_soon(handle, stream)
 
     async with listener, anyio.create_task_group() as accepting:
         for single in getattr(listener, "listeners", (listener,)):
@@ -173,18 +159,22 @@ async def secure(
     *,
     timeout_s: float,
     trouble: Callable[[str], None],
-) -> TLSStream | None:
+) -> ByteStream | None:
     """Do the server's side of a TLS handshake; None when it failed or took too long.
 
     ``raw`` is closed then, and when cancelled; ``trouble`` is told why it failed. The stream does
     not insist on a closing alert: HTTP and gRPC say by themselves where a message ends.
     """
-    stream: TLSStream | None = None
+    stream: ByteStream | None = None
     try:
         with anyio.move_on_after(timeout_s):
-            stream = await TLSStream.wrap(
-                raw, server_side=True, ssl_context=context, standard_compatible=False
-            )
+            if isinstance(raw, BareStream):
+                await raw.start_tls(context)
+                stream = raw
+            else:
+                stream = await TLSStream.wrap(
+                    raw, server_side=True, ssl_context=context, standard_compatible=False
+                )
     except (
         anyio.EndOfStream,
         anyio.BrokenResourceError,

@@ -20,6 +20,7 @@ _OPEN = b'"managedFields":[['
 # No other text of metadata can have this: within a string the quote would be escaped.
 _CLOSE = b'."]]'
 _KNOWN_MAX = 1024
+_USUAL_BYTES = 1024
 
 
 def packed(managed: list[Any]) -> list[list[str]] | None:
@@ -45,8 +46,16 @@ def unpacked(value: bytes) -> bytes:
         return value
     start = value.index(_OPEN) + len(_OPEN) - 2
     end = value.index(_CLOSE, start) + len(_CLOSE)
-    entries = b",".join(map(_entry, orjson.loads(value[start:end])))
+    entries = (_usual_entries if end - start <= _USUAL_BYTES else _entries)(value[start:end])
     return b"%b[%b]%b" % (value[:start], entries, value[end:-1])
+
+
+def _entries(stored: bytes) -> bytes:
+    return b",".join(map(_entry, orjson.loads(stored)))
+
+
+# What was just written is read by everybody who watches.
+_usual_entries = lru_cache(128)(_entries)
 
 
 def _entry(given: list[str]) -> bytes:

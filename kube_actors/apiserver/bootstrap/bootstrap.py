@@ -1,6 +1,8 @@
 """What every cluster has from the start: written once, by whichever apiserver comes first."""
 
 import logging
+from collections.abc import Iterator
+from itertools import islice
 
 import anyio
 
@@ -76,21 +78,26 @@ async def _create_missing(server: Server) -> bool:
     The namespaces come last: an apiserver that sees them serves, and must refuse no component for
     want of a role.
     """
-    missing = [*_missing_policy(server), *missing_flow_control(server), *_missing(server)]
-    # The first object says who founds: the rest is large, and need not be sent thrice.
-    if missing and not await _write(server, missing[:1]):
+    missing = _missing(server)
+    first = list(islice(missing, 1))
+    # The first object says who founds: the rest is large, and need not be made and sent thrice.
+    if first and not await _write(server, first):
         with anyio.move_on_after(_FOUNDER_S):
             while not is_bootstrapped(server):
                 await server.cache.wait_revision(server.cache.revision + 1)
-    elif missing[1:]:
-        await _write(server, missing[1:])
-    return bool(missing)
+    elif rest := list(missing):
+        await _write(server, rest)
+    return bool(first)
 
 
-def _missing(server: Server) -> list[tuple[bytes, bytes]]:
-    """Return key and value of every object that is not there, but for roles and bindings."""
+def _missing(server: Server) -> Iterator[tuple[bytes, bytes]]:
+    """Give key and value of every object that is not there."""
     timestamp = server.clock.timestamp()
-    found = []
+    there = _access_entries(server)
+    for template in policy_templates():
+        if template.key not in there:
+            yield template.key, template.value(server.uid(), timestamp)
+    yield from missing_flow_control(server)
     services = local_services(server.config.kinds, timestamp)
     for obj in (*initial_objects(server.config), *services):
         kind = server.kinds.by_kind(obj["apiVersion"], obj["kind"])
@@ -99,19 +106,7 @@ def _missing(server: Server) -> list[tuple[bytes, bytes]]:
         if server.cached(kind).get(namespace, name) is None:
             stored = created(kind, obj, uid=server.uid(), timestamp=timestamp)
             key = object_key(kind.group, kind.plural, namespace, name)
-            found.append((key, encode_value(stored)))
-    return found
-
-
-def _missing_policy(server: Server) -> list[tuple[bytes, bytes]]:
-    """Return key and value of every default role and binding that is not there."""
-    timestamp = server.clock.timestamp()
-    there = _access_entries(server)
-    return [
-        (template.key, template.value(server.uid(), timestamp))
-        for template in policy_templates()
-        if template.key not in there
-    ]
+            yield key, encode_value(stored)
 
 
 def _access_entries(server: Server) -> dict[bytes, Entry]:

@@ -8,7 +8,7 @@ pages of its own; they are asked before the pipeline and must check the user the
 
 import ipaddress
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
-from functools import partial
+from functools import lru_cache, partial
 from typing import Any
 
 import anyio
@@ -171,9 +171,10 @@ def _source_ips(scope: Scope, headers: Mapping[bytes, bytes]) -> tuple[str, ...]
     if b"x-forwarded-for" in headers:
         said = headers[b"x-forwarded-for"].decode("latin-1").split(",")
         found[:0] = [each.strip() for each in said]
-    return tuple(dict.fromkeys(each for each in found if _is_address(each)))
+    return tuple(dict.fromkeys(each for each in found if len(each) < 64 and _is_address(each)))
 
 
+@lru_cache(maxsize=256)
 def _is_address(text: str) -> bool:
     try:
         ipaddress.ip_address(text)

@@ -1,10 +1,11 @@
 """The channel door: ``ApiRequest`` in, ``ApiResponse`` or batches of watch events out."""
 
 import math
+from functools import lru_cache
 
 import anyio
 
-from kube_actors.actor import Actor, Blob, Delivery, StreamWriter
+from kube_actors.actor import Actor, Blob, Delivery, StreamWriter, Workers
 from kube_actors.api import errors
 from kube_actors.apiserver.doors.talks import ChannelTalks
 from kube_actors.apiserver.pipeline import handle
@@ -59,27 +60,29 @@ class Door:
     for every watch.
     """
 
-    def __init__(self, server: Server) -> None:
+    def __init__(self, actor: Actor, server: Server) -> None:
+        self._actor = actor
+        self._callers = Workers(actor, self._answer_call)
         self._server = server
         self._in_flight = 0
         self._streams: dict[int, tuple[Delivery, anyio.CancelScope]] = {}
         self._opened = 0
         self._talks = ChannelTalks()
 
-    def dispatch(self, actor: Actor, delivery: Delivery) -> None:
-        """Answer ``delivery`` in a child of ``actor``, or refuse it at once when too many are."""
+    def dispatch(self, delivery: Delivery) -> None:
+        """Answer ``delivery`` in a task of the actor, or refuse it at once when too many are."""
         if isinstance(delivery.message, SessionInput):
-            actor.spawn(self._talks.take, delivery)
+            self._actor.spawn(self._talks.take, delivery)
         if not isinstance(delivery.message, ApiRequest) or delivery.expects == "nothing":
             return
         if delivery.expects == "stream":
-            actor.spawn(self._answer_stream, delivery)
+            self._actor.spawn(self._answer_stream, delivery)
         elif self._in_flight >= self._server.config.in_flight_max:
             refusal = answer_error(_BUSY)
             delivery.reply(ApiResponse(refusal.status, Blob(refusal.body)))
         else:
             self._in_flight += 1
-            actor.spawn(self._answer_call, delivery)
+            self._callers.give(delivery)
 
     async def run_sweep(self) -> None:
         """End, now and then, what is streamed to nobody."""
@@ -177,14 +180,18 @@ def to_request(message: ApiRequest, source: str = "") -> Request:
 
     ``source`` is the actor that asks: it is known by the program that does its work in Kubernetes.
     """
-    user = User(message.user, tuple(message.groups)) if message.user else ANONYMOUS
     return Request(
         method=message.method,
         path=message.path,
         query=Query(message.query),
-        credentials=Credentials(user),
+        credentials=_vouched(message.user, message.groups),
         content_type=message.content_type,
         accept=message.accept,
         body=message.body,
         user_agent=_PROGRAMS.get(source.partition("/")[0], "kube-actors"),
     )
+
+
+@lru_cache(maxsize=256)
+def _vouched(user: str, groups: tuple[str, ...]) -> Credentials:
+    return Credentials(User(user, groups) if user else ANONYMOUS)

@@ -8,6 +8,7 @@ watch, whose answer is made when it begins, keeps no seat.
 import anyio
 import orjson
 
+from kube_actors.actor.loop import loop_time
 from kube_actors.api import Object, errors
 from kube_actors.apiserver.fairness import GROUP, Configured, Flow, Seats, Turn, configured
 from kube_actors.apiserver.request import User
@@ -27,7 +28,7 @@ class Reception:
         self._server = server
         self._levels = server.cache.resource(GROUP, "prioritylevelconfigurations")
         self._schemas = server.cache.resource(GROUP, "flowschemas")
-        self._seats = Seats(anyio.current_time)
+        self._seats = Seats(loop_time)
         self._versions = (-1, -1)
         self._configured: Configured | None = None
         self._dispatched: dict[tuple[str, str], int] = {}

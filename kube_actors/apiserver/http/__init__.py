@@ -1,8 +1,8 @@
-"""A thin HTTP/1.1 server of ours that serves one ASGI application.
+"""A thin HTTP server of ours that serves one ASGI application.
 
 It exists because no stock server offers trio and asyncio, client certificates and back-pressure
 together. It promises that one bad peer never harms another: every limit is explicit, a slow or
-vanished client ends its own connection only. WebSockets and other upgrades are served; HTTP/2 and
+vanished client ends its own connection only. WebSockets, other upgrades and HTTP/2 are served;
 lifespan events are not.
 """
 

@@ -18,6 +18,7 @@ import anyio
 import attrs
 from anyio.abc import AnyByteStream, ByteReceiveStream, ByteStream
 
+from kube_actors.actor.loop import loop_time
 from kube_actors.apiserver.http.exchange import ClientGone, Exchange, Message
 from kube_actors.apiserver.http.limits import Limits
 from kube_actors.apiserver.http.parsing import BadRequest, Incoming, RequestReader
@@ -50,6 +51,26 @@ class Endpoint:
     client: tuple[str, int] | None = None
     server: tuple[str, int | None] | None = None
     extensions: dict[str, dict[str, Any]] = attrs.field(factory=dict)
+
+    def scope(self, request: Incoming) -> Scope:
+        """Return a request that came here as ASGI has it."""
+        raw_path, _, query = request.target.partition(b"?")
+        path = unquote_to_bytes(raw_path) if b"%" in raw_path else raw_path
+        return {
+            "type": "http",
+            "asgi": _ASGI,
+            "http_version": request.version,
+            "method": request.method,
+            "scheme": self.scheme,
+            "path": path.decode("utf-8", "replace"),
+            "raw_path": raw_path,
+            "query_string": query,
+            "root_path": "",
+            "headers": request.headers,
+            "client": self.client,
+            "server": self.server,
+            "extensions": self.extensions,
+        }
 
 
 class _Connection:
@@ -134,12 +155,12 @@ class _Connection:
                 await self._app(self._websocket_scope(request), exchange.receive, exchange.send)
                 return await self._part(exchange)
             if request.upgrade:
-                exchange, scope = Upgrade(self, request), self._asgi_scope(request)
+                exchange, scope = Upgrade(self, request), self._endpoint.scope(request)
                 scope["extensions"] = {**scope["extensions"], "upgrade": {"to": request.upgrade}}
                 await self._app(scope, exchange.receive, exchange.send)
                 return await self._part(exchange)
             exchange = Exchange(self, request)
-            await self._app(self._asgi_scope(request), exchange.receive, exchange.send)
+            await self._app(self._endpoint.scope(request), exchange.receive, exchange.send)
         except (BadRequest, ClientGone):
             raise
         except ConnectionAbortedError:
@@ -215,28 +236,8 @@ class _Connection:
         except PEER_FAULTS:
             pass
 
-    def _asgi_scope(self, request: Incoming) -> Scope:
-        raw_path, _, query = request.target.partition(b"?")
-        path = unquote_to_bytes(raw_path) if b"%" in raw_path else raw_path
-        endpoint = self._endpoint
-        return {
-            "type": "http",
-            "asgi": _ASGI,
-            "http_version": request.version,
-            "method": request.method,
-            "scheme": endpoint.scheme,
-            "path": path.decode("utf-8", "replace"),
-            "raw_path": raw_path,
-            "query_string": query,
-            "root_path": "",
-            "headers": request.headers,
-            "client": endpoint.client,
-            "server": endpoint.server,
-            "extensions": endpoint.extensions,
-        }
-
     def _websocket_scope(self, request: Incoming) -> Scope:
-        scope = self._asgi_scope(request)
+        scope = self._endpoint.scope(request)
         del scope["method"]
         asked = [value for name, value in request.headers if name == b"sec-websocket-protocol"]
         names = b",".join(asked).decode("latin-1").split(",")
@@ -254,7 +255,7 @@ class _Connection:
         return await self._stream.receive()
 
     def _deadline(self, timeout_s: float) -> None:
-        self._scope.deadline = anyio.current_time() + timeout_s
+        self._scope.deadline = loop_time() + timeout_s
 
     async def _feed(self, *, behind: bool = False) -> bool:
         try:
@@ -273,7 +274,7 @@ class _Connection:
     async def read(self) -> bool:
         """Feed the parser with more of the body; False ends it, ``problem`` says what is wrong."""
         if not self._body_deadline_s:
-            self._body_deadline_s = anyio.current_time() + self._limits.body_timeout_s
+            self._body_deadline_s = loop_time() + self._limits.body_timeout_s
         try:
             with anyio.CancelScope(deadline=self._body_deadline_s):
                 return await self._feed(behind=self.started)
@@ -342,7 +343,7 @@ async def serve_connection(
     try:
         await connection.run()
     finally:
-        with anyio.CancelScope(shield=True, deadline=anyio.current_time() + 1.0):
+        with anyio.CancelScope(shield=True, deadline=loop_time() + 1.0):
             try:
                 await stream.aclose()
             except PEER_FAULTS:

@@ -13,7 +13,8 @@ class Limits:
     peer can read it; ``behind_bytes_max`` what a peer may send while a watch or a log is streamed
     to it: more ends the connection. ``head_timeout_s`` and ``body_timeout_s`` are for the whole
     head and the whole body (408), ``send_timeout_s`` for each piece of ``piece_bytes`` of an
-    answer. ``message_bytes_max`` is for one message of a WebSocket.
+    answer. ``message_bytes_max`` is for one message of a WebSocket, ``streams_max`` for the
+    requests that one connection of HTTP/2 has at a time.
     """
 
     head_bytes_max: int = attrs.field(default=64 * 1024, validator=gt(0))
@@ -25,6 +26,7 @@ class Limits:
     piece_bytes: int = attrs.field(default=64 * 1024, validator=gt(0))
     message_bytes_max: int = attrs.field(default=32 * 1024 * 1024, validator=gt(0))
     pipelined_max: int = attrs.field(default=64, validator=gt(0))
+    streams_max: int = attrs.field(default=100, validator=gt(0))
     connections_max: int = attrs.field(default=10_000, validator=gt(0))
     handshake_timeout_s: float = attrs.field(default=10.0, validator=gt(0.0))
     idle_timeout_s: float = attrs.field(default=300.0, validator=gt(0.0))

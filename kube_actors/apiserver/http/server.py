@@ -7,7 +7,9 @@ at hand answered within a grace period.
 
 import logging
 import ssl
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
+from functools import partial
+from importlib.util import find_spec
 from typing import Any
 
 import anyio
@@ -82,7 +84,12 @@ async def serve(
     drain: Drain | None = None,
     grace_s: float = 5.0,
 ) -> None:
-    """Serve ``app`` on every connection ``listener`` accepts, until cancelled or drained."""
+    """Serve ``app`` on every connection ``listener`` accepts, until cancelled or drained.
+
+    ``tls`` is told which protocols to offer.
+    """
+    if tls is not None:
+        tls.set_alpn_protocols(["h2", "http/1.1"] if find_spec("h2") else ["http/1.1"])
     chosen, draining = limits or Limits(), drain or Drain()
 
     async def handle(stream: AnyByteStream) -> None:
@@ -115,7 +122,6 @@ async def _handle(
     ticket = drain.enter()
     try:
         if drain.connections > limits.connections_max:
-            await anyio.aclose_forcefully(raw)
             return
         stream: AnyByteStream | None = raw
         if tls is not None:
@@ -124,20 +130,30 @@ async def _handle(
             )
         if stream is None:
             return
-        await serve_connection(
+        await _negotiated(stream)(
             app,
             stream,
             endpoint=describe(stream, secure=tls is not None),
             limits=limits,
-            opened=lambda close: drain.opened(ticket, close),
+            opened=partial(drain.opened, ticket),
         )
-    except PEER_FAULTS as error:
+    except* PEER_FAULTS as error:
         _log.debug("a connection ended early: %s", error)
-    except MemoryError:
+    except* MemoryError:
         # It ends, and gives back what it had; the others live on.
         _log.error("a connection was cut: there is no memory for it")
     finally:
         drain.leave(ticket)
+        await anyio.aclose_forcefully(raw)
+
+
+def _negotiated(stream: AnyByteStream) -> Callable[..., Awaitable[None]]:
+    if stream.extra(TLSAttribute.alpn_protocol, None) != "h2":
+        return serve_connection
+    # An extra, and only offered where it is installed.
+    from kube_actors.apiserver.http import multiplexed
+
+    return multiplexed.serve_connection
 
 
 def describe(stream: AnyByteStream, *, secure: bool) -> Endpoint:

@@ -3,10 +3,10 @@
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-import anyio
 import attrs
 
 from kube_actors.actor import Histogram, Metrics, read_meanings
+from kube_actors.actor.loop import loop_time
 from kube_actors.api import Kind
 from kube_actors.apiserver.target import VERBS, Target
 
@@ -56,11 +56,11 @@ class Waited:
     @contextmanager
     def meanwhile(self) -> Iterator[None]:
         """Count what passes inside."""
-        began_s = anyio.current_time()
+        began_s = loop_time()
         try:
             yield
         finally:
-            self.seconds += anyio.current_time() - began_s
+            self.seconds += loop_time() - began_s
 
 
 @attrs.define(eq=False)

@@ -3,9 +3,8 @@
 from collections.abc import Awaitable
 from typing import TypeVar
 
-import anyio
-
 from kube_actors.actor import ActorError, Metrics
+from kube_actors.actor.loop import loop_time
 from kube_actors.apiserver.metrics.requests import SECONDS
 from kube_actors.apiserver.objects import split_key
 from kube_actors.store import Store
@@ -47,7 +46,7 @@ class MeasuredStore:
     async def _timed(self, operation: str, key: bytes, answer: Awaitable[T]) -> T:
         group, plural, *_ = split_key(key) or ("", "")
         labels = (("group", group), ("operation", operation), ("resource", plural))
-        began_s = anyio.current_time()
+        began_s = loop_time()
         try:
             return await answer
         except ActorError:
@@ -55,7 +54,7 @@ class MeasuredStore:
             raise
         finally:
             self._metrics.count("etcd_requests_total", labels)
-            took_s = anyio.current_time() - began_s
+            took_s = loop_time() - began_s
             name = "etcd_request_duration_seconds"
             self._metrics.histogram(name, labels, SECONDS).observe(took_s)
 

@@ -7,6 +7,7 @@ a new one. Whatever makes less use is left to the controller, which counts.
 """
 
 from collections.abc import Awaitable, Callable, Mapping
+from functools import lru_cache
 
 import anyio
 import attrs
@@ -132,12 +133,22 @@ class _Judged:
     charged: tuple[Entry, ...] = ()
 
 
+_FREE = _Judged(NOTHING)
+
+
+@lru_cache(maxsize=16)
+def _unless_new_terms(namespace: str, revision: int) -> _Judged:
+    return _Judged(Placed((_same_terms(namespace, revision),)))
+
+
 def _judged(
     call: Call, new: Object, old: Object | None = None, *, known: Mapping[str, Entry] | None = None
 ) -> _Judged:
     cache, now_s = call.server.cache, call.server.clock.now()
     quotas = cache.resource("", _QUOTAS)
-    seen = {each.name: each for each in quotas.entries(call.namespace)} if len(quotas) else {}
+    if not len(quotas) and call.kind.plural != _QUOTAS:
+        return _FREE if old is not None else _unless_new_terms(call.namespace, cache.revision)
+    seen = {each.name: each for each in quotas.entries(call.namespace)}
     for name, entry in (known or {}).items():
         if name in seen and entry.revision > seen[name].revision:
             seen[name] = entry
@@ -145,7 +156,7 @@ def _judged(
     trees = (entry.decode() for entry in seen.values())
     changed = charged(trees, call.kind, new, old, subresource=call.target.subresource, now_s=now_s)
     if not changed and old is not None:
-        return _Judged(NOTHING)
+        return _FREE
     before = tuple(seen[quota["metadata"]["name"]] for quota in changed)
     after = tuple(
         _at(entry, 0, encode_value(quota)) for entry, quota in zip(before, changed, strict=True)

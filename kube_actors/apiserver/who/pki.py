@@ -178,7 +178,6 @@ def server_context(pair: KeyPair, client_authority_pem: bytes | None) -> ssl.SSL
     """Return a TLS server context that asks for, but does not insist on, client certificates."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
-    context.set_alpn_protocols(["http/1.1"])
     if client_authority_pem is not None:
         context.load_verify_locations(cadata=client_authority_pem.decode("ascii"))
         context.verify_mode = ssl.CERT_OPTIONAL

@@ -1,0 +1,190 @@
+"""One HTTP/2 connection, served by one ASGI application.
+
+A request counts until the application is done with it, whether or not its stream was reset
+(CVE-2023-44487). Nothing is read while the peer does not take what it is owed, so pings and
+settings pile up no answers (CVE-2019-9512).
+"""
+
+import logging
+import math
+import re
+from collections.abc import Callable
+from contextlib import suppress
+
+import anyio
+from anyio.abc import AnyByteStream, TaskGroup
+from h2.errors import ErrorCodes
+
+from kube_actors.actor.loop import loop_time
+from kube_actors.apiserver.http.connection import PEER_FAULTS, AsgiApp, Endpoint
+from kube_actors.apiserver.http.exchange import ClientGone
+from kube_actors.apiserver.http.limits import Limits
+from kube_actors.apiserver.http.multiplexed.frames import Frames
+from kube_actors.apiserver.http.multiplexed.stream import Stream, request_of
+from kube_actors.apiserver.http.parsing import BadRequest, Incoming
+from kube_actors.grpc import Signal, link
+
+_WINDOW_BYTES = 65535
+_FRAMES_AT_ONCE = 16
+# ``h2`` lets spaces through, which would mean something else to a server behind the proxy.
+_METHOD, _TARGET = re.compile("[A-Z-]+"), re.compile(rb"/[^\x00-\x20\x7f]*")
+_log = logging.getLogger(__name__)
+
+
+class _Connection:
+    def __init__(
+        self, app: AsgiApp, stream: AnyByteStream, endpoint: Endpoint, limits: Limits
+    ) -> None:
+        self.link = link.Link(client=False, streams_max=limits.streams_max, window=_WINDOW_BYTES)
+        self.limits = limits
+        self.output = Signal()
+        self._app = app
+        self._stream = stream
+        self._endpoint = endpoint
+        self._streams: dict[int, Stream] = {}
+        self._written = Signal()
+        self._writing = self._closing = self._ended = False
+        self._life = anyio.CancelScope(deadline=loop_time() + limits.head_timeout_s)
+
+    async def run(self) -> None:
+        # Requests outlive the connection as those of HTTP/1.1 do: a write is not left half done.
+        async with anyio.create_task_group() as requests:
+            with self._life:
+                async with anyio.create_task_group() as writing:
+                    writing.start_soon(self._write)
+                    with suppress(link.LinkBroken, *PEER_FAULTS):
+                        await self._read(requests)
+                    self._life.cancel()
+            self._ended = True
+            self._written.notify()
+            for stream in self._streams.values():
+                stream.gone = True
+                stream.changed.notify()
+            if not self._writing:
+                self.link.close()
+                with anyio.move_on_after(self.limits.lingering_timeout_s), suppress(*PEER_FAULTS):
+                    await self._stream.send(self.link.data_to_send())
+
+    def close(self) -> None:
+        """Answer the requests at hand, and end."""
+        self._closing = True
+        self._mind_idleness()
+
+    def _mind_idleness(self) -> None:
+        idle_s = 0.0 if self._closing else self.limits.idle_timeout_s
+        self._life.deadline = math.inf if self._streams else loop_time() + idle_s
+
+    async def _read(self, requests: TaskGroup) -> None:
+        frames = Frames(self.limits.head_bytes_max)
+        while True:
+            data = await self._stream.receive()
+            for count, (frame, costly) in enumerate(frames.cut(data), 1):
+                for happening in self.link.receive(frame):
+                    if isinstance(happening, link.Leaving):
+                        return
+                    self._happened(happening, requests)
+                if costly or count % _FRAMES_AT_ONCE == 0:
+                    await anyio.lowlevel.checkpoint()
+            # An idle connection would keep them.
+            data = frame = b""
+            self.output.notify()
+            if self._writing:
+                await self._written.wait()
+
+    async def _write(self) -> None:
+        with suppress(TimeoutError, *PEER_FAULTS):
+            while True:
+                data = self.link.data_to_send()
+                self._writing = True
+                for start in range(0, len(data), self.limits.piece_bytes):
+                    with anyio.fail_after(self.limits.send_timeout_s):
+                        await self._stream.send(data[start : start + self.limits.piece_bytes])
+                self._writing = False
+                self._written.notify()
+                if not data:
+                    await self.output.wait()
+        self._life.cancel()
+
+    async def wait_sent(self, stream: int) -> None:
+        if self._writing and not self._ended:
+            # That write is of what was said before.
+            await self._written.wait()
+        self.output.notify()
+        while not self._ended:
+            await self._written.wait()
+            if not self.link.waiting(stream):
+                return
+
+    def _happened(self, happening: link.Happening, requests: TaskGroup) -> None:
+        stream = self._streams.get(getattr(happening, "stream", 0))
+        match happening:
+            case link.Began() if self._closing or len(self._streams) >= self.limits.streams_max:
+                self.link.reset(happening.stream, ErrorCodes.REFUSED_STREAM)
+            case link.Began():
+                stream = Stream(self, happening.stream, request_of(happening.headers))
+                self._streams[stream.number] = stream
+                self._mind_idleness()
+                requests.start_soon(self._serve, stream)
+            case link.Arrived() if stream is not None and happening.data:
+                stream.request.chunks.append(happening.data)
+                stream.unread += happening.weight
+            case link.Arrived():
+                self.link.consumed(happening.stream, happening.weight)
+            case link.Ended() if stream is not None:
+                stream.request.complete = True
+            case link.WasReset() if stream is not None:
+                stream.gone = True
+        if stream is not None:
+            stream.changed.notify()
+
+    async def _serve(self, stream: Stream) -> None:
+        request = stream.request
+        try:
+            self._check(request)
+            await self._app(self._endpoint.scope(request), stream.receive, stream.send)
+        except BadRequest as problem:
+            stream.problem = problem
+        except (ClientGone, ConnectionAbortedError):
+            pass
+        except Exception:
+            # A crashed handler is answered and logged; the other streams live on.
+            _log.exception("the application failed on %s %r", request.method, request.target)
+            stream.problem = BadRequest(500, "internal error")
+        if stream.problem is not None and not stream.started:
+            told, stream.problem = stream.problem, None
+            with suppress(ClientGone):
+                await stream.send({"type": "http.response.start", "status": told.status})
+                await stream.send({"type": "http.response.body", "body": f"{told}\n".encode()})
+        if stream.finished:
+            self.link.leave(stream.number)
+        else:
+            self.link.reset(stream.number, ErrorCodes.INTERNAL_ERROR)
+        stream.take()
+        del self._streams[stream.number]
+        self._mind_idleness()
+
+    def _check(self, request: Incoming) -> None:
+        if len(request.headers) > self.limits.headers_max:
+            raise BadRequest(431, "too many request header fields")
+        if not _METHOD.fullmatch(request.method) or not _TARGET.fullmatch(request.target):
+            raise BadRequest(400, "malformed HTTP request: bad :method or :path")
+
+
+async def serve_connection(
+    app: AsgiApp,
+    stream: AnyByteStream,
+    *,
+    endpoint: Endpoint,
+    limits: Limits,
+    opened: Callable[[Callable[[], None]], None],
+) -> None:
+    """Serve ``app`` on ``stream`` until either side ends it, then close the stream.
+
+    ``opened`` is given a function that ends the connection after the requests at hand.
+    """
+    try:
+        connection = _Connection(app, stream, endpoint, limits)
+        opened(connection.close)
+        await connection.run()
+    finally:
+        await anyio.aclose_forcefully(stream)

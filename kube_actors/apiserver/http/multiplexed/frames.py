@@ -1,0 +1,39 @@
+"""Bytes cut where frames end, so that others can have a turn between two that cost much. Pure."""
+
+from collections.abc import Iterator
+
+from kube_actors.grpc import link
+
+_PREFACE_BYTES, _HEAD_BYTES, _FRAME_BYTES_MAX = 24, 9, 16 * 1024
+_HEADERS, _PUSH_PROMISE, _CONTINUATION = 1, 5, 9
+
+
+class Frames:
+    """What a client sends (RFC 9113, 4.1); ``h2`` gathers 16 MB of a frame before it objects."""
+
+    def __init__(self, head_bytes_max: int) -> None:
+        self._head_bytes_max = head_bytes_max
+        self._rest = b""
+        self._begun = False
+        self._block_bytes = 0
+
+    def cut(self, data: bytes) -> Iterator[tuple[bytes, bool]]:
+        """Give each whole frame, and whether it has header fields; raises LinkBroken."""
+        data, at = self._rest + data, 0
+        if not self._begun and len(data) >= _PREFACE_BYTES:
+            self._begun, at = True, _PREFACE_BYTES
+            yield data[:at], False
+        while self._begun and len(data) - at >= _HEAD_BYTES:
+            size, kind = int.from_bytes(data[at : at + 3]), data[at + 3]
+            if size > _FRAME_BYTES_MAX:
+                raise link.LinkBroken(f"a frame of {size} bytes")
+            end = at + _HEAD_BYTES + size
+            if end > len(data):
+                break
+            self._block_bytes = size + (self._block_bytes if kind == _CONTINUATION else 0)
+            fields = kind in (_HEADERS, _PUSH_PROMISE, _CONTINUATION)
+            if fields and self._block_bytes > self._head_bytes_max:
+                raise link.LinkBroken("request header fields too large")
+            yield data[at:end], fields
+            at = end
+        self._rest = data[at:]

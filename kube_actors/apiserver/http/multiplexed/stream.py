@@ -1,0 +1,136 @@
+"""One request of HTTP/2 and its response, as ASGI's ``receive`` and ``send``."""
+
+from collections.abc import Iterable
+from typing import Protocol
+
+import anyio
+
+from kube_actors.actor.loop import loop_time
+from kube_actors.apiserver.http.exchange import ClientGone, Message
+from kube_actors.apiserver.http.limits import Limits
+from kube_actors.apiserver.http.parsing import BadRequest, Incoming
+from kube_actors.grpc import Signal, link
+
+_OF_ONE_HOP = frozenset(
+    (b"connection", b"keep-alive", b"proxy-connection", b"transfer-encoding", b"upgrade")
+)
+
+
+class Shared(Protocol):
+    """What a stream needs of its connection."""
+
+    link: link.Link
+    limits: Limits
+    output: Signal
+    """Notified when there is something to write."""
+
+    async def wait_sent(self, stream: int) -> None:
+        """Wait until what a stream has said has left, or never will."""
+
+
+def request_of(headers: Iterable[tuple[bytes, bytes]]) -> Incoming:
+    """Return a head whose pseudo-headers ``h2`` has judged (RFC 9113, 8.3.1)."""
+    request = Incoming()
+    request.version = "2"
+    for name, value in headers:
+        if name == b":method":
+            request.method = value.decode("latin-1")
+        elif name == b":path":
+            request.target = value
+        elif name == b":authority":
+            request.headers.append((b"host", value))
+        elif name == b"expect":
+            request.expects_continue = True
+        elif not name.startswith(b":"):
+            request.headers.append((name, value))
+    return request
+
+
+class Stream:
+    """The connection fills ``request``, sets ``gone``, and then notifies ``changed``.
+
+    ``unread`` is what the body takes of the windows; ``problem`` is answered by the connection.
+    """
+
+    def __init__(self, shared: Shared, number: int, request: Incoming) -> None:
+        self._shared = shared
+        self._head: list[tuple[bytes, bytes]] = []
+        self._body_given = False
+        self._body_deadline_s = loop_time() + shared.limits.body_timeout_s
+        self.number = number
+        self.request = request
+        self.changed = Signal()
+        self.unread = 0
+        self.problem: BadRequest | None = None
+        self.gone = self.started = self.finished = False
+
+    async def receive(self) -> Message:
+        """Give the body as it arrives, then ``http.disconnect`` once the client is gone (ASGI)."""
+        request = self.request
+        while not (self.gone or self.finished or self.problem):
+            if self._body_given:
+                await self.changed.wait()
+            elif request.chunks or request.complete:
+                self._body_given = request.complete
+                return {
+                    "type": "http.request",
+                    "body": self.take(),
+                    "more_body": not request.complete,
+                }
+            else:
+                await self._wait_body()
+        return {"type": "http.disconnect"}
+
+    def take(self) -> bytes:
+        """Return what has come of the body, and let as much come again."""
+        body = b"".join(self.request.chunks)
+        self.request.chunks.clear()
+        self._shared.link.consumed(self.number, self.unread)
+        self.unread = 0
+        self._shared.output.notify()
+        return body
+
+    async def _wait_body(self) -> None:
+        if self.request.expects_continue and not self.started:
+            self.request.expects_continue = False
+            self._shared.link.headers(self.number, [(b":status", b"100")])
+            self._shared.output.notify()
+        with anyio.CancelScope(deadline=self._body_deadline_s):
+            await self.changed.wait()
+            return
+        self.problem = BadRequest(408, "the request's body took too long")
+
+    async def send(self, message: Message) -> None:
+        """Take a part of the response (ASGI); raises ``ClientGone`` when nobody will read it.
+
+        Half a head cannot be sent: the stream is reset before its first byte instead.
+        """
+        if message["type"] == "http.response.start":
+            given = ((name.lower(), value.strip()) for name, value in message.get("headers", ()))
+            self._head = [(b":status", b"%d" % message["status"])]
+            self._head += [each for each in given if each[0] not in _OF_ONE_HOP]
+        elif message["type"] == "http.response.body":
+            body = b"" if self.request.method == "HEAD" else message.get("body", b"")
+            size, more = self._shared.limits.piece_bytes, message.get("more_body", False)
+            for start in range(0, len(body) or 1, size):
+                last = not more and start + size >= len(body)
+                await self._send_piece(body[start : start + size], last)
+
+    async def _send_piece(self, piece: bytes, last: bool) -> None:
+        shared = self._shared
+        if self.gone or self.problem:
+            raise ClientGone("the stream has ended")
+        if not self.started:
+            self.started = True
+            shared.link.headers(self.number, self._head)
+            self._head = []
+        if piece or last:
+            shared.link.data(self.number, piece, end=last)
+        with anyio.move_on_after(shared.limits.send_timeout_s):
+            await shared.wait_sent(self.number)
+            if last:
+                self.finished = True
+                self.changed.notify()
+            return
+        self.gone = True
+        raise ClientGone("the client does not read")
