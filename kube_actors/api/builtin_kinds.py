@@ -1,6 +1,6 @@
 """The table of built-in kinds of Kubernetes v1.36, written by hand, in discovery's order.
 
-Only versions that are served by default are here: the alpha and beta ones are not. The order of
+Of what is not served by default, trust bundles and storage migrations are here. The order of
 groups is the one in which a bare name such as ``events`` is looked up.
 """
 
@@ -205,6 +205,7 @@ GROUPS: tuple[tuple[str, str, tuple[Row, ...]], ...] = (
         "v1",
         (_cluster("CertificateSigningRequest", ("csr",), "", ("approval", "status")),),
     ),
+    ("certificates.k8s.io", "v1beta1", (_cluster("ClusterTrustBundle"),)),
     (
         "networking.k8s.io",
         "v1",
@@ -266,6 +267,11 @@ GROUPS: tuple[tuple[str, str, tuple[Row, ...]], ...] = (
             _cluster("FlowSchema", subresources=_STATUS),
             _cluster("PriorityLevelConfiguration", subresources=_STATUS),
         ),
+    ),
+    (
+        "storagemigration.k8s.io",
+        "v1beta1",
+        (_cluster("StorageVersionMigration", subresources=_STATUS),),
     ),
     ("metrics.k8s.io", "v1beta1", _METRICS),
 )

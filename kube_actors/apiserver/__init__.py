@@ -8,5 +8,13 @@ from kube_actors.apiserver.actor import run_apiserver
 from kube_actors.apiserver.config import ApiServerConfig, StaticToken
 from kube_actors.apiserver.doors import create_app
 from kube_actors.apiserver.server import Server
+from kube_actors.apiserver.target import parse_target
 
-__all__ = ["ApiServerConfig", "Server", "StaticToken", "create_app", "run_apiserver"]
+__all__ = [
+    "parse_target",
+    "ApiServerConfig",
+    "Server",
+    "StaticToken",
+    "create_app",
+    "run_apiserver",
+]

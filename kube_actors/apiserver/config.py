@@ -30,6 +30,7 @@ class ApiServerConfig:
     address lives, "" for a master's: what comes from there may act for that node only. Without it
     every actor is trusted, as in a cluster of one process. Without ``audit`` nothing is audited.
     ``token_issuers`` are OpenID Connect providers whose users are known here.
+    ``admission_plugins`` are asked besides those that kube-apiserver enables by default.
 
     ``in_flight_max`` is the channel door's. Of the HTTP door: ``seats`` requests are worked on at
     once, those of exempt levels aside, and priority levels share them (kube-apiserver's
@@ -54,6 +55,7 @@ class ApiServerConfig:
     service_account_key_pem: bytes = attrs.field(default=b"", repr=False)
     static_tokens: Mapping[str, StaticToken] = attrs.field(factory=dict, repr=False)
     token_issuers: tuple[TokenIssuer, ...] = ()
+    admission_plugins: tuple[str, ...] = ()
     anonymous: bool = True
     unenforced: Mapping[str, str] = attrs.field(factory=dict)
     """Warnings for who creates objects of these built-in resources: nothing here follows them."""

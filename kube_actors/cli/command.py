@@ -104,6 +104,12 @@ def _api(command: Any) -> Any:
             "AuthenticationConfiguration.",
         ),
         click.option(
+            "--enable-admission-plugins",
+            type=click.Choice(["PodNodeSelector"]),
+            multiple=True,
+            help="Besides those that kube-apiserver enables by default.",
+        ),
+        click.option(
             "--scheduler-config",
             type=path,
             help="Profiles of the scheduler: a kubescheduler.config.k8s.io/v1 "
@@ -155,6 +161,12 @@ def _runtime(command: Any) -> Any:
 @click.option("--masters", default=3, show_default=True, help="1, 3 or 5.")
 @click.option("--nodes", default=3, show_default=True, help="How many nodes.")
 @_runtime
+@click.option(
+    "--stages",
+    type=click.Path(exists=True, path_type=Path),
+    multiple=True,
+    help="KWOK's Stages, a file or directory: for Nodes annotated kwok.x-k8s.io/node=fake.",
+)
 @click.option(
     "--pod-network",
     type=click.Choice(["loopback", "namespaces"]),

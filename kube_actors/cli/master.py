@@ -46,6 +46,7 @@ def run_master_process(*, backend: str, **given: Any) -> None:
             quota_bytes=quota_of(given["store_quota"]),
             audit=audit_of(given),
             token_issuers=issuers_of(given),
+            admission_plugins=given["enable_admission_plugins"],
             scheduler=scheduler_of(given),
             timings=Timings.quick() if given["quick"] else Timings(),
         )

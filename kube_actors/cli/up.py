@@ -75,6 +75,8 @@ async def _up(options: dict[str, Any]) -> None:
         quota_bytes=quota_of(options["store_quota"]),
         audit=audit_of(options),
         token_issuers=issuers_of(options),
+        stages=list(options["stages"]),
+        admission_plugins=options["enable_admission_plugins"],
         scheduler=scheduler_of(options),
         dns=options["dns"],
         timings=Timings.quick() if options["quick"] else Timings(),

@@ -49,7 +49,7 @@ from kube_actors.cluster.keys import (
 from kube_actors.cluster.life import Life
 from kube_actors.cluster.looking import Lookout, Page
 from kube_actors.cluster.master import Engine, MasterPlan, run_master
-from kube_actors.cluster.node import open_runtime, plan_node, run_node
+from kube_actors.cluster.node import open_runtime, plan_node, run_node, stage_player
 from kube_actors.cluster.readiness import master_states, node_states, wait_ready
 from kube_actors.cluster.store_administration import StoreAdministration
 from kube_actors.debug import REQUESTS, ChaosVerb, ClusterStatus, Nothing
@@ -81,6 +81,8 @@ class Cluster(Life):
     of the API is audited, and where to; ``token_issuers`` are whose users may log in; ``scheduler``
     is what ``read_scheduler`` makes of a KubeSchedulerConfiguration. ``dns`` False leaves the
     cluster's names unanswered. ``pod_network`` is "loopback", or "namespaces" of its own.
+    ``admission_plugins`` enables what kube-apiserver leaves off: "PodNodeSelector". ``stages`` is a
+    manifest of KWOK's Stages, as ``client.apply`` takes one.
     """
 
     # There from the moment the cluster begins.
@@ -118,9 +120,11 @@ class Cluster(Life):
         quota_bytes: int = QUOTA_BYTES,
         audit: AuditConfig | None = None,
         token_issuers: Sequence[TokenIssuer] = (),
+        admission_plugins: Sequence[str] = (),
         scheduler: SchedulerConfiguration | None = None,
         dns: bool = True,
         pod_network: str = "loopback",
+        stages: Any = None,
     ) -> None:
         self.config = ClusterConfig(
             masters=masters,
@@ -133,6 +137,7 @@ class Cluster(Life):
             quota_bytes=quota_bytes,
             audit=audit,
             token_issuers=token_issuers,
+            admission_plugins=admission_plugins,
             scheduler=SchedulerConfiguration() if scheduler is None else scheduler,
             dns=dns,
             pod_network=pod_network,
@@ -155,6 +160,7 @@ class Cluster(Life):
         self._keeps_store = engine is None and disk is None
         self._disks = StoreDisks(self.config.data_dir, disk, restored)
         self._engine = engine
+        self._kwok = stages and stage_player(stages, self._every("apiserver"), self.config.timings)
 
     # What an embedder asks.
 
@@ -273,6 +279,8 @@ class Cluster(Life):
             self._start_master(system, root, number, api)
         for number, spec in enumerate(self.config.nodes, 1):
             self._start_node(system, root, number, spec)
+        if self._kwok:
+            root.start(self._kwok)
 
     def _keys(self, hosts: tuple[str, ...], clock: Clock) -> ClusterKeys:
         entropy: Callable[[int], bytes] = (
@@ -293,6 +301,7 @@ class Cluster(Life):
             toleration_s=self.config.timings.default_toleration_s,
             audit=self.config.audit,
             token_issuers=self.config.token_issuers,
+            admission_plugins=self.config.admission_plugins,
         )
 
     def _start_master(
@@ -351,8 +360,6 @@ class Cluster(Life):
             return await self.status()
         if what in Lookout.QUESTIONS:
             return await self._lookout.answer(what, asked)
-        if what == "chaos/api":
-            return self.faults.answer_api(asked)
         if what == "chaos":
             said = REQUESTS.read(ChaosVerb, asked)
             return self.chaos(said.verb, said.targets)

@@ -203,6 +203,11 @@ class ClusterConfig:
         converter=_tuple,
         validator=_each("a list of TokenIssuer", lambda item: isinstance(item, TokenIssuer)),
     )
+    admission_plugins: tuple[str, ...] = attrs.field(
+        default=(),
+        converter=_tuple,
+        validator=_each('["PodNodeSelector"]', lambda name: name == "PodNodeSelector"),
+    )
     scheduler: SchedulerConfiguration = attrs.field(
         factory=SchedulerConfiguration,
         validator=_is("what read_scheduler gives", SchedulerConfiguration),

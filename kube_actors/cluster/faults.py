@@ -7,13 +7,12 @@ is revived or everything is healed. The verbs' names are those of the fault-inje
 
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import Any
 
 import attrs
 
 from kube_actors.actor import MemoryNetwork, State, Supervisor
 from kube_actors.apiserver.faults import RuleBook
-from kube_actors.debug import REQUESTS, ApiChaos, FaultHit, FaultRule
+from kube_actors.debug import FaultHit, FaultRule
 
 TARGETED_VERBS = ("kill", "revive", "crash", "pause", "resume", "shutdown")
 """The verbs that act on one target at a time; the others act on links, or on everything."""
@@ -113,16 +112,6 @@ class Faults:
     def hits(self) -> tuple[FaultHit, ...]:
         """The last requests and events that rules struck, the oldest first."""
         return self._api.hits
-
-    def answer_api(self, asked: object) -> dict[str, Any]:
-        """Add and heal rules as the command line asks; return what stands and what was struck."""
-        said = REQUESTS.read(ApiChaos, asked)
-        if said.heal_all:
-            self._api.heal_all()
-        self._api.heal(said.heal)
-        self._api.add(*said.add)
-        answer: dict[str, Any] = REQUESTS.write(self._api.describe())
-        return answer
 
     def carry_out(self, verb: str, groups: Sequence[Sequence[str]]) -> None:
         """Carry out a verb by its name: on each target in turn, or on groups of them.

@@ -1,16 +1,19 @@
 """One node: its kubelet and its proxy under one supervisor, around a runtime that outlives both."""
 
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
+from typing import Any
 
 import anyio
 import attrs
 
 from kube_actors.actor import Actor, ActorError, ActorSystem, Address, Child, Supervisor
-from kube_actors.client import ShutDown
+from kube_actors.api import StatusError
+from kube_actors.client import ShutDown, objects_of
 from kube_actors.cluster.addresses import SIMULATED_PLAN, Wiring, pods_dns
-from kube_actors.cluster.config import NodeSpec, Timings
+from kube_actors.cluster.config import InvalidConfig, NodeSpec, Timings
 from kube_actors.cluster.faults import Machine
 from kube_actors.network import NodeNetwork
 from kube_actors.node import KubeletConfig, run_kubelet
@@ -159,3 +162,17 @@ def _children(plan: NodePlan, runtime: ContainerRuntime) -> list[Child]:
         await run_kubelet(actor, config)
 
     return [Child(f"proxy/{spec.name}", proxy), Child(f"kubelet/{spec.name}", kubelet)]
+
+
+def stage_player(manifest: Any, apiservers: Sequence[Address], timings: Timings) -> Child:
+    """Return who plays KWOK's stages, for nodes without a kubelet; raises InvalidConfig."""
+    try:
+        from kube_actors import kwok
+    except ImportError:
+        raise InvalidConfig("stages need an extra: pip install 'kube-actors[kwok]'") from None
+    try:
+        stages = kwok.read_stages(objects_of(manifest))
+    except (ValueError, TypeError, OSError, StatusError) as error:
+        raise InvalidConfig(f"stages: {error}") from None
+    play = partial(kwok.run_stages, stages=stages, heartbeat_s=timings.node_grace_s / 4)
+    return Child("kwok", partial(play, apiservers=apiservers))

@@ -12,7 +12,11 @@ from kube_actors.controllers.access import (
 from kube_actors.controllers.autoscaling import AUTOSCALER
 from kube_actors.controllers.certificates import certificate_requests
 from kube_actors.controllers.config import ControllersConfig
-from kube_actors.controllers.definitions import DEFINITION_CLEANUP, DEFINITION_NAMING
+from kube_actors.controllers.definitions import (
+    DEFINITION_CLEANUP,
+    DEFINITION_NAMING,
+    STORAGE_MIGRATION,
+)
 from kube_actors.controllers.devices import DEVICE_CLAIMS, DEVICE_RESERVATIONS
 from kube_actors.controllers.garbage import GARBAGE_COLLECTOR
 from kube_actors.controllers.loop import Controller
@@ -24,6 +28,7 @@ from kube_actors.controllers.namespaces import (
 )
 from kube_actors.controllers.nodes import (
     NODE_EVICTION,
+    NODE_IPAM,
     TAINT_EVICTION,
     Grace,
     node_lifecycle,
@@ -100,6 +105,8 @@ def controllers(config: ControllersConfig) -> tuple[Controller[Any], ...]:
         VAC_PROTECTION,
         DEVICE_CLAIMS,
         DEVICE_RESERVATIONS,
+        NODE_IPAM,
+        STORAGE_MIGRATION,
         GARBAGE_COLLECTOR,
     )
     if not config.only:

@@ -11,7 +11,7 @@ from functools import partial
 from typing import Any, Protocol
 
 import anyio
-from anyio.abc import SocketStream, TaskGroup
+from anyio.abc import ByteStream, TaskGroup
 from attrs import frozen
 
 from kube_actors.actor.tcp import accept_stream, seldom
@@ -133,7 +133,7 @@ async def serve_tcp(listener: socket.socket, answer: Answerer, connections: Task
     def trouble(text: str) -> None:
         logger.warning("accepting DNS connections failed: %s", text)
 
-    async def handle(client: SocketStream) -> None:
+    async def handle(client: ByteStream) -> None:
         try:
             await _converse(client, answer)
         except (OSError, anyio.BrokenResourceError, anyio.EndOfStream, TimeoutError):
@@ -152,7 +152,7 @@ async def serve_tcp(listener: socket.socket, answer: Answerer, connections: Task
         connections.start_soon(handle, client)
 
 
-async def _converse(client: SocketStream, answer: Answerer) -> None:
+async def _converse(client: ByteStream, answer: Answerer) -> None:
     received = b""
     while True:
         with anyio.fail_after(IDLE_S):

@@ -12,7 +12,7 @@ import struct
 from collections.abc import Callable
 
 import anyio
-from anyio.abc import ByteStream, SocketAttribute, SocketStream, TaskGroup
+from anyio.abc import ByteStream, SocketAttribute, TaskGroup
 
 from kube_actors.actor.tcp import accept_stream, seldom
 from kube_actors.network import connect_tcp
@@ -55,7 +55,7 @@ async def serve_tcp(
     def trouble(text: str) -> None:
         logger.warning("accepting at %s:%d failed: %s", frontend.address, frontend.port, text)
 
-    async def handle(client: SocketStream) -> None:
+    async def handle(client: ByteStream) -> None:
         try:
             current = route()
             if current is None or not await _carry(client, current, balancer, limits, clock):
@@ -81,7 +81,7 @@ async def serve_tcp(
 
 
 async def _carry(
-    client: SocketStream,
+    client: ByteStream,
     route: Route,
     balancer: Balancer,
     limits: Limits,
@@ -105,7 +105,7 @@ async def _carry(
     return False
 
 
-async def _connect(backend: tuple[str, int], timeout_s: float) -> SocketStream | None:
+async def _connect(backend: tuple[str, int], timeout_s: float) -> ByteStream | None:
     try:
         with anyio.fail_after(timeout_s):
             return await connect_tcp(*backend)
@@ -113,7 +113,7 @@ async def _connect(backend: tuple[str, int], timeout_s: float) -> SocketStream |
         return None
 
 
-def _reset(stream: SocketStream) -> None:
+def _reset(stream: ByteStream) -> None:
     raw = stream.extra(SocketAttribute.raw_socket)
     try:
         raw.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, RESET_ON_CLOSE)

@@ -37,7 +37,7 @@ from kube_actors.scheduler.plugins import (
 )
 from kube_actors.scheduler.pod_writer import Binding, PodWriter
 from kube_actors.scheduler.pods import PodInfo
-from kube_actors.scheduler.preemption import Preemption, preempt
+from kube_actors.scheduler.preemption import NoPreemption, Preemption, best_of, preempt
 from kube_actors.scheduler.queue import QueueTimes, Refusal, SchedulingQueue
 from kube_actors.scheduler.volume_writer import VolumeWriter
 from kube_actors.scheduler.watching import Watching
@@ -169,7 +169,7 @@ class _Scheduling:
             pod, self._snapshot, start=self._start, random=self._actor.random, profile=profile
         )
         if isinstance(decision, Unschedulable):
-            return self._refuse(pod, decision)
+            return await self._refuse(pod, decision)
         self._start = (self._start + decision.evaluated) % max(1, len(self._snapshot.nodes))
         if self._extenders is not None:
             return await self._extend(self._extenders, pod, decision)
@@ -230,11 +230,17 @@ class _Scheduling:
 
         return write
 
-    def _refuse(self, pod: PodInfo, decision: Unschedulable) -> Writing:
+    async def _refuse(self, pod: PodInfo, decision: Unschedulable) -> Writing:
         message, alike = decision.message, decision.alike
         victims: tuple[PodInfo, ...] = ()
         if decision.misfits:
             preemption = preempt(pod, self._snapshot, decision, start=self._start)
+            if self._extenders and isinstance(preemption, Preemption):
+                preemption = await self._extend_preemption(self._extenders, pod, preemption)
+                if isinstance(preemption, NoPreemption):
+                    return partial(
+                        self._postpone, pod, f"{message} preemption: {preemption.message}"
+                    )
             if isinstance(preemption, Preemption):
                 # Before anyone leaves: from here on the room is kept, and for this pod alone.
                 self._snapshot.nominate(pod, preemption.node_name)
@@ -245,6 +251,19 @@ class _Scheduling:
                     self._snapshot.nominate(pod, "")
         refusal = Refusal(pod, alike, decision.plugins)
         return partial(self._say, refusal, message, victims)
+
+    async def _extend_preemption(
+        self, extenders: Extenders, pod: PodInfo, found: Preemption
+    ) -> Preemption | NoPreemption:
+        whole, left = self._watching.whole_pod, found.candidates
+        try:
+            if sent := whole(pod):
+                left = await extenders.preempt(sent, left, self._snapshot, whole)
+        except ExtenderFailed as error:
+            return NoPreemption(str(error))
+        # Nobody leaves for a pod that went while they were asked.
+        wanted = left and pod.uid in self._queue
+        return best_of(left) if wanted else NoPreemption("no candidate node for preemption")
 
     async def _say(self, refusal: Refusal, message: str, victims: tuple[PodInfo, ...]) -> Result:
         """Write why a pod has no node; until that is done it is not tried again."""

@@ -90,6 +90,7 @@ class _Extender:
     url_prefix: str
     filter_verb: str = ""
     prioritize_verb: str = ""
+    preempt_verb: str = ""
     bind_verb: str = ""
     weight: int = 0
     enableHTTPS: bool = False  # noqa: N815
@@ -205,6 +206,7 @@ def _extender(given: _Extender, path: str) -> Extender:
         filter_verb=given.filter_verb,
         prioritize_verb=given.prioritize_verb,
         bind_verb=given.bind_verb,
+        preempt_verb=given.preempt_verb,
         weight=given.weight,
         timeout_s=float(timeout[1]) * {"ms": 0.001, "s": 1, "m": 60}[timeout[2]],
         names_only=given.node_cache_capable,

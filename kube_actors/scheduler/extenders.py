@@ -1,4 +1,4 @@
-"""Programs that have a say in where pods run, over HTTP: they filter nodes, score them, and bind.
+"""Programs that have a say in where pods run, over HTTP: they filter, score, preempt and bind.
 
 They are asked about the nodes that the plugins have left. Source: ``k8s.io/kube-scheduler``,
 ``extender/v1``. The client is httpx, which comes with the extra ``extenders``.
@@ -6,13 +6,17 @@ They are asked about the nodes that the plugins have left. Source: ``k8s.io/kube
 
 from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
+from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
 import anyio
 import orjson
 
 from kube_actors.api import Object
+from kube_actors.scheduler.picture import Snapshot
 from kube_actors.scheduler.plugins import Extender
+from kube_actors.scheduler.pods import PodInfo
+from kube_actors.scheduler.preemption import Candidate
 
 if TYPE_CHECKING:
     import httpx
@@ -57,6 +61,34 @@ class Extenders:
                 for name in scores:
                     scores[name] += given.get(name, 0) * extender.weight * _SCALE
         return refused
+
+    async def preempt(
+        self,
+        pod: Object,
+        candidates: Sequence[Candidate],
+        snapshot: Snapshot,
+        whole: Callable[[PodInfo], Object | None],
+    ) -> Sequence[Candidate]:
+        """Return the nodes that they leave, with the victims they name. Raises ExtenderFailed."""
+        for extender in self._clients:
+            if not (candidates and extender.preempt_verb and extender.cares_for(pod)):
+                continue
+            short = extender.names_only
+            victims = {
+                each.node_name: {
+                    "Pods": [{"UID": v.uid} if short else whole(v) for v in each.victims],
+                    "NumPDBViolations": each.violations,
+                }
+                for each in candidates
+            }
+            question = {"Pod": pod, f"NodeNameTo{'Meta' if short else ''}Victims": victims}
+            read = partial(_victims, snapshot)
+            try:
+                candidates = await self._ask(extender, extender.preempt_verb, question, read)
+            except ExtenderFailed:
+                if not extender.ignorable:
+                    raise
+        return candidates
 
     def binder(self, pod: Object) -> Extender | None:
         """Return who binds this pod in the scheduler's place."""
@@ -140,3 +172,15 @@ def _filtered(answer: Any) -> tuple[set[str], Object]:
 
 def _scored(answer: Any) -> dict[str, int]:
     return {each["host"]: int(each["score"]) for each in map(_fields, answer)}
+
+
+def _victims(snapshot: Snapshot, answer: Any) -> list[Candidate]:
+    """Raises KeyError for a node without victims, and for one of them that is not there."""
+    found = []
+    for name, told in _fields(answer).get("nodenametometavictims", {}).items():
+        there, fields = snapshot.nodes[name].pods, _fields(told)
+        victims = tuple(there[_fields(each)["uid"]] for each in fields["pods"])
+        if not victims:
+            raise KeyError(f"a victim on {name}")
+        found.append(Candidate(name, victims, int(fields.get("numpdbviolations", 0))))
+    return found

@@ -7,6 +7,7 @@ the one with the least important victims, then the fewest, then those started la
 """
 
 from collections.abc import Mapping, Sequence
+from functools import reduce
 
 import attrs
 
@@ -26,10 +27,14 @@ PODS_MAX = 2000
 
 @attrs.frozen
 class Preemption:
-    """The node to make room on and the pods to evict there, at least one."""
+    """The node to make room on and the pods to evict there, at least one.
+
+    ``candidates`` are all that were found, for who wants to choose otherwise.
+    """
 
     node_name: str
     victims: tuple[PodInfo, ...]
+    candidates: Sequence["Candidate"] = attrs.field(default=(), eq=False, repr=False)
 
 
 @attrs.frozen
@@ -41,14 +46,14 @@ class NoPreemption:
 
 
 @attrs.frozen
-class _Candidate:
+class Candidate:
     """``violations`` counts the victims whose leaving breaks a budget."""
 
     node_name: str
     victims: tuple[PodInfo, ...]
     violations: int
 
-    def better_than(self, other: "_Candidate") -> bool:
+    def better_than(self, other: "Candidate") -> bool:
         """Compare by kube-scheduler's criteria, in their order."""
         if self._costs() != other._costs():
             return self._costs() < other._costs()
@@ -89,32 +94,34 @@ def preempt(
         reasons += [(NO_VICTIMS,)] * len(names)
         names = []
     wanted = max(CANDIDATES_MIN, len(misfits) * CANDIDATES_PERCENT // 100)
-    best: _Candidate | None = None
-    candidates = harmless = pods = 0
+    candidates: list[Candidate] = []
+    harmless = pods = 0
     start %= max(1, len(names))
     for name in names[start:] + names[:start]:
         node = snapshot.nodes[name]
         pods += len(node.pods)
         found = _candidate(pod, snapshot, node)
-        if not isinstance(found, _Candidate):
+        if not isinstance(found, Candidate):
             reasons.append(found)
             continue
-        candidates += 1
+        candidates.append(found)
         harmless += not found.violations
-        if best is None or found.better_than(best):
-            best = found
-        if harmless and candidates >= wanted:
+        if (harmless and len(candidates) >= wanted) or pods >= PODS_MAX:
             break
-        if best is not None and pods >= PODS_MAX:
-            break
-    if best is not None:
-        return Preemption(best.node_name, best.victims)
+    if candidates:
+        return best_of(candidates)
     nobody = NoPreemption(count_reasons(reasons, len(misfits)))
     snapshot.remember(question, nobody)
     return nobody
 
 
-def _candidate(pod: PodInfo, snapshot: Snapshot, node: NodeState) -> _Candidate | tuple[str, ...]:
+def best_of(candidates: Sequence[Candidate]) -> Preemption:
+    """Choose among at least one; of equals the first."""
+    best = reduce(lambda kept, other: other if other.better_than(kept) else kept, candidates)
+    return Preemption(best.node_name, best.victims, candidates)
+
+
+def _candidate(pod: PodInfo, snapshot: Snapshot, node: NodeState) -> Candidate | tuple[str, ...]:
     """Return who must leave this node, or the reasons why their leaving is no use."""
     lower = [other for other in node.pods.values() if other.priority < pod.priority]
     if not lower:
@@ -135,7 +142,7 @@ def _candidate(pod: PodInfo, snapshot: Snapshot, node: NodeState) -> _Candidate 
                 change(other, -1)
                 victims.append(other)
     violations = sum(1 for victim in victims if victim.uid in protected)
-    return _Candidate(node.info.name, tuple(sorted(victims, key=_importance)), violations)
+    return Candidate(node.info.name, tuple(sorted(victims, key=_importance)), violations)
 
 
 def _importance(pod: PodInfo) -> tuple[int, str, str]:

@@ -17,7 +17,13 @@ from kube_actors.api import Object, containers_of
 from kube_actors.client import Client, Informer
 from kube_actors.scheduler.devices import DeviceClaim, project_claim, project_slice
 from kube_actors.scheduler.news import News
-from kube_actors.scheduler.picture import NodeInfo, Snapshot, project_budget, project_node
+from kube_actors.scheduler.picture import (
+    NodeInfo,
+    Snapshot,
+    project_budget,
+    project_node,
+    project_service,
+)
 from kube_actors.scheduler.plugins import DEVICE_PLUGIN, VOLUME_PLUGINS, Extender
 from kube_actors.scheduler.pods import PodInfo, project_pod
 from kube_actors.scheduler.queue import SchedulingQueue
@@ -66,6 +72,8 @@ class Watching:
         self._nodes.subscribe(self._on_node)
         self._namespaces.subscribe(self._on_namespace)
         self._budgets.subscribe(snapshot.set_budget)
+        self._services = Informer(client, "services", project=project_service)
+        self._services.subscribe(snapshot.services.change)
         classes: Informer[Object] = Informer(client, "deviceclasses", project=dict)
         slices = Informer(client, "resourceslices", project=project_slice)
         claims = Informer(client, "resourceclaims", project=project_claim)
@@ -81,6 +89,7 @@ class Watching:
         views: list[Informer[Any]] = [
             self._namespaces,
             self._budgets,
+            self._services,
             *self._storage.views,
             *self._devices,
             self._nodes,

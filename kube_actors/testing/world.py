@@ -13,12 +13,12 @@ from typing import Any
 from attrs import astuple, evolve, field, frozen
 
 from kube_actors.client import Client
-from kube_actors.simulation import FaultSchedule, Finding, Recording, Run, Shrunk, shrink_schedule
+from kube_actors.simulation import FaultSchedule, Finding, Run, Shrunk, shrink_schedule
 from kube_actors.simulation.cluster import PROMISES, Change, ClusterWorld, Part, Plan
 from kube_actors.simulation.cluster.faults import VERBS, Shape, draw_schedule
-from kube_actors.simulation.report import html
 from kube_actors.testing.kills import KILL, draw_kills, live
 from kube_actors.testing.trying import Trying
+from kube_actors.testing.witness import Witness
 from kube_actors.trials import BadTrial, Program, Verdict
 
 Operator = Callable[[Client], Awaitable[None]]
@@ -28,8 +28,8 @@ Always = Callable[[Change], None]
 """Raises AssertionError when a change in the store must not be."""
 
 SHRINK_RUNS_MAX = 40
-PERHAPS_YOURS = ("expectation", "crash", "time-passes")
-"""Promises that an operator can break by itself."""
+PERHAPS_YOURS = {"expectation": "expect", "crash": "alive", "time-passes": "rest"}
+"""Promises that an operator can break by itself, and what trials call them."""
 
 
 @frozen
@@ -138,7 +138,7 @@ class World:
         always: Always | None,
         seed: int,
         schedule: FaultSchedule,
-        recording: Recording | None = None,
+        witness: Witness | None = None,
     ) -> Run:
         kills = [each for each in schedule.faults if each.verb == KILL]
         weather = FaultSchedule.of(each for each in schedule.faults if each.verb != KILL)
@@ -148,8 +148,10 @@ class World:
             backend=self.settings.backend,
             schedule=weather,
             plan=evolve(plan, parts=parts),
-            recording=recording,
+            recording=witness.recording if witness else None,
         )
+        if witness is not None:
+            witness.attend(world)
         if always is not None:
             world.history.listeners.append(partial(_judge, world, always))
         world.run()
@@ -178,12 +180,12 @@ class World:
             f"  again: {again}",
         ]
         if folder := self._trying.folder:
-            self._live(
-                plan, always, run.seed, shrunk.after, recording := Recording("world", run.seed)
-            )
-            folder.mkdir(parents=True, exist_ok=True)
-            page = html.render(recording, title=self._test, command=again)
-            (folder / "report.html").write_text(page, encoding="utf-8")
+            broken, faultless = (Witness(run.seed, self._operators) for _ in range(2))
+            shown = self._live(plan, always, run.seed, shrunk.after, broken).findings[0]
+            self._live(plan, always, run.seed, FaultSchedule(), faultless)
+            oracle = PERHAPS_YOURS.get(shown.property, "ours")
+            broken.report(faultless, oracle, f"{shown.property}: {shown.text}", again, folder)
+            lines.append(f"  report: {folder / 'report.html'}")
         raise WorldBroken("\n".join(lines), run, shrunk)
 
 

@@ -6,9 +6,10 @@ The operator is a ``Command`` in any language, in real time, or a Python ``Progr
 virtual time. Nothing happens to it that Kubernetes does not allow.
 """
 
+from kube_actors.trials.comparison import Mask
 from kube_actors.trials.mishaps import MISHAPS, Mishap
 from kube_actors.trials.operators import Command, Program
-from kube_actors.trials.record import ORACLES, Record
+from kube_actors.trials.record import NOISE, ORACLES, Change, Key, Moment, Record, Remark, veiled
 from kube_actors.trials.report import write_report
 from kube_actors.trials.run import live_through
 from kube_actors.trials.search import search
@@ -16,6 +17,13 @@ from kube_actors.trials.trial import BadTrial, Trial
 from kube_actors.trials.verdict import Finding, OperatorBroken, Verdict
 
 __all__ = [
+    "NOISE",
+    "Change",
+    "Key",
+    "Moment",
+    "Remark",
+    "veiled",
+    "Mask",
     "MISHAPS",
     "ORACLES",
     "BadTrial",

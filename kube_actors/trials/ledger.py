@@ -1,6 +1,5 @@
 """Keeps the record of a run as it goes: what is in the store, and since when nothing happens."""
 
-import hashlib
 import re
 from base64 import b64decode
 from collections import Counter
@@ -17,7 +16,7 @@ from kube_actors.debug import Traced
 from kube_actors.store import Store
 from kube_actors.store.messages import KeyValue, Watch
 from kube_actors.trials.checks import failure
-from kube_actors.trials.record import NOISE, Change, Key, Moment, Record, Remark, is_write
+from kube_actors.trials.record import NOISE, Change, Key, Moment, Record, Remark, is_write, veiled
 from kube_actors.trials.trial import Trial
 
 _WRITES_MAX, _READS_MAX, _COUNTED_S = 100, 1000, 10
@@ -113,16 +112,11 @@ class Ledger:
                 self.breach("always", failure(self._trial.always, self.objects))
 
     def _hashed(self, key: Key, secret: Object) -> Object:
-        def hashes(values: dict[str, str]) -> dict[str, str]:
-            return {n: f"#{hashlib.sha256(v.encode()).hexdigest()[:8]}" for n, v in values.items()}
-
-        for name, value in (data := secret.get("data") or {}).items():
+        for name, value in (secret.get("data") or {}).items():
             plain = b64decode(value).decode(errors="replace")
             if len(plain) >= _SECRET_MIN and not _NO_SECRET.search(name):
                 self.secrets[plain] = self.secrets[value] = f"{name} of {key}"
-        # kubectl and kopf keep a copy of the whole object there.
-        notes = {"annotations": hashes(secret["metadata"].get("annotations") or {})}
-        return {**secret, "data": hashes(data), "metadata": secret["metadata"] | notes}
+        return veiled(secret)
 
     def _note(self, what: Traced | Change | Remark, *, stirs: bool) -> None:
         now_s = anyio.current_time()

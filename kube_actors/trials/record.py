@@ -22,7 +22,7 @@ ORACLES: Mapping[str, str] = {
     "no-secret-logged": "no value of a Secret is in the operator's output",
     "alive": "the operator starts, and does not end again and again",
     "at-work": "without faults the operator writes something, and may write all that it tries to",
-    "ours": "kube_actors does not crash: our promise, not your operator's; please report it",
+    "ours": "kube_actors works as it says: our promise, not your operator's; please report it",
 }
 NOISE = ("events", "leases")
 """Resources that are written though nothing happens."""
@@ -47,6 +47,21 @@ def key_of(line: Traced) -> Key:
     """Name the object that a request or an event is about."""
     resource = line.resource.partition("/")[0]
     return Key(line.group, resource, "" if resource == "namespaces" else line.namespace, line.name)
+
+
+def veiled(secret: Object) -> Object:
+    """Return a Secret with hashes for its values."""
+
+    def hashes(values: dict[str, str]) -> dict[str, str]:
+        return {n: f"#{hashlib.sha256(v.encode()).hexdigest()[:8]}" for n, v in values.items()}
+
+    # kubectl and kopf keep a copy of the whole object there.
+    notes = {"annotations": hashes(secret["metadata"].get("annotations") or {})}
+    return {
+        **secret,
+        "data": hashes(secret.get("data") or {}),
+        "metadata": secret["metadata"] | notes,
+    }
 
 
 def is_write(line: Traced) -> bool:

@@ -13,6 +13,7 @@ from cryptography.x509.oid import NameOID
 
 from kube_actors.api import Kind
 from tests.api.objects import VALID
+from tests.apiserver.admission.test_trust_bundles import ROOT
 
 _HOOK = {
     "name": "hook.example.com",
@@ -70,6 +71,10 @@ _BODIES: dict[tuple[str, str], dict[str, Any]] = {
         "spec": {
             "parentRef": {"resource": "services", "namespace": "default", "name": "web"},
         },
+    },
+    ("certificates.k8s.io/v1beta1", "ClusterTrustBundle"): {"spec": {"trustBundle": ROOT}},
+    ("storagemigration.k8s.io/v1beta1", "StorageVersionMigration"): {
+        "spec": {"resource": {"group": "", "resource": "pods"}}
     },
     ("networking.k8s.io/v1", "ServiceCIDR"): {"spec": {"cidrs": ["192.0.2.0/24"]}},
     ("rbac.authorization.k8s.io/v1", "ClusterRole"): {

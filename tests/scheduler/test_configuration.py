@@ -45,7 +45,7 @@ profiles:
 @pytest.mark.parametrize(
     ("text", "said"),
     [
-        (b"extenders: [{urlPrefix: x, preemptVerb: y}]", "preemptVerb"),
+        (b"extenders: [{urlPrefix: x, evictVerb: y}]", "evictVerb"),
         (b"profiles: [{plugins: {filter: {disabled: [{name: NodeName}]}}}]", "filter"),
         (b"profiles: [{plugins: {score: {enabled: [{name: Mine}]}}}]", "Mine"),
         (b"profiles: [{pluginConfig: [{name: VolumeBinding, args: {}}]}]", "VolumeBinding"),

@@ -104,3 +104,21 @@ async def test_it_binds_the_pods_that_want_a_resource_of_its_own() -> None:
             "default", asked[0]["PodName"], asked[0]["Node"], uid=asked[0]["PodUID"]
         )
         await cluster.wait_for("pod/a", "Ready")
+
+
+@pytest.mark.parametrize("spared", [True, False])
+async def test_it_says_on_which_node_room_may_be_made(spared: bool) -> None:
+    def choose(asked: Any) -> Any:
+        left = {} if spared else {"node-3": asked["NodeNameToMetaVictims"]["node-3"]}
+        return {"NodeNameToMetaVictims": left}
+
+    taking = container(ports=[{"containerPort": 80, "hostPort": 80}])
+    async with extended({"preempt": choose}, nodeCacheCapable=True) as cluster:
+        for name in "abcd":
+            await run(cluster, pod(name, taking))
+        await cluster.client.create(pod("e", taking, priorityClassName="system-node-critical"))
+        if spared:
+            waiting = await cluster.wait_for("pod/e", "PodScheduled=False")
+            assert "no candidate node" in condition(waiting, "PodScheduled")["message"]
+        else:
+            await cluster.wait_for("pod/e", "jsonpath={.spec.nodeName}=node-3")

@@ -38,7 +38,7 @@ _INTEGER = re.compile(
 )
 _BASES = (16, 2, 8, 10)
 # A number with a point or an exponent, where one may stand in JSON: YAML makes integers of some.
-_FRACTIONS = [re.compile(start + rb"\s*-?[0-9]+[.eE]") for start in (rb'":', rb"[,\[]")]
+_FRACTIONS = [re.compile(start + rb"\s*-?[0-9]+[.eE]") for start in (rb":(?<=\":)", rb",", rb"\[")]
 
 
 def _number(text: str) -> int | float | None:

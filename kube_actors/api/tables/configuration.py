@@ -173,6 +173,15 @@ def _api_service(obj: Object, now_s: float) -> list[Any]:
     return [name(obj), where, available, age(obj, now_s)]
 
 
+def _trust_bundle(obj: Object, now_s: float) -> list[Any]:
+    return [name(obj), spec(obj).get("signerName") or NONE]
+
+
+def _migration(obj: Object, now_s: float) -> list[Any]:
+    resource = spec(obj).get("resource") or {}
+    return [name(obj), f"{resource.get('resource', '')}.{resource.get('group', '')}".rstrip(".")]
+
+
 def _signing_request(obj: Object, now_s: float) -> list[Any]:
     found = spec(obj)
     words = [str(each.get("type")) for each in status(obj).get("conditions") or ()]
@@ -209,6 +218,12 @@ PRINTERS = {
     ),
     ("admissionregistration.k8s.io", "mutatingwebhookconfigurations"): _WEBHOOKS,
     ("admissionregistration.k8s.io", "validatingwebhookconfigurations"): _WEBHOOKS,
+    ("certificates.k8s.io", "clustertrustbundles"): Printer(
+        columns("Name", "SignerName"), _trust_bundle
+    ),
+    ("storagemigration.k8s.io", "storageversionmigrations"): Printer(
+        columns("Name", "Resource"), _migration
+    ),
     ("certificates.k8s.io", "certificatesigningrequests"): Printer(
         columns("Name", "Age", "SignerName", "Requestor", "RequestedDuration", "Condition"),
         _signing_request,

@@ -4,6 +4,7 @@ Validation never raises and never changes anything: it returns causes, and an em
 valid. A kind is one small function in the file of its family; ``objects`` finds it.
 """
 
+from kube_actors.api.validation.certificates import anchors_of
 from kube_actors.api.validation.custom import at_path
 from kube_actors.api.validation.limits import is_extended, is_native
 from kube_actors.api.validation.metadata import annotations as metadata_annotations
@@ -12,6 +13,7 @@ from kube_actors.api.validation.objects import validate_create, validate_update
 from kube_actors.api.validation.warnings import warnings_on_write
 
 __all__ = [
+    "anchors_of",
     "at_path",
     "is_extended",
     "is_native",

@@ -41,6 +41,7 @@ _RULES: dict[tuple[str, str], NameRules] = {
     ("apiregistration.k8s.io", "APIService"): _SEGMENT,
     ("apps", "StatefulSet"): _dns(names.dns1123_label),
     ("certificates.k8s.io", "CertificateSigningRequest"): _SEGMENT,
+    ("certificates.k8s.io", "ClusterTrustBundle"): _SEGMENT,
     ("policy", "PodDisruptionBudget"): _SEGMENT,
     ("", "Event"): _SEGMENT,
     ("networking.k8s.io", "IPAddress"): _ADDRESS,

@@ -12,6 +12,7 @@ from kube_actors.api.validation import (
     access,
     admission,
     batch,
+    certificates,
     cluster,
     configuration,
     devices,
@@ -80,7 +81,8 @@ _CHECKS: dict[tuple[str, str], _Check] = {
     ("autoscaling", "Scale"): workloads.scale,
     ("batch", "CronJob"): batch.cron_job,
     ("batch", "Job"): batch.job,
-    ("certificates.k8s.io", "CertificateSigningRequest"): registrations.signing_request,
+    ("certificates.k8s.io", "CertificateSigningRequest"): certificates.signing_request,
+    ("certificates.k8s.io", "ClusterTrustBundle"): certificates.trust_bundle,
     ("coordination.k8s.io", "Lease"): cluster.lease,
     ("discovery.k8s.io", "EndpointSlice"): services.endpoint_slice,
     ("events.k8s.io", "Event"): registrations.event,
@@ -108,6 +110,7 @@ _CHECKS: dict[tuple[str, str], _Check] = {
     ("storage.k8s.io", "StorageClass"): storage.storage_class,
     ("storage.k8s.io", "VolumeAttachment"): drivers.attachment,
     ("storage.k8s.io", "VolumeAttributesClass"): drivers.attributes_class,
+    ("storagemigration.k8s.io", "StorageVersionMigration"): registrations.migration,
 }
 
 # What must not change. Kinds whose update needs only the check above are not here.
@@ -127,6 +130,7 @@ _UPDATES: dict[tuple[str, str], _UpdateCheck] = {
     ("apps", "ReplicaSet"): workloads.same_selector,
     ("apps", "StatefulSet"): workloads.stateful_set_update,
     ("batch", "Job"): batch.job_update,
+    ("certificates.k8s.io", "ClusterTrustBundle"): certificates.trust_bundle_update,
     ("discovery.k8s.io", "EndpointSlice"): services.endpoint_slice_update,
     ("networking.k8s.io", "IPAddress"): addresses.ip_address_update,
     ("networking.k8s.io", "IngressClass"): ingresses.ingress_class_update,
@@ -144,6 +148,7 @@ _UPDATES: dict[tuple[str, str], _UpdateCheck] = {
     ("storage.k8s.io", "StorageClass"): storage.storage_class_update,
     ("storage.k8s.io", "VolumeAttachment"): drivers.spec_update,
     ("storage.k8s.io", "VolumeAttributesClass"): drivers.attributes_class_update,
+    ("storagemigration.k8s.io", "StorageVersionMigration"): registrations.migration_update,
 }
 # A stored pod is checked again only where an update touches it: it may have been valid by an older
 # rule. A definition's update checks all of it by itself.
@@ -173,6 +178,7 @@ _SUBRESOURCES: dict[tuple[str, str, str], _UpdateCheck] = {
     ("networking.k8s.io", "Ingress", "status"): statuses.load_balancer,
     ("policy", "PodDisruptionBudget", "status"): statuses.disruption_budget,
     ("resource.k8s.io", "ResourceClaim", "status"): devices.claim_status,
+    ("storagemigration.k8s.io", "StorageVersionMigration", "status"): statuses.migration,
 }
 
 
@@ -212,5 +218,8 @@ def validate_update(kind: Kind, new: Object, old: Object, subresource: str = "")
     update, check = _UPDATES.get(key), _CHECKS.get(key)
     changes = list(update(new, old)) if update is not None else []
     faults = list(check(new)) if check is not None and key not in _NOT_RECHECKED else []
-    first_faults = kind.group in ("apps", "batch") or key == ("", "PersistentVolume")
+    first_faults = kind.group in ("apps", "batch", "certificates.k8s.io") or key == (
+        "",
+        "PersistentVolume",
+    )
     return [*causes, *faults, *changes] if first_faults else [*causes, *changes, *faults]

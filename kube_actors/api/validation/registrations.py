@@ -1,46 +1,13 @@
-"""Checks of what extends the API: policies, flow control, signing requests, events."""
-
-import base64
-import binascii
+"""Checks of what extends the API: API services, storage migrations, events."""
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause
-from kube_actors.api.validation.numbers import Causes, Tree
-
-_SHORTEST_CERTIFICATE_S = 600
-_PEM = b"-----BEGIN CERTIFICATE REQUEST-----"
+from kube_actors.api.validation.numbers import Causes, Tree, required, unchanged
 
 
 def _spec(obj: Tree) -> Tree:
     found: Tree = obj.get("spec") or {}
     return found
-
-
-def signing_request(obj: Tree) -> Causes:
-    """Apply ``ValidateCertificateSigningRequestCreate``; the PEM is found, not parsed."""
-    spec = _spec(obj)
-    if not spec.get("usages"):
-        yield Cause.required("spec.usages")
-    try:
-        block = base64.b64decode(spec.get("request") or "")
-    except binascii.Error:
-        block = b""
-    if _PEM not in block:
-        detail = "PEM block type must be CERTIFICATE REQUEST"
-        yield Cause.invalid("spec.request", spec.get("request"), detail)
-    signer = spec.get("signerName") or ""
-    if not signer:
-        yield Cause.required("spec.signerName")
-    elif signer == "kubernetes.io/legacy-unknown":
-        detail = "the legacy signerName is not allowed via this API version"
-        yield Cause.invalid("spec.signerName", signer, detail)
-    elif signer.count("/") != 1 or "." not in signer.split("/")[0]:
-        detail = "must be a fully qualified domain and path of the form 'example.com/signer-name'"
-        yield Cause.invalid("spec.signerName", signer, detail)
-    expires_s = spec.get("expirationSeconds")
-    if expires_s is not None and expires_s < _SHORTEST_CERTIFICATE_S:
-        detail = "may not specify a duration less than 600 seconds (10 minutes)"
-        yield Cause.invalid("spec.expirationSeconds", expires_s, detail)
 
 
 def api_service(obj: Tree) -> Causes:
@@ -54,6 +21,17 @@ def api_service(obj: Tree) -> Causes:
         if not 0 < value <= most:
             detail = f"must be positive and less than {most}"
             yield Cause.invalid(f"spec.{key}", value, detail)
+
+
+def migration(obj: Tree) -> Causes:
+    """Apply ``ValidateStorageVersionMigration``."""
+    resource = _spec(obj).get("resource") or {}
+    yield from required(resource, ("resource",), "spec.resource", "resource is required")
+
+
+def migration_update(new: Tree, old: Tree) -> Causes:
+    """Keep a migration to its resource."""
+    yield from unchanged(_spec(new), _spec(old), "spec")
 
 
 def event(obj: Tree) -> Causes:

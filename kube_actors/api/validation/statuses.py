@@ -14,6 +14,7 @@ from kube_actors.api.validation.numbers import (
     quantity,
     repeated,
     required,
+    unchanged,
 )
 
 _OF_ALL_REPLICAS = (
@@ -62,13 +63,39 @@ def autoscaler(new: Tree, old: Tree) -> Causes:
 def disruption_budget(new: Tree, old: Tree) -> Causes:
     """Apply ``ValidatePodDisruptionBudgetStatusUpdate``."""
     status = new["status"]
+    yield from _conditions(status)
+    counted = ("disruptionsAllowed", "currentHealthy", "desiredHealthy", "expectedPods")
+    yield from none_negative(status, counted, "status")
+
+
+def _conditions(status: Tree) -> Causes:
     yield from once(status.get("conditions"), "status.conditions", "type")
     for condition, here in each_at(status, "conditions", "status"):
         yield from named(condition["type"], f"{here}.type", names.qualified_name)
         yield from one_of(condition, "status", here, ("False", "True", "Unknown"))
         yield from required(condition, ("lastTransitionTime", "reason"), here)
-    counted = ("disruptionsAllowed", "currentHealthy", "desiredHealthy", "expectedPods")
-    yield from none_negative(status, counted, "status")
+
+
+def migration(new: Tree, old: Tree) -> Causes:
+    """Apply ``ValidateStorageVersionMigrationStatusUpdate``: it ends once, and in one way."""
+    status, before = new.get("status") or {}, old.get("status") or {}
+    yield from _conditions(status)
+    if began := before.get("resourceVersion"):
+        yield from unchanged(status.get("resourceVersion", ""), began, "status.resourceVersion")
+    holds, held = (
+        {c["type"] for c in each.get("conditions") or () if c["status"] == "True"}
+        for each in (status, before)
+    )
+    faults = []
+    if {"Succeeded", "Failed"} <= holds:
+        faults.append("Both success and failed conditions cannot be true at the same time")
+    for end, word in (("Succeeded", "success"), ("Failed", "failed")):
+        if {end, "Running"} <= holds:
+            faults.append(f"Running condition cannot be true when {word} condition is true")
+        if end in held - holds:
+            faults.append(f"{word.title()} condition cannot be set to false once it is true")
+    for fault in faults:
+        yield Cause.invalid("status.conditions", status.get("conditions"), fault)
 
 
 def load_balancer(new: Tree, old: Tree) -> Causes:

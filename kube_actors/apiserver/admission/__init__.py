@@ -4,7 +4,7 @@ Rules are plain functions over the object and what the cache holds now. They run
 order; a rule that refuses raises the ``StatusError`` Kubernetes gives.
 """
 
-from kube_actors.apiserver.admission.certificates import restrict_signing
+from kube_actors.apiserver.admission.certificates import restrict_attesting, restrict_signing
 from kube_actors.apiserver.admission.chain import (
     Admission,
     admit_create,
@@ -25,6 +25,7 @@ from kube_actors.apiserver.admission.node import (
 from kube_actors.apiserver.admission.turns import Turns
 
 __all__ = [
+    "restrict_attesting",
     "Admission",
     "AdmissionRequest",
     "CONNECT",

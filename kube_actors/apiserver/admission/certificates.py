@@ -1,8 +1,8 @@
 """Who asks for a certificate, and who may approve and sign it.
 
-The right to write a request is not the right to a signer: that is ``approve`` or ``sign`` on the
-resource ``signers``, by its name or for all of a domain. Source: the reference page "Certificates
-and Certificate Signing Requests".
+The right to write a request is not the right to a signer: that is ``approve``, ``sign`` or
+``attest`` on the resource ``signers``, by its name or for all of a domain. Source: the reference
+page "Certificates and Certificate Signing Requests".
 """
 
 import base64
@@ -74,7 +74,28 @@ def restrict_signing(
     if verb == "sign" and all(before.get(each) == after.get(each) for each in _SIGNED):
         return
     signer = str(old["spec"]["signerName"])
-    names = (signer, signer.partition("/")[0] + "/*")
-    if not any(allows(verb, name) for name in names):
+    if not _may(allows, verb, signer):
         detail = f'user not permitted to {verb} requests with signerName "{signer}"'
         raise errors.forbidden(kind, old["metadata"]["name"], detail)
+
+
+def restrict_attesting(
+    allows: Callable[[str, str], bool], kind: Kind, new: Object, old: Object | None
+) -> None:
+    """Raise ``StatusError`` 403 for a trust bundle of a signer that is not the caller's."""
+    signer = (new.get("spec") or {}).get("signerName")
+    if not signer or (old is not None and _attested(old) == _attested(new)):
+        return
+    if not _may(allows, "attest", signer):
+        detail = f'user not permitted to attest for signerName "{signer}"'
+        raise errors.forbidden(kind, new["metadata"].get("name", ""), detail)
+
+
+def _attested(bundle: Object) -> tuple[object, ...]:
+    """Owners and finalizers are not: the garbage collector has no signer."""
+    metadata = bundle["metadata"]
+    return bundle["spec"], metadata.get("labels"), metadata.get("annotations")
+
+
+def _may(allows: Callable[[str, str], bool], verb: str, signer: str) -> bool:
+    return allows(verb, signer) or allows(verb, signer.partition("/")[0] + "/*")

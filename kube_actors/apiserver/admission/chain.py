@@ -16,14 +16,17 @@ from kube_actors.apiserver.admission import (
     certificates,
     limit_ranger,
     namespace_lifecycle,
+    service_account,
+    storage,
+)
+from kube_actors.apiserver.admission.node import restrict_create
+from kube_actors.apiserver.admission.placement import (
+    node_selector,
     node_taints,
     priority,
     runtime_class,
-    service_account,
-    storage,
     tolerations,
 )
-from kube_actors.apiserver.admission.node import restrict_create
 from kube_actors.apiserver.cache import WatchCache
 from kube_actors.apiserver.config import ApiServerConfig
 from kube_actors.apiserver.request import User
@@ -83,6 +86,11 @@ def _node_taints(_admission: Admission, node: Object) -> None:
     node_taints.admit(node)
 
 
+def _node_selector(admission: Admission, pod: Object) -> None:
+    if "PodNodeSelector" in admission.config.admission_plugins:
+        node_selector.admit(admission.cache, admission.namespace, pod)
+
+
 def _priority(admission: Admission, pod: Object) -> None:
     if admission.old is None:
         priority.admit(admission.cache, pod)
@@ -135,6 +143,7 @@ CHAIN: tuple[Plugin, ...] = (
     Plugin("ServiceAccount", _service_account, _PODS),
     Plugin("NodeRestriction", _node_restriction),
     Plugin("TaintNodesByCondition", _node_taints, "nodes"),
+    Plugin("PodNodeSelector", _node_selector, _PODS),
     Plugin("Priority", _priority, _PODS, updates=("",)),
     Plugin("Priority", _priority_class, _CLASSES, updates=("",)),
     Plugin("DefaultTolerationSeconds", _default_tolerations, _PODS, updates=("",)),

@@ -3,6 +3,7 @@
 Pure.
 """
 
+import hashlib
 import ipaddress
 
 from kube_actors.api import Object
@@ -11,6 +12,7 @@ from kube_actors.apiserver.config import ApiServerConfig
 from kube_actors.apiserver.who import FRONT_PROXY, front_proxy_authority
 
 NAMESPACES = ("default", "kube-system", "kube-public", "kube-node-lease")
+_SERVING = "kubernetes.io/kube-apiserver-serving"
 _IP_LABELS = {
     "ipaddress.kubernetes.io/ip-family": "IPv4",
     "ipaddress.kubernetes.io/managed-by": "ipallocator.k8s.io",
@@ -20,7 +22,7 @@ _IP_LABELS = {
 def initial_objects(config: ApiServerConfig) -> list[Object]:
     """Return all but roles and bindings, each with type and name, to be created where missing."""
     found = [*_namespaces(), *_priority_classes(), _storage_class(), _service_cidr(config)]
-    found += _trust_for_extensions(config)
+    found += _trust(config)
     if config.advertise_address:
         found.extend(kubernetes_service(config))
     return found
@@ -79,8 +81,8 @@ def _service_cidr(config: ApiServerConfig) -> Object:
     }
 
 
-def _trust_for_extensions(config: ApiServerConfig) -> list[Object]:
-    """Return what other API servers believe about users whom this one sends them."""
+def _trust(config: ApiServerConfig) -> list[Object]:
+    """Return by what this server is known, and the users whom it sends to other API servers."""
     authority = front_proxy_authority(config)
     if authority is None:
         return []
@@ -94,13 +96,20 @@ def _trust_for_extensions(config: ApiServerConfig) -> list[Object]:
         "requestheader-username-headers": '["X-Remote-User"]',
     }
     name = "extension-apiserver-authentication"
+    digest = hashlib.sha256(config.authority_pem).hexdigest()[:24]
     return [
         {
             "apiVersion": "v1",
             "kind": "ConfigMap",
             "metadata": {"name": name, "namespace": "kube-system"},
             "data": data,
-        }
+        },
+        {
+            "apiVersion": "certificates.k8s.io/v1beta1",
+            "kind": "ClusterTrustBundle",
+            "metadata": {"name": f"{_SERVING.replace('/', ':')}:{digest}"},
+            "spec": {"signerName": _SERVING, "trustBundle": data["client-ca-file"]},
+        },
     ]
 
 

@@ -10,6 +10,8 @@ _CONDITIONAL = frozenset(
         ("apiregistration.k8s.io", "apiservices"),
         ("apiextensions.k8s.io", "customresourcedefinitions"),
         ("policy", "poddisruptionbudgets"),
+        ("certificates.k8s.io", "clustertrustbundles"),
+        ("storagemigration.k8s.io", "storageversionmigrations"),
     )
 )
 _MAY_CREATE = frozenset(

@@ -19,6 +19,7 @@ _STRUCT = re.compile(r"^type (\w+) struct ?\{(\}?)$")
 _NAMED = re.compile(r"^type (\w+) ([\w.\[\]*]+)$")
 _FIELD = re.compile(r"^\s+(?:(\w+)\s+)?([\w.\[\]*]+)\s+`([^`]*)`")
 _TAG = re.compile(r'(\w+):"([^"]*)"')
+_BETAS = ("/certificates/v1beta1", "/storagemigration/v1beta1")
 _SCALARS = {
     "string": "s",
     "bool": "b",
@@ -56,7 +57,9 @@ def _files(directory: pathlib.Path) -> list[tuple[str, pathlib.Path]]:
         for path in sorted(each for name in _FILES for each in root.rglob(name)):
             package = f"k8s.io/{module}/{path.parent.relative_to(root).as_posix()}"
             version = package.rpartition("/")[2]
-            if re.fullmatch(r"v\d+", version) and "test" not in package:
+            if (
+                re.fullmatch(r"v\d+", version) or package.endswith(_BETAS)
+            ) and "test" not in package:
                 found.append((package, path))
     return found
 

@@ -24,7 +24,6 @@ from kube_actors.apiserver.transaction import Plan, Stored, change
 from kube_actors.apiserver.verbs import admitting, allocation, charging, granting, managing
 from kube_actors.apiserver.verbs.creation import check_namespace, create_instead
 from kube_actors.apiserver.verbs.deletion import delete_now, finished
-from kube_actors.apiserver.who import Attributes
 
 APPLY = "application/apply-patch+yaml"
 PATCH_TYPES = (
@@ -106,7 +105,7 @@ async def plan_change(call: Call, given: Object, old: Object, stored: bytes) -> 
     checked_name(call, new)
     granting.check(call, new, old)
     new = await call.aside(partial(rules.updated, call.kind, new, old, subresource), stored)
-    restrict_signing(partial(_may_use_signer, call), call.kind, subresource, new, old)
+    restrict_signing(partial(granting.may_use_signer, call), call.kind, subresource, new, old)
     if not subresource:
         call.warnings.extend(
             await call.aside(partial(warnings_on_write, call.kind, new, old), stored)
@@ -124,11 +123,6 @@ async def plan_change(call: Call, given: Object, old: Object, stored: bytes) -> 
         guards=(*placed.guards, *charge.guards),
         pins=call.pins,
     )
-
-
-def _may_use_signer(call: Call, verb: str, signer: str) -> bool:
-    asked = Attributes(verb, "certificates.k8s.io", "signers", name=signer)
-    return call.server.authorizer.allows(call.user, asked)
 
 
 async def patch(call: Call) -> Answer:

@@ -1,8 +1,11 @@
-"""Roles and bindings on their way into the store: their writer must hold what they give."""
+"""Roles, bindings and trust bundles on their way in: their writer must hold what they give."""
+
+from functools import partial
 
 from kube_actors.api import Object
+from kube_actors.apiserver.admission import restrict_attesting
 from kube_actors.apiserver.call import Call
-from kube_actors.apiserver.who import Grant, check_grant, may_escalate
+from kube_actors.apiserver.who import Attributes, Grant, check_grant, may_escalate
 
 
 async def catch_up(call: Call) -> None:
@@ -22,3 +25,11 @@ def check(call: Call, new: Object, old: Object | None = None) -> None:
     if may_escalate(call.kind, call.user):
         grant = Grant(call.kind, call.namespace, call.name, new, old)
         check_grant(call.server.authorizer, call.user, grant)
+    elif (call.kind.group, call.kind.plural) == ("certificates.k8s.io", "clustertrustbundles"):
+        restrict_attesting(partial(may_use_signer, call), call.kind, new, old)
+
+
+def may_use_signer(call: Call, verb: str, signer: str) -> bool:
+    """Say whether the caller may ``approve``, ``sign`` or ``attest`` under this name."""
+    asked = Attributes(verb, "certificates.k8s.io", "signers", name=signer)
+    return call.server.authorizer.allows(call.user, asked)

@@ -91,7 +91,7 @@ class Tokens:
         return None
 
     def _claims(self, token: str, now_s: float, wanted: tuple[str, ...]) -> dict[str, Any] | None:
-        if self.signer is None:
+        if self.signer is None or token.count(".") != 2:
             return None
         try:
             return self.signer.verify(token, now_s=now_s, audiences=wanted)

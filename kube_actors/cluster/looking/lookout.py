@@ -1,4 +1,4 @@
-"""Answers what the page, ``top`` and ``trace`` ask beside the status."""
+"""Answers what the page, ``top``, ``trace`` and ``chaos api`` ask beside the status."""
 
 from typing import Any
 
@@ -6,13 +6,14 @@ from kube_actors.actor import Actor, Address
 from kube_actors.cluster.front_door import FrontDoor
 from kube_actors.cluster.looking.recorder import Recorder
 from kube_actors.cluster.looking.rows import history, rows
+from kube_actors.debug import REQUESTS, ApiChaos
 from kube_actors.store import Store, StoreClient
 
 
 class Lookout:
-    """One cluster's; ``engine`` is its store, if that is not the embedded group."""
+    """One front door's; ``engine`` is its store, if that is not the embedded group."""
 
-    QUESTIONS = ("history", "rows", "trace", "traffic")
+    QUESTIONS = ("chaos/api", "history", "rows", "trace", "traffic")
 
     def __init__(self, actor: Actor, door: FrontDoor, engine: Store | None) -> None:
         self._actor, self._door, self._engine = actor, door, engine
@@ -22,9 +23,19 @@ class Lookout:
         """Answer one of ``QUESTIONS``. Raises ValueError, ActorError."""
         if what == "trace":
             return self._recorder.answer(asked)
+        if what == "chaos/api":
+            return self._change_rules(REQUESTS.read(ApiChaos, asked))
         if what == "traffic":
             return {"requests": self._door.forwarded}
         # Any other member may be cut off, and would show the past for ever.
         best = Address(f"store/{next(iter(self._door.masters()), 1)}")
         store = self._engine or StoreClient(self._actor, [best])
         return await (rows if what == "rows" else history)(store, asked)
+
+    def _change_rules(self, said: ApiChaos) -> dict[str, Any]:
+        book = self._door.faults
+        if said.heal_all:
+            book.heal_all()
+        book.heal(said.heal)
+        book.add(*said.add)
+        return dict(REQUESTS.write(book.describe()))

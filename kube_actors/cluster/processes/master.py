@@ -43,6 +43,7 @@ from kube_actors.cluster.faults import Machine
 from kube_actors.cluster.front_door import FrontDoor
 from kube_actors.cluster.health import Health
 from kube_actors.cluster.keys import ADMIN_GROUP, ADMIN_USER, ClusterKeys, cluster_number
+from kube_actors.cluster.looking import Lookout
 from kube_actors.cluster.master import MasterPlan, run_master
 from kube_actors.cluster.processes.join import Endpoint, Join
 from kube_actors.cluster.processes.master_list import MasterList
@@ -82,6 +83,7 @@ class MasterOptions:
     timings: Timings = attrs.field(factory=Timings)
     audit: AuditConfig | None = None
     token_issuers: tuple[TokenIssuer, ...] = ()
+    admission_plugins: tuple[str, ...] = ()
     scheduler: SchedulerConfiguration = attrs.field(factory=SchedulerConfiguration)
 
 
@@ -214,6 +216,7 @@ class MasterProcess:
         # Its own alone: another one may be stopped, and would keep the status waiting.
         apiservers = (Address(f"apiserver/{self.number}"),)
         self.app = FrontDoor(ADMIN_GROUP, self._keys.admin_token, self._debug)
+        self._lookout = Lookout(actor, self.app, None)
         self._administration = StoreAdministration(actor, self.masters, _refuse_rebuild)
         self.client = Client(actor, apiservers, user=ADMIN_USER, groups=(ADMIN_GROUP,))
         self.health = Health(actor, self.masters, self.app)
@@ -258,6 +261,7 @@ class MasterProcess:
             node_of=self.master_list.node_of,
             audit=self.options.audit,
             token_issuers=self.options.token_issuers,
+            admission_plugins=self.options.admission_plugins,
         )
 
     async def _listen(self) -> Any:
@@ -273,7 +277,9 @@ class MasterProcess:
             return await self.status()
         if what.startswith("store/"):
             return await self._administration.answer(what.removeprefix("store/"), asked)
-        if what.partition("/")[0] == "chaos":
+        if what in Lookout.QUESTIONS:
+            return await self._lookout.answer(what, asked)
+        if what == "chaos":
             raise ValueError(
                 "chaos acts inside one process: here kill, stop or cut off the processes"
             )

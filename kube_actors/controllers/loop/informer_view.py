@@ -66,7 +66,7 @@ class InformerView:
 
     def updated(self, kind: str) -> bool:
         """Tell whether patches of a kind go out as updates (``Watch.updated``)."""
-        return BUILTIN.find(kind).group_resource in self._updated
+        return bool(self._updated) and BUILTIN.find(kind).group_resource in self._updated
 
     def shown(self, kind: str, namespace: str, name: str) -> Object | None:
         """Give an object of an ``updated`` kind whole; None if it is gone."""

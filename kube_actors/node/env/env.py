@@ -44,6 +44,8 @@ class Sources:
     pod_ip: str = ""
     files: Mapping[tuple[str, str], bytes] = field(factory=dict, repr=False)
     """By volume and path."""
+    bundles: tuple[Object, ...] = ()
+    """All ClusterTrustBundles, where one is asked for."""
 
 
 def references(container: dict[str, Any]) -> list[Reference]:

@@ -25,6 +25,7 @@ from kube_actors.node.runtimes import MemoryVolume, Mount
 from kube_actors.node.volumes import (
     File,
     contents,
+    has_bundles,
     has_files,
     is_supported,
     make_volume,
@@ -112,7 +113,8 @@ class VolumeMounter:
     ) -> dict[str, File]:
         config, referenced = self._config, self._referenced
         objects = await referenced.objects(entry, references(volume))
-        known = Sources(objects, (), config.capacity, config.node_ip, entry.ip)
+        bundles = await referenced.bundles(entry) if has_bundles(volume) else ()
+        known = Sources(objects, (), config.capacity, config.node_ip, entry.ip, bundles=bundles)
         asked = tokens(volume)
         try:
             issued = await referenced.tokens.issue(pod, asked) if asked else {}
@@ -124,6 +126,8 @@ class VolumeMounter:
         """From now on a change of what the pod mounts refreshes its files."""
         for volume in pod["spec"].get("volumes") or ():
             self._referenced.mount(entry, references(volume))
+            if has_bundles(volume):
+                self._referenced.trust(entry)
 
     def adopt(self, entry: PodEntry, pod: Object) -> None:
         """Watch what a pod mounts that a former kubelet has started, and renew its tokens."""

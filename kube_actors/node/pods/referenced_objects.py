@@ -45,6 +45,8 @@ class ReferencedObjects:
         self.tokens = PodTokens(self._client, tasks, changed)
         self._services: Informer[object] | None = None
         self._mounted: dict[tuple[str, Reference], _Mounted] = {}
+        self._bundles: Informer[Object] | None = None
+        self._trusting: dict[str, None] = {}
 
     async def objects(
         self, entry: PodEntry, references: Iterable[Reference]
@@ -74,6 +76,28 @@ class ReferencedObjects:
             await self._services.wait_synced()
         return tuple(obj for obj in self._services.values() if isinstance(obj, dict))
 
+    async def bundles(self, entry: PodEntry) -> tuple[Object, ...]:
+        """Return all ClusterTrustBundles, for a pod. Raises ReferencesUnavailable."""
+        view = self.trust(entry)
+        with anyio.move_on_after(SYNC_S):
+            await view.wait_synced()
+            return tuple(view.values())
+        raise ReferencesUnavailable("cannot read the ClusterTrustBundles")
+
+    def trust(self, entry: PodEntry) -> Informer[Object]:
+        """Watch the ClusterTrustBundles for the pod from now on."""
+
+        def notify(old: object, new: object) -> None:
+            for uid in list(self._trusting):
+                self._changed(uid)
+
+        self._trusting[entry.uid] = None
+        if self._bundles is None:
+            self._bundles = Informer(self._client, "clustertrustbundles", project=dict)
+            self._bundles.subscribe(notify)
+            self._tasks.start_soon(self._bundles.run)
+        return self._bundles
+
     def mount(self, entry: PodEntry, references: Iterable[Reference]) -> None:
         """Watch these for the pod from now on."""
         for reference in references:
@@ -87,6 +111,7 @@ class ReferencedObjects:
     def unmount(self, entry: PodEntry) -> None:
         """Forget the pod's mounts; what nobody mounts is no longer watched."""
         self.tokens.forget(entry.uid)
+        self._trusting.pop(entry.uid, None)
         for key, mounted in list(self._mounted.items()):
             mounted.pods.pop(entry.uid, None)
             if not mounted.pods:

@@ -5,6 +5,7 @@ from kube_actors.node.volumes.sources import (
     File,
     Token,
     contents,
+    has_bundles,
     has_files,
     is_supported,
     references,
@@ -12,6 +13,7 @@ from kube_actors.node.volumes.sources import (
 )
 
 __all__ = [
+    "has_bundles",
     "File",
     "Token",
     "contents",

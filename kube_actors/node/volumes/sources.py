@@ -6,6 +6,7 @@ them. A reference that is missing and not optional raises MissingReference, a pa
 volume raises ValueError. Writing the files, atomically, is the work of ``files``.
 """
 
+import ssl
 from collections.abc import Mapping
 from pathlib import PurePosixPath
 from typing import Any
@@ -13,6 +14,8 @@ from typing import Any
 from attrs import field, frozen
 
 from kube_actors.api import Object
+from kube_actors.api.selectors import from_label_selector
+from kube_actors.api.validation import anchors_of
 from kube_actors.node.env import (
     MissingReference,
     Reference,
@@ -63,6 +66,11 @@ def references(volume: dict[str, Any]) -> list[Reference]:
             secret = source["secret"]
             found[Reference("Secret", secret.get("secretName") or secret.get("name", ""))] = None
     return list(found)
+
+
+def has_bundles(volume: dict[str, Any]) -> bool:
+    """Whether the volume shows ClusterTrustBundles."""
+    return any("clusterTrustBundle" in source for source in _sources(volume))
 
 
 def tokens(volume: dict[str, Any]) -> list[Token]:
@@ -136,7 +144,31 @@ def _of_source(
             return _of_object(source[key], kind, sources, mode)
     if source.get("downwardAPI") is not None:
         return _of_pod(pod, source["downwardAPI"], sources, mode)
+    if (trusted := source.get("clusterTrustBundle")) is not None:
+        return {trusted["path"]: File(_anchors(trusted, sources), _first(mode, DEFAULT_MODE))}
     return {}
+
+
+def _anchors(source: dict[str, Any], sources: Sources) -> bytes:
+    """Return the certificates of the bundles that are meant as PEM, each once."""
+    selector = from_label_selector(source.get("labelSelector"))
+    meant = [
+        bundle
+        for bundle in sources.bundles
+        if bundle["metadata"]["name"] == source.get("name")
+        or (
+            bundle["spec"].get("signerName", "") == source.get("signerName")
+            and selector.matches(bundle["metadata"].get("labels") or {})
+        )
+    ]
+    if not meant and not source.get("optional"):
+        raise MissingReference(
+            f'clustertrustbundle "{source["name"]}" not found'
+            if "name" in source
+            else "combination of signerName and labelSelector matched zero ClusterTrustBundles"
+        )
+    anchors = {anchor for bundle in meant for anchor in anchors_of(bundle)}
+    return "".join(map(ssl.DER_cert_to_PEM_cert, sorted(anchors))).encode()
 
 
 def _of_object(

@@ -10,10 +10,12 @@ from kube_actors.scheduler.picture.budgets import Budget, project_budget
 from kube_actors.scheduler.picture.census import Carried, Question
 from kube_actors.scheduler.picture.domains import Span, Tally
 from kube_actors.scheduler.picture.node import NodeInfo, NodeState, project_node
+from kube_actors.scheduler.picture.services import project_service
 from kube_actors.scheduler.picture.snapshot import Snapshot
 from kube_actors.scheduler.picture.storage import Storage, project_limits
 
 __all__ = [
+    "project_service",
     "Answer",
     "Answers",
     "Budget",

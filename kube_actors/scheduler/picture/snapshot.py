@@ -17,6 +17,7 @@ from kube_actors.scheduler.picture.answers import AnswerBook
 from kube_actors.scheduler.picture.budgets import Budget, Budgets
 from kube_actors.scheduler.picture.census import Census
 from kube_actors.scheduler.picture.node import NodeInfo, NodeState
+from kube_actors.scheduler.picture.services import Services
 from kube_actors.scheduler.picture.storage import Storage
 from kube_actors.scheduler.pods import Company, PodInfo, Scope
 
@@ -49,6 +50,7 @@ class Snapshot:
         self._said_at = 0
         self.image_holders: dict[str, int] = {}
         self.budgets = Budgets()
+        self.services = Services()
         self.storage = Storage()
         self.devices = Inventory()
 

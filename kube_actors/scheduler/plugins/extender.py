@@ -19,6 +19,7 @@ class Extender:
     filter_verb: str = ""
     prioritize_verb: str = ""
     bind_verb: str = ""
+    preempt_verb: str = ""
     weight: int = 1
     timeout_s: float = 5.0
     names_only: bool = False

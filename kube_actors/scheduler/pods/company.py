@@ -82,7 +82,7 @@ class Company:
     """``owner`` is the uid of who keeps this pod and others like it running, "" for nobody.
 
     ``preferred`` holds affinity and, with negative weights, anti-affinity. ``siblings`` are the
-    pods of its owner, None without one. (kube-scheduler counts a Service's pods as siblings, too.)
+    pods of its owner, None without one.
     """
 
     said: bytes = attrs.field(repr=False)

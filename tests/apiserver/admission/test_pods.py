@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from kube_actors.apiserver.admission.runtime_class import merged_tolerations
+from kube_actors.apiserver.admission.placement.runtime_class import merged_tolerations
 from kube_actors.apiserver.who import create_key, encode_key
 from tests.apiserver.world import MERGE, World, world
 

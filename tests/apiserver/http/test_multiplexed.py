@@ -33,11 +33,11 @@ class App:
         self.running += 1
         self.headers = scope["headers"]
         try:
-            await self.answer(scope["path"], receive, send)
+            await self.serve(scope["path"], receive, send)
         finally:
             self.running -= 1
 
-    async def answer(self, path: str, receive: Any, send: Any) -> None:
+    async def serve(self, path: str, receive: Any, send: Any) -> None:
         body, more = b"", True
         while more:
             message = await receive()

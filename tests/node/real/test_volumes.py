@@ -3,6 +3,7 @@
 import pytest
 
 from kube_actors.api import StatusError
+from tests.apiserver.admission.test_trust_bundles import ROOT
 from tests.node.real.site import Site, box
 
 MOUNT = "volumeMounts: [{name: v, mountPath: /v}, {name: v, mountPath: /again}]"
@@ -136,3 +137,26 @@ def test_a_part_that_leads_out_waits_until_it_is_mended(site: Site, part: str) -
     site.wait("pod/a", lambda pod: "must stay inside" in str(pod["status"]))
     site.make("ConfigMap", "m", "data: {A: good}")
     assert (site.ended("a")["exitCode"], site.log("a")) == (0, "good")
+
+
+def test_trust_bundles_are_one_file_that_follows_them(site: Site) -> None:
+    def publish(name: str, text: str, live: str) -> None:
+        spec = {"signerName": "a.io/s", "trustBundle": f"a comment\n{text}"}
+        site.make(
+            "ClusterTrustBundle",
+            f"a.io:s:{name}",
+            f"metadata: {{labels: {{live: {live}}}}}",
+            spec=spec,
+        )
+
+    chosen = "signerName: a.io/s, labelSelector: {matchLabels: {live: now}}, path: ca"
+    absent = "name: none, optional: true, path: none"
+    sources = ", ".join(f"{{clusterTrustBundle: {{{each}}}}}" for each in (chosen, absent))
+    other = site.cluster.cluster.keys.authority.certificate_pem.decode()
+    publish("a", ROOT, "now")
+    publish("b", ROOT + other, "later")
+    volumes = f"volumes: [{{name: v, projected: {{sources: [{sources}]}}}}]"
+    site.running("p", "exec sleep 999", "volumeMounts: [{name: v, mountPath: /v}]", volumes)
+    assert site.exec("p", "cat /v/ca /v/none").split() == ROOT.split()
+    publish("b", ROOT + other, "now")
+    site.comes(lambda: site.exec("p", "grep -c BEGIN /v/ca"), "2")

@@ -4,6 +4,7 @@ from collections.abc import Iterable
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause
+from kube_actors.api.validation.certificates import bundle_projection
 from kube_actors.api.validation.metadata import annotations, labels
 from kube_actors.api.validation.numbers import (
     Causes,
@@ -181,7 +182,7 @@ def _projected(projected: Tree, path: str) -> Causes:
     for each, here in each_at(projected, "sources", path):
         for kind, source in each.items():
             yield from _projection(kind, source, f"{here}.{kind}", path)
-            for item in source.get("items") or ():
+            for item in [source] if kind == "clusterTrustBundle" else source.get("items") or ():
                 if item["path"] and item["path"] in taken:
                     yield Cause.invalid(
                         path, source.get("name", item["path"]), "conflicting duplicate paths"
@@ -203,7 +204,8 @@ def _projection(kind: str, source: Tree, path: str, volume_path: str) -> Causes:
             yield from required(source, ("path",), volume_path)
             yield from local_path(source["path"], f"{volume_path}.path")
         case "clusterTrustBundle":
-            yield Cause.forbidden(path, _OFF.format("ClusterTrustBundles"))
+            yield from bundle_projection(source, path)
+            yield from local_path(source["path"], f"{path}.path")
         case "podCertificate":
             yield Cause.forbidden(path, _OFF.format("PodCertificateRequests"))
 

@@ -15,6 +15,7 @@ CLUSTER_BINDINGS: dict[str, tuple[str, ...]] = {
     "system:node": (),
     "system:node-proxier": ("User system:kube-proxy",),
     "system:public-info-viewer": ("Group system:authenticated", "Group system:unauthenticated"),
+    "system:cluster-trust-bundle-discovery": ("Group system:serviceaccounts",),
     "system:service-account-issuer-discovery": ("Group system:serviceaccounts",),
     "system:volume-scheduler": ("User system:kube-scheduler",),
 }

@@ -74,6 +74,9 @@ system:service-account-issuer-discovery
   get | /.well-known/openid-configuration /.well-known/openid-configuration/ /openid/v1/jwks \
 /openid/v1/jwks/
 
+system:cluster-trust-bundle-discovery
+  read | certificates.k8s.io | clustertrustbundles
+
 system:auth-delegator
   create | authentication.k8s.io | tokenreviews
   create | authorization.k8s.io | subjectaccessreviews
@@ -141,6 +144,7 @@ system:node
   read             | storage.k8s.io | csidrivers
   create delete get patch update | storage.k8s.io | csinodes
   read             | node.k8s.io | runtimeclasses
+  read             | certificates.k8s.io | clustertrustbundles
   get              | resource.k8s.io | resourceclaims
   deletecollection | resource.k8s.io | resourceslices
   get              | core | serviceaccounts

@@ -196,6 +196,10 @@ service-cidrs-controller
   read         | networking.k8s.io | ipaddresses
   events
 
+storage-version-migrator-controller
+  list patch | * | *
+  get        | apiextensions.k8s.io | customresourcedefinitions
+
 statefulset-controller
   list watch    | core | pods
   read          | apps | statefulsets

@@ -24,6 +24,7 @@ _ALIKE: dict[tuple[str, str], frozenset[str]] = {
     ("authorization.k8s.io", "localsubjectaccessreviews"): _CREATE,
     ("authorization.k8s.io", "subjectaccessreviews"): _CREATE,
     ("certificates.k8s.io", "certificatesigningrequests"): _READ | _CREATE,
+    ("certificates.k8s.io", "clustertrustbundles"): _READ,
     ("node.k8s.io", "runtimeclasses"): _READ,
     ("storage.k8s.io", "csidrivers"): _READ,
 }

@@ -95,7 +95,7 @@ def scores(
         tallies = _tallies(pod, soft, snapshot)
         crowds = list(zip(tallies, [c.max_skew for c in soft], strict=True))
     else:
-        siblings = company.siblings
+        siblings = company.siblings or snapshot.services.siblings(company)
         crowds = _by_default(siblings, snapshot, profile) if siblings else []
     if not crowds:
         return None

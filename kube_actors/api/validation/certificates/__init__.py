@@ -1,0 +1,17 @@
+"""Checks of certificates.k8s.io: requests to signers, and the anchors that they publish."""
+
+from kube_actors.api.validation.certificates.bundles import (
+    anchors_of,
+    bundle_projection,
+    trust_bundle,
+    trust_bundle_update,
+)
+from kube_actors.api.validation.certificates.requests import signing_request
+
+__all__ = [
+    "anchors_of",
+    "bundle_projection",
+    "signing_request",
+    "trust_bundle",
+    "trust_bundle_update",
+]

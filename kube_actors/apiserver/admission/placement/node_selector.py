@@ -1,0 +1,24 @@
+"""PodNodeSelector: a namespace says by an annotation to which nodes its pods keep."""
+
+from kube_actors.api import Object, errors
+from kube_actors.apiserver.cache import WatchCache
+
+ANNOTATION = "scheduler.alpha.kubernetes.io/node-selector"
+
+
+def admit(cache: WatchCache, namespace: str, pod: Object) -> None:
+    """Add to the pod's node selector; raises ``StatusError`` 403, or 500 for a bad annotation."""
+    entry = cache.resource("", "namespaces").get("", namespace)
+    noted = (entry.decode()["metadata"].get("annotations") or {}) if entry else {}
+    if not noted.get(ANNOTATION):
+        return
+    selector = dict(pod.setdefault("spec", {}).get("nodeSelector") or {})
+    for pair in noted[ANNOTATION].split(","):
+        if pair.count("=") != 1:
+            raise errors.unexpected(f"invalid selector: [{pair.replace('=', ' ')}]")
+        key, value = map(str.strip, pair.split("="))
+        if selector.setdefault(key, value) != value:
+            text = "pod node label selector conflicts with its namespace node label selector"
+            name = pod["metadata"].get("name", "")
+            raise errors.forbidden(errors.Resource("", "pods", "Pod"), name, text)
+    pod["spec"]["nodeSelector"] = selector

@@ -1,0 +1,141 @@
+"""Writes every object of a resource anew, at the version that is stored now (KEP-4192).
+
+A patch that says nothing does that, and is no write where nothing is old. The objects are taken a
+page a round; a new leader begins again, and so does a pass during which the definition changed.
+After a whole one the definition's ``storedVersions`` is the one version, and the others may go.
+"""
+
+from attrs import frozen
+
+from kube_actors.api import Kind, Object, StatusError
+from kube_actors.controllers.definitions.record import KIND as DEFINITIONS
+from kube_actors.controllers.loop import (
+    Controller,
+    Discover,
+    Effect,
+    Fetch,
+    Key,
+    Look,
+    Patch,
+    Remember,
+    RequeueAfter,
+    Round,
+    Together,
+    View,
+    Watch,
+    Whole,
+    own_key,
+    seconds,
+    whole,
+)
+from kube_actors.controllers.objects import is_true, set_condition, write_status
+
+MIGRATIONS = "storageversionmigrations"
+PAGE = 200
+PATIENCE_S = 60.0
+"""How long a migration waits for its resource: both may be in one manifest."""
+_RETRY_S = 5.0
+_REFUSALS = ("Invalid", "Forbidden", "BadRequest")
+_REASONS = {"Running": "InProgress", "Succeeded": "Succeeded", "Failed": "Failed"}
+
+
+@frozen
+class _Place:
+    """Where a pass goes on, for as long as it is ``about`` the same migration and definition.
+
+    It is remembered before the page ``tried`` is written, which may fail.
+    """
+
+    about: tuple[object, ...]
+    tried: str = ""
+    following: str = ""
+
+
+def gather(view: View, key: Key) -> Object | None:
+    """Give a migration that has not ended."""
+    record: Whole | None = view.get(MIGRATIONS, "", key)
+    if record is None:
+        return None
+    conditions = (record.object().get("status") or {}).get("conditions")
+    ended = is_true(conditions, "Succeeded") or is_true(conditions, "Failed")
+    return None if ended else record.object()
+
+
+def reconcile(migration: Object, round_: Round) -> tuple[Effect, ...]:
+    """Find the resource, and go on with it."""
+    if not round_.asked(Discover()):
+        return (Discover(),)
+    named = migration["spec"]["resource"]
+    wanted = (named.get("group", ""), named["resource"])
+    kinds = round_.answers[Discover()].all()
+    kind = next((k for k in kinds if (k.group, k.plural) == wanted and "patch" in k.verbs), None)
+    if kind is None:
+        if round_.now_s < (seconds(migration["metadata"]["creationTimestamp"]) or 0) + PATIENCE_S:
+            return (RequeueAfter(_RETRY_S),)
+        return _told(migration, round_, "Failed", "resource does not exist in discovery")
+    if round_.failure is not None and round_.failure.reason in _REFUSALS:
+        return _told(migration, round_, "Failed", round_.failure.message)
+    if not is_true((migration.get("status") or {}).get("conditions"), "Running"):
+        return _told(migration, round_, "Running")
+    look = Look(DEFINITIONS, "", kind.group_resource)
+    return _page(migration, kind, round_.answers[look], round_) if round_.asked(look) else (look,)
+
+
+def _page(
+    migration: Object, kind: Kind, definition: Object | None, round_: Round
+) -> tuple[Effect, ...]:
+    defined = definition["metadata"] if definition else {}
+    about = (migration["metadata"]["uid"], defined.get("uid"), defined.get("generation"))
+    place = round_.memory if round_.memory and round_.memory.about == about else _Place(about)
+    token = place.tried if round_.failure else place.following
+    path = f"/{'apis' if kind.group else 'api'}/{kind.api_version}/{kind.plural}"
+    fetch = Fetch(path, (("limit", str(PAGE)), ("continue", token)))
+    if not round_.asked(fetch):
+        return (fetch,)
+    page = round_.answers[fetch]
+    if isinstance(page, StatusError):
+        told = _told(migration, round_, "Running", str(page))
+        return (*told, Remember(_Place(about)), RequeueAfter(_RETRY_S))
+    name = f"{kind.plural}.{kind.version}.{kind.group}" if kind.group else kind.plural
+    metadata = [item["metadata"] for item in page["items"]]
+    patches = Together(
+        tuple(Patch(name, m.get("namespace", ""), m["name"], {}, gone_ok=True) for m in metadata)
+    )
+    if following := page["metadata"].get("continue"):
+        return (patches, Remember(_Place(about, token, following)), RequeueAfter(0))
+    trimmed: tuple[Effect, ...] = ()
+    if definition is not None:
+        stored = [each["name"] for each in definition["spec"]["versions"] if each["storage"]]
+        trimmed = write_status(definition, {**definition["status"], "storedVersions": stored})
+    return (
+        patches,
+        Remember(_Place(about, token)),
+        *trimmed,
+        *_told(migration, round_, "Succeeded"),
+    )
+
+
+def _told(migration: Object, round_: Round, state: str, message: str = "") -> tuple[Effect, ...]:
+    status = migration.get("status") or {}
+    conditions = status.get("conditions")
+    for each in dict.fromkeys(("Running", state)):
+        condition = {
+            "type": each,
+            "status": str(each == state),
+            "lastTransitionTime": round_.timestamp,
+            "reason": f"StorageVersionMigration{_REASONS[each]}",
+            "message": message if each == state else "",
+        }
+        conditions = set_condition(conditions, condition)
+    began = status.get("resourceVersion") or migration["metadata"]["resourceVersion"]
+    return write_status(migration, {"resourceVersion": began, "conditions": conditions})
+
+
+STORAGE_MIGRATION: Controller[Object] = Controller(
+    name="storage-version-migrator",
+    account="storage-version-migrator-controller",
+    watches=(Watch(MIGRATIONS, whole, own_key),),
+    gather=gather,
+    reconcile=reconcile,
+    workers=1,
+)

@@ -1,0 +1,111 @@
+"""Gives a block of pods' addresses to each Node that comes without one (pkg/controller/nodeipam).
+
+Our kubelets bring theirs, from the cluster's plan; these are from a range beside it. The search
+begins at a hash of the node's name, so it costs the same however many blocks are given.
+"""
+
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
+from ipaddress import IPv4Network
+from zlib import crc32
+
+from attrs import frozen
+
+from kube_actors.api import Object
+from kube_actors.controllers.loop import (
+    Controller,
+    Effect,
+    Emit,
+    Key,
+    Patch,
+    Record,
+    Reference,
+    RequeueAfter,
+    Round,
+    Together,
+    View,
+    Watch,
+    identity,
+)
+
+RANGE, PREFIX = IPv4Network("10.128.0.0/9"), 24
+_BLOCKS = 1 << (PREFIX - RANGE.prefixlen)
+_AT_ONCE = 128
+_PROBES_MAX = 1024
+_NONE = "none"
+
+
+@frozen
+class NodeBlocks(Record):
+    """``held`` are its blocks that touch the range as their leading bits, or ``_NONE`` alone."""
+
+    held: tuple[str, ...]
+
+
+@frozen
+class Allocation:
+    """Nodes that wait, and how many others hold the block of these leading bits."""
+
+    waiting: Sequence[NodeBlocks]
+    holders: Callable[[str], int]
+
+
+def _bits(block: IPv4Network) -> str:
+    return f"/{int(block.network_address):032b}"[: 1 + min(block.prefixlen, PREFIX)]
+
+
+def node_blocks(obj: Object) -> NodeBlocks:
+    """Keep what a Node takes of the range."""
+    given, held = (obj.get("spec") or {}).get("podCIDRs") or (), []
+    for text in given:
+        with suppress(ValueError):
+            if (block := IPv4Network(text, strict=False)).overlaps(RANGE):
+                held.append(_bits(block))
+    return NodeBlocks(*identity(obj), tuple(held) if given else (_NONE,))
+
+
+def reconcile(state: Allocation, _round: Round) -> tuple[Effect, ...]:
+    """Give some of those that wait a block each; what that changes brings on the next."""
+    patches: dict[IPv4Network, Patch] = {}
+    for node in state.waiting[:_AT_ONCE]:
+        block = next((each for each in _free(state, node) if each not in patches), None)
+        if block is None:
+            about = Reference("v1", "Node", "", node.name, node.uid)
+            told = Emit(about, "CIDRNotAvailable", f"no free /{PREFIX} is found in {RANGE}")
+            return (Together(tuple(patches.values())), told, RequeueAfter(60))
+        spec = {"podCIDR": str(block), "podCIDRs": [str(block)]}
+        body = {"metadata": {"uid": node.uid}, "spec": spec}
+        patches[block] = Patch("Node", "", node.name, body, gone_ok=True)
+    return (Together(tuple(patches.values())),)
+
+
+def _free(state: Allocation, node: NodeBlocks) -> Iterable[IPv4Network]:
+    first = crc32(node.name.encode())
+    for probe in range(_PROBES_MAX):
+        # An odd stride meets no block twice, and a wide one leaves a large foreign block at once.
+        number = (first + probe * 20251) % _BLOCKS
+        block = IPv4Network((int(RANGE.network_address) + (number << 32 - PREFIX), PREFIX))
+        bits = _bits(block)
+        if not any(state.holders(bits[:length]) for length in range(len(bits), 0, -1)):
+            yield block
+
+
+def gather(view: View, _key: Key) -> Allocation | None:
+    """Collect who waits."""
+    waiting = view.indexed("nodes", "held", _NONE)
+    return Allocation(waiting, lambda bits: view.count("nodes", "held", bits)) if waiting else None
+
+
+def _keys(view: View, old: NodeBlocks | None, new: NodeBlocks | None) -> tuple[Key, ...]:
+    """One key decides for all, and only when its view shows what it gave last."""
+    return ("blocks",) if old != new and view.count("nodes", "held", _NONE) else ()
+
+
+NODE_IPAM: Controller[Allocation] = Controller(
+    name="node-ipam",
+    account="node-controller",
+    watches=(Watch("nodes", node_blocks, _keys, {"held": lambda node: node.held}),),
+    gather=gather,
+    reconcile=reconcile,
+    workers=1,
+)

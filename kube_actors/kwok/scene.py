@@ -1,0 +1,101 @@
+"""What templates may call: Sprig's functions and KWOK's, on the cluster's time and chance. Pure."""
+
+from collections.abc import Callable
+from datetime import UTC, datetime
+from ipaddress import ip_network
+from random import Random
+from textwrap import indent
+from typing import Any
+
+import orjson
+from gotpl.funcs import sprig
+
+from kube_actors.api import Object
+from kube_actors.api.manifest import dump_yaml
+
+FAKE = ("kwok.x-k8s.io/node", "fake")
+_NODE_IP, _NODE_PORT = "192.0.2.1", 10250
+"""Nothing answers there (RFC 5737)."""
+_CONDITIONS = [
+    dict(zip(("type", "status", "reason", "message"), row, strict=True))
+    for row in (
+        ("Ready", "True", "KubeletReady", "kubelet is posting ready status"),
+        (
+            "MemoryPressure",
+            "False",
+            "KubeletHasSufficientMemory",
+            "kubelet has sufficient memory available",
+        ),
+        ("DiskPressure", "False", "KubeletHasNoDiskPressure", "kubelet has no disk pressure"),
+        ("PIDPressure", "False", "KubeletHasSufficientPID", "kubelet has sufficient PID available"),
+        ("NetworkUnavailable", "False", "RouteCreated", "RouteController created a route"),
+    )
+]
+
+
+class Scene:
+    """``addresses`` are by node and by pod's uid; who knows the pods keeps them true."""
+
+    def __init__(
+        self, now: Callable[[], float], random: Random, node: Callable[[str], Object | None]
+    ) -> None:
+        self._node = node
+        self.addresses: dict[str, dict[str, str]] = {}
+
+        def moment() -> datetime:
+            return datetime.fromtimestamp(now(), UTC)
+
+        began = moment()
+        self.functions: dict[str, Callable[..., object]] = {
+            **sprig.text_func_map(
+                clock=moment,
+                entropy=random.randbytes,
+                randbelow=random.randrange,
+                environ={},
+                resolver=lambda _: (),
+            ),
+            "Quote": _quoted,
+            # For Go a field that is missing differs from a text; gotpl 0.1 refuses to compare them.
+            "eq": lambda one, *others: one in others,
+            "ne": lambda one, other: one != other,
+            "YAML": _yaml,
+            "Now": lambda: f"{moment():%Y-%m-%dT%H:%M:%SZ}",
+            "StartTime": lambda: f"{began:%Y-%m-%dT%H:%M:%SZ}",
+            "Version": lambda: "kube-actors",
+            "NodeConditions": lambda: _CONDITIONS,
+            "NodeName": lambda: "kwok",
+            "NodePort": lambda: _NODE_PORT,
+            "NodeIP": lambda: _NODE_IP,
+            "NodeIPWith": self._node_ip,
+            "NodeIPsWith": lambda name: [self._node_ip(name)],
+            "PodIPWith": self._pod_ip,
+            "PodIPsWith": lambda *pod: [self._pod_ip(*pod)],
+        }
+
+    def _node_ip(self, name: str) -> str:
+        known = ((self._node(name) or {}).get("status") or {}).get("addresses") or ()
+        return next((each["address"] for each in known if each["type"] == "InternalIP"), _NODE_IP)
+
+    def _pod_ip(self, node: str, host_network: bool, uid: str, *_names: str) -> str:
+        if host_network:
+            return self._node_ip(node)
+        given = self.addresses.setdefault(node, {})
+        if uid not in given:
+            block = ((self._node(node) or {}).get("spec") or {}).get("podCIDR")
+            taken = set(given.values())
+            every = map(str, ip_network(block, strict=False).hosts() if block else ())
+            free = next((each for each in every if each not in taken), None)
+            if free is None:
+                raise ValueError(f"the node {node} has no free address in its podCIDR")
+            given[uid] = free
+        return given[uid]
+
+
+def _quoted(value: Any) -> str:
+    text = value if isinstance(value, str) else orjson.dumps(value).decode()
+    return orjson.dumps(text).decode()
+
+
+def _yaml(value: Any, depth: int = 0) -> str:
+    text = dump_yaml(value).removesuffix("...\n")
+    return "\n" + indent(text, "  " * depth) if depth else text

@@ -1,0 +1,72 @@
+"""Carries out the steps of a stage on one object."""
+
+from attrs import evolve
+
+from kube_actors.api import Kind, Object, StatusError
+from kube_actors.client import Client, EventRecorder
+from kube_actors.kwok.spec import Patch
+from kube_actors.kwok.stage import Stage
+
+MANAGER = "kwok"
+
+
+async def play(client: Client, events: EventRecorder, stage: Stage, obj: Object) -> Object:
+    """Return the object as they leave it; raises what the client and ``Stage.written`` raise."""
+    kind, metadata = await client.kind_of(obj), obj["metadata"]
+    name, namespace = metadata["name"], metadata.get("namespace")
+    for step in stage.steps:
+        if step.event is not None:
+            events.record(reference_to(obj), step.event.type, step.event.reason, step.event.message)
+        if step.finalizers is not None:
+            changed = {
+                "resourceVersion": obj["metadata"]["resourceVersion"],
+                "finalizers": step.finalizers.after(obj["metadata"].get("finalizers") or []),
+            }
+            obj = await client.patch(kind, name, {"metadata": changed}, namespace)
+        if step.patch is not None and (body := stage.written(step.patch, obj)):
+            if isinstance(body, dict):
+                # Not for another object that has got its name meanwhile.
+                body["metadata"] = {**body.get("metadata", {}), "uid": metadata["uid"]}
+            native = not kind.group and kind.kind in ("Pod", "Node")
+            how = evolve(step.patch, type=step.patch.type or ("strategic" if native else "merge"))
+            obj = await _write(client, kind, metadata, how, body)
+        if step.apply is not None and (other := stage.written(step.apply, obj)):
+            await _apply(client, step.apply, other)
+        if step.delete:
+            await client.delete(kind, name, namespace, grace_period_s=0, uid=metadata["uid"])
+            break
+    return obj
+
+
+def reference_to(obj: Object) -> dict[str, str]:
+    """Name an object as events do."""
+    named = {key: obj["metadata"].get(key, "") for key in ("namespace", "name", "uid")}
+    return {"apiVersion": obj["apiVersion"], "kind": obj["kind"], **named}
+
+
+async def _apply(client: Client, how: Patch, obj: Object) -> None:
+    try:
+        await _write(client, await client.kind_of(obj), obj["metadata"], how, obj)
+    except StatusError as error:
+        if error.code != 404 or how.subresource:
+            raise
+        await _writer(client, how).create(obj)
+
+
+async def _write(client: Client, kind: Kind, metadata: Object, how: Patch, body: object) -> Object:
+    sort = how.type or "apply"
+    return await _writer(client, how).patch(
+        kind,
+        metadata["name"],
+        body,
+        metadata.get("namespace"),
+        type=sort,
+        subresource=how.subresource,
+        manager=MANAGER,
+        force=sort == "apply",
+    )
+
+
+def _writer(client: Client, how: Patch) -> Client:
+    other = how.impersonation
+    return client.acting_as(other.username, ("system:authenticated",)) if other else client

@@ -1,0 +1,48 @@
+"""Services as the default spreading knows them: pods that have the same ones are siblings."""
+
+import attrs
+
+from kube_actors.api import Object
+from kube_actors.api.selectors import from_labels
+from kube_actors.scheduler.pods import Company, Scope
+
+
+@attrs.frozen
+class Service:
+    """``selector`` is sorted; an empty one has no pod."""
+
+    namespace: str
+    name: str
+    selector: tuple[tuple[str, str], ...]
+
+
+def project_service(service: Object) -> Service:
+    """Keep of a Service whom it selects."""
+    metadata, selector = service["metadata"], service["spec"].get("selector") or {}
+    return Service(metadata["namespace"], metadata["name"], tuple(sorted(selector.items())))
+
+
+class Services:
+    """All of them, by namespace and one label that they ask for."""
+
+    def __init__(self) -> None:
+        self._asking: dict[tuple[str, str, str], dict[str, Service]] = {}
+
+    def change(self, old: Service | None, new: Service | None) -> None:
+        """Learn of a Service (old is None), of its change, or (new is None) its end."""
+        if old is not None and old.selector:
+            key = (old.namespace, *old.selector[0])
+            del self._asking[key][old.name]
+            if not self._asking[key]:
+                del self._asking[key]
+        if new is not None and new.selector:
+            self._asking.setdefault((new.namespace, *new.selector[0]), {})[new.name] = new
+
+    def siblings(self, pod: Company) -> Scope | None:
+        """Return who is in all the Services of a pod; None if it is in none."""
+        labels, shared = pod.labels.items(), dict[str, str]()
+        for label in labels:
+            for service in self._asking.get((pod.namespace, *label), {}).values():
+                if all(each in labels for each in service.selector):
+                    shared.update(service.selector)
+        return Scope(from_labels(shared), (pod.namespace,)) if shared else None
