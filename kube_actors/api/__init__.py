@@ -6,6 +6,7 @@ dictionaries and are never changed in place: what comes out shares what did not 
 """
 
 from kube_actors.api import discovery, errors, names
+from kube_actors.api.addresses import ip_family, stacked, twin
 from kube_actors.api.amounts import (
     Amounts,
     in_units,
@@ -61,6 +62,9 @@ from kube_actors.api.taints import (
 )
 
 __all__ = [
+    "ip_family",
+    "stacked",
+    "twin",
     "Amounts",
     "BUILTIN",
     "Cause",

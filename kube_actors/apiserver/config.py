@@ -31,6 +31,7 @@ class ApiServerConfig:
     every actor is trusted, as in a cluster of one process. Without ``audit`` nothing is audited.
     ``token_issuers`` are OpenID Connect providers whose users are known here.
     ``admission_plugins`` are asked besides those that kube-apiserver enables by default.
+    With ``dual_stack`` Services may have IPv6 addresses, from the twin of ``service_cidr``.
 
     ``in_flight_max`` is the channel door's. Of the HTTP door: ``seats`` requests are worked on at
     once, those of exempt levels aside, and priority levels share them (kube-apiserver's
@@ -56,6 +57,7 @@ class ApiServerConfig:
     static_tokens: Mapping[str, StaticToken] = attrs.field(factory=dict, repr=False)
     token_issuers: tuple[TokenIssuer, ...] = ()
     admission_plugins: tuple[str, ...] = ()
+    dual_stack: bool = False
     anonymous: bool = True
     unenforced: Mapping[str, str] = attrs.field(factory=dict)
     """Warnings for who creates objects of these built-in resources: nothing here follows them."""

@@ -17,6 +17,8 @@ _VERBS = {
     "resume": "Let what was paused go on.",
     "shutdown": "Have a node end its pods in good order and go off; it stays down.",
     "partition": "Cut A from B, or A from everything; a group is written A,B.",
+    "lose": "TARGET 0.3: lose so much of what goes between it and the rest.",
+    "delay": "TARGET 0.1: hold what goes between it and the rest so many seconds.",
     "heal": "Mend all: links, what is paused, what was killed, and rules of `chaos api`.",
 }
 

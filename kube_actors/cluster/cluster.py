@@ -17,7 +17,7 @@ from typing import Any
 import anyio
 
 from kube_actors.actor import Actor, ActorSystem, Address, Child, Clock, MemoryNetwork, Supervisor
-from kube_actors.apiserver import ApiServerConfig, StaticToken
+from kube_actors.apiserver import ApiServerConfig
 from kube_actors.apiserver.audit import AuditConfig
 from kube_actors.apiserver.http import serve
 from kube_actors.apiserver.oidc import TokenIssuer
@@ -48,11 +48,12 @@ from kube_actors.cluster.keys import (
 )
 from kube_actors.cluster.life import Life
 from kube_actors.cluster.looking import Lookout, Page
-from kube_actors.cluster.master import Engine, MasterPlan, run_master
+from kube_actors.cluster.master import Engine, MasterPlan, api_config, run_master
 from kube_actors.cluster.node import open_runtime, plan_node, run_node, stage_player
 from kube_actors.cluster.readiness import master_states, node_states, wait_ready
 from kube_actors.cluster.store_administration import StoreAdministration
 from kube_actors.debug import REQUESTS, ChaosVerb, ClusterStatus, Nothing
+from kube_actors.dns import Resolve
 from kube_actors.node.images import Image
 from kube_actors.scheduler import SchedulerConfiguration
 from kube_actors.store import Disk, Store, StoreClient, disks_from_snapshot
@@ -80,9 +81,10 @@ class Cluster(Life):
     is damaged. Over ``quota_bytes`` the store takes nothing more (0: no limit). ``audit`` says what
     of the API is audited, and where to; ``token_issuers`` are whose users may log in; ``scheduler``
     is what ``read_scheduler`` makes of a KubeSchedulerConfiguration. ``dns`` False leaves the
-    cluster's names unanswered. ``pod_network`` is "loopback", or "namespaces" of its own.
-    ``admission_plugins`` enables what kube-apiserver leaves off: "PodNodeSelector". ``stages`` is a
-    manifest of KWOK's Stages, as ``client.apply`` takes one.
+    cluster's names unanswered. ``pod_network`` is "loopback", or "namespaces" of its own;
+    ``dual_stack`` adds IPv6 there, and for simulated nodes. ``admission_plugins`` enables what
+    kube-apiserver leaves off: "PodNodeSelector". ``stages`` is a manifest of KWOK's Stages, as
+    ``client.apply`` takes one.
     """
 
     # There from the moment the cluster begins.
@@ -124,6 +126,7 @@ class Cluster(Life):
         scheduler: SchedulerConfiguration | None = None,
         dns: bool = True,
         pod_network: str = "loopback",
+        dual_stack: bool = False,
         stages: Any = None,
     ) -> None:
         self.config = ClusterConfig(
@@ -141,6 +144,7 @@ class Cluster(Life):
             scheduler=SchedulerConfiguration() if scheduler is None else scheduler,
             dns=dns,
             pod_network=pod_network,
+            dual_stack=dual_stack,
         )
         waits = isinstance(ready_timeout_s, int | float)
         taken(waits, "ready_timeout_s", "a number of seconds", ready_timeout_s)
@@ -204,6 +208,13 @@ class Cluster(Life):
         async with StoreClient(self.actor, self._every("store")).snapshot() as parts:
             return b"".join([bytes(part.data) async for part in parts])
 
+    async def resolve(self, name: str, kind: str = "A") -> tuple[str, ...]:
+        """Ask cluster DNS for a whole name, where all is simulated too; () for no record.
+
+        Records are as a zone file has them. Raises ActorError when the actor ``dns`` is away.
+        """
+        return await self.wiring.resolve(self.actor, Resolve(name, kind))
+
     async def status(self) -> dict[str, Any]:
         """Describe masters, store and nodes as plain JSON data; works without a quorum."""
         await self.health.refresh()
@@ -246,7 +257,7 @@ class Cluster(Life):
                 self.system = system
                 self.actor = embedder
                 self.faults = Faults(root, network, self.app.faults)
-                self._start_machines(system, root, self._api_config())
+                self._start_machines(system, root, api_config(self.config, self.wiring, self.keys))
                 self.client = Client(
                     embedder, self._every("apiserver"), user=ADMIN_USER, groups=(ADMIN_GROUP,)
                 )
@@ -287,22 +298,6 @@ class Cluster(Life):
             os.urandom if self.config.seed is None else Random(f"{self._seed}/keys").randbytes
         )
         return keys_for(self.config.data_dir, hosts, now_s=clock.now(), entropy=entropy)
-
-    def _api_config(self) -> ApiServerConfig:
-        return ApiServerConfig(
-            stores=(Address("store/1"),),
-            service_cidr=self.wiring.plan.services,
-            advertise_address=self.wiring.api[0],
-            advertise_port=self.wiring.api[1],
-            unenforced=self.wiring.unenforced,
-            authority_pem=self.keys.authority.certificate_pem,
-            service_account_key_pem=self.keys.service_account_key_pem,
-            static_tokens={self.keys.admin_token: StaticToken(ADMIN_USER, (ADMIN_GROUP,))},
-            toleration_s=self.config.timings.default_toleration_s,
-            audit=self.config.audit,
-            token_issuers=self.config.token_issuers,
-            admission_plugins=self.config.admission_plugins,
-        )
 
     def _start_master(
         self, system: ActorSystem, root: Supervisor, number: int, api: ApiServerConfig

@@ -214,6 +214,7 @@ class ClusterConfig:
     )
     dns: bool = attrs.field(default=True, validator=_is("True or False", bool))
     pod_network: str = "loopback"
+    dual_stack: bool = attrs.field(default=False, validator=_is("True or False", bool))
 
     def __attrs_post_init__(self) -> None:
         apart = self.pod_network == "namespaces"
@@ -226,6 +227,8 @@ class ClusterConfig:
         real = [node for node in self.nodes if node.runtime != "simulated"]
         if apart and (not real or any(n.runtime == "cri" or n.isolation == "none" for n in real)):
             raise InvalidConfig("the pod network namespaces is for isolated process and oci nodes")
+        if self.dual_stack and real and not apart:
+            raise InvalidConfig("dual stack takes the pod network namespaces, or simulated nodes")
         if self.masters not in MASTER_COUNTS:
             raise InvalidConfig(masters_refused(self.masters))
         if self.listen is not None:

@@ -5,6 +5,7 @@ A target is an actor (``store/1``, ``kubelet/node-2``), a whole machine (``maste
 is revived or everything is healed. The verbs' names are those of the fault-injection literature.
 """
 
+import re
 from collections.abc import Callable, Sequence
 from functools import partial
 
@@ -17,7 +18,8 @@ from kube_actors.debug import FaultHit, FaultRule
 TARGETED_VERBS = ("kill", "revive", "crash", "pause", "resume", "shutdown")
 """The verbs that act on one target at a time; the others act on links, or on everything."""
 
-VERBS = (*TARGETED_VERBS, "partition", "heal")
+VERBS = (*TARGETED_VERBS, "partition", "lose", "delay", "heal")
+_SOUND = (0.0, 0.0)
 
 
 class UnknownTarget(KeyError):
@@ -87,7 +89,7 @@ class Faults:
         self._killed: dict[str, None] = {}
         self._paused: dict[str, None] = {}
         self.partitions: tuple[tuple[tuple[str, ...], ...], ...] = ()
-        self._lossy: dict[str, float] = {}
+        self._impaired: dict[str, tuple[float, float]] = {}
         self.links_changed: Callable[[], None] = lambda: None
 
     def is_up(self, machine: str) -> bool:
@@ -122,6 +124,11 @@ class Faults:
             self.heal()
         elif verb == "partition" and groups:
             self.partition(*map(list, groups))
+        elif verb in ("lose", "delay"):
+            if len(groups) != 2 or not re.fullmatch(r"\d*\.?\d+", ",".join(groups[1])):
+                raise ValueError("use lose TARGET PROBABILITY, or delay TARGET SECONDS")
+            for name in groups[0]:
+                getattr(self, verb)(name, float(groups[1][0]))
         elif verb in TARGETED_VERBS and groups:
             for name in (name for group in groups for name in group):
                 getattr(self, verb)(name)
@@ -190,29 +197,40 @@ class Faults:
 
         Raises ValueError for what is no probability.
         """
+        self._impair(target, probability, self._impaired.get(target, _SOUND)[1])
+
+    def delay(self, target: str, seconds: float) -> None:
+        """Hold what goes between a target and all the rest so long, each way, until it is healed.
+
+        Raises ValueError for what is no time.
+        """
+        self._impair(target, self._impaired.get(target, _SOUND)[0], seconds)
+
+    def _impair(self, target: str, loss: float, delay_s: float) -> None:
         ours = self._addresses(target)
-        others = [each for each in self._everything() if each not in ours]
-        self._network.set_fault(ours, others, drop=probability)
-        self._network.set_fault(others, ours, drop=probability)
-        self._lossy[target] = probability
+        others = tuple(each for each in self._everything() if each not in ours)
+        for way in ((ours, others), (others, ours)):
+            self._network.set_fault(*way, drop=loss, delay_s=(delay_s, delay_s))
+        self._impaired[target] = (loss, delay_s)
         self.links_changed()
 
-    def loss(self, one: str, other: str) -> float:
-        """Say how much is lost between two whole machines; all of it across a partition."""
+    def between(self, one: str, other: str) -> tuple[float, float]:
+        """Say how much is lost between two machines, and how many seconds the rest is late."""
         for sides in self.partitions:
             where = {
                 next((n for n, side in enumerate(sides) if each in side), -1)
                 for each in (one, other)
             }
             if len(where) == 2 and (len(sides) == 1 or -1 not in where):
-                return 1.0
-        return max(self._lossy.get(one, 0.0), self._lossy.get(other, 0.0))
+                return 1.0, 0.0
+        loss, delay_s = map(max, self._impaired.get(one, _SOUND), self._impaired.get(other, _SOUND))
+        return loss, delay_s
 
     def heal(self) -> None:
         """Mend every link, end rules at the door, resume what is paused, revive what was killed."""
         self._api.heal_all()
         self._network.heal()
-        self.partitions, self._lossy = (), {}
+        self.partitions, self._impaired = (), {}
         self.links_changed()
         for address in list(self._paused):
             self._paused.pop(address)

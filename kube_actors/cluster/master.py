@@ -9,11 +9,13 @@ import anyio
 import attrs
 
 from kube_actors.actor import Actor, ActorSystem, Address, Child, Restart, Supervisor
-from kube_actors.apiserver import ApiServerConfig, Server, create_app, run_apiserver
+from kube_actors.apiserver import ApiServerConfig, Server, StaticToken, create_app, run_apiserver
 from kube_actors.apiserver.who import KeyPair, Signer, load_key, sign_request, sign_secret_token
-from kube_actors.cluster.config import QUOTA_BYTES, Timings
+from kube_actors.cluster.addresses import Wiring
+from kube_actors.cluster.config import QUOTA_BYTES, ClusterConfig, Timings
 from kube_actors.cluster.faults import Machine
 from kube_actors.cluster.front_door import FrontDoor
+from kube_actors.cluster.keys import ADMIN_GROUP, ADMIN_USER, ClusterKeys
 from kube_actors.controllers import ControllersConfig, SignToken, run_controllers
 from kube_actors.raft import SafetyViolation
 from kube_actors.scheduler import SchedulerConfig, SchedulerConfiguration, run_scheduler
@@ -80,6 +82,25 @@ class MasterPlan:
     def _own_first(self, component: str) -> tuple[Address, ...]:
         others = (number for number in range(1, self.masters + 1) if number != self.number)
         return tuple(Address(f"{component}/{number}") for number in (self.number, *others))
+
+
+def api_config(config: ClusterConfig, wiring: Wiring, keys: ClusterKeys) -> ApiServerConfig:
+    """Return what all apiservers of a cluster in one process have in common."""
+    return ApiServerConfig(
+        stores=(Address("store/1"),),
+        service_cidr=wiring.plan.services,
+        dual_stack=config.dual_stack,
+        advertise_address=wiring.api[0],
+        advertise_port=wiring.api[1],
+        unenforced=wiring.unenforced,
+        authority_pem=keys.authority.certificate_pem,
+        service_account_key_pem=keys.service_account_key_pem,
+        static_tokens={keys.admin_token: StaticToken(ADMIN_USER, (ADMIN_GROUP,))},
+        toleration_s=config.timings.default_toleration_s,
+        audit=config.audit,
+        token_issuers=config.token_issuers,
+        admission_plugins=config.admission_plugins,
+    )
 
 
 async def run_master(

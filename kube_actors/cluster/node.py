@@ -40,6 +40,7 @@ class NodePlan:
     real: bool
     dns: tuple[str, ...] = ()
     network: NodeNetwork | None = None
+    dual_stack: bool = False
 
     @property
     def name(self) -> str:
@@ -67,6 +68,7 @@ def plan_node(
         real=real,
         dns=pods_dns(wiring.dns) if real else (),
         network=wiring.nodes.get(spec.name),
+        dual_stack=wiring.dual_stack,
     )
 
 
@@ -146,6 +148,7 @@ def _children(plan: NodePlan, runtime: ContainerRuntime) -> list[Child]:
             apiservers=plan.apiservers,
             pod_cidr=plan.pod_cidr,
             node_ip=plan.address,
+            dual_stack=plan.dual_stack,
             cluster_dns=plan.dns,
             labels=spec.labels,
             capacity={

@@ -5,8 +5,16 @@ has names and answers on UDP and TCP. Other names are asked of the machine's own
 else of ours imports this package but the wiring.
 """
 
-from kube_actors.dns.actor import DnsConfig, run_dns
+from kube_actors.dns.actor import DnsConfig, Resolve, run_dns
 from kube_actors.dns.sockets import PORT, DnsSockets, open_sockets
 from kube_actors.dns.upstreams import machine_servers
 
-__all__ = ["PORT", "DnsConfig", "DnsSockets", "machine_servers", "open_sockets", "run_dns"]
+__all__ = [
+    "Resolve",
+    "PORT",
+    "DnsConfig",
+    "DnsSockets",
+    "machine_servers",
+    "open_sockets",
+    "run_dns",
+]

@@ -1,4 +1,4 @@
-"""The actor ``dns``: watches what has names, and answers for it on sockets that it is given."""
+"""The actor ``dns``: watches what has names, and answers on its sockets and to other actors."""
 
 from collections.abc import Sequence
 from functools import partial
@@ -7,7 +7,14 @@ from importlib import import_module
 import anyio
 from attrs import field, frozen
 
-from kube_actors.actor import Actor, Address, Metrics, read_meanings, tell_metrics
+from kube_actors.actor import (
+    Actor,
+    Address,
+    Metrics,
+    ReadMetrics,
+    message,
+    read_meanings,
+)
 from kube_actors.actor.loop import run_aside
 from kube_actors.client import REQUEST_MEANINGS, Client, Informer
 from kube_actors.dns.answers import Answers
@@ -27,11 +34,26 @@ MEANINGS = read_meanings(f"""\
 GROUPS = ("system:serviceaccounts", "system:serviceaccounts:kube-system", "system:authenticated")
 
 
+@message("dns.resolve")
+class Resolve:
+    """A question of an actor about a name of the cluster; ``kind`` is A, AAAA, SRV, PTR …"""
+
+    name: str
+    kind: str = "A"
+
+
+@message("dns.resolved")
+class Resolved:
+    """The data of each record, aliases on the way included."""
+
+    records: tuple[str, ...]
+
+
 @frozen
 class DnsConfig:
     """``upstreams`` are (address, port) of the servers that know all other names."""
 
-    sockets: DnsSockets
+    sockets: DnsSockets | None
     apiservers: tuple[Address, ...]
     domain: str = "cluster.local"
     upstreams: tuple[tuple[str, int], ...] = field(default=())
@@ -84,7 +106,7 @@ async def run_dns(actor: Actor, config: DnsConfig) -> None:
     metrics = Metrics({**MEANINGS, **REQUEST_MEANINGS})
     client = Client(actor, config.apiservers, user=USER, groups=GROUPS, metrics=metrics)
     views = Views(client)
-    zone = Zone(config.domain, config.sockets.address, views)
+    zone = Zone(config.domain, config.sockets.address if config.sockets else "0.0.0.0", views)
     answers = Answers(actor.clock.monotonic)
     upstreams = Upstreams(config.upstreams, actor.random)
 
@@ -115,13 +137,25 @@ async def run_dns(actor: Actor, config: DnsConfig) -> None:
 
     answering = _Answering(zone, answers, upstreams)
     async with anyio.create_task_group() as tasks:
-        tasks.start_soon(tell_metrics, actor, metrics)
         for view in (views.namespaces, views.by_service, views.by_slice):
             tasks.start_soon(view.run)
         for view in (views.namespaces, views.by_service, views.by_slice):
             await view.wait_synced()
-        tasks.start_soon(serve_udp, config.sockets.udp, answers.find, answering.answer)
-        tasks.start_soon(serve_tcp, config.sockets.tcp, answering.answer, tasks)
+        if config.sockets is not None:
+            tasks.start_soon(serve_udp, config.sockets.udp, answers.find, answering.answer)
+            tasks.start_soon(serve_tcp, config.sockets.tcp, answering.answer, tasks)
+        await _answer_actors(actor, zone, metrics)
+
+
+async def _answer_actors(actor: Actor, zone: Zone, metrics: Metrics) -> None:
+    while True:
+        delivery = await actor.receive()
+        match delivery.message:
+            case Resolve(name, kind):
+                found = zone.answer(name.lower().removesuffix("."), kind.upper())
+                delivery.reply(Resolved(tuple(r.data for r in found.records) if found else ()))
+            case ReadMetrics():
+                delivery.reply(metrics.message())
 
 
 class _Answering:

@@ -6,8 +6,20 @@ all ends with its last process. This process stays outside: ``connect_tcp`` take
 inside when the address is in there.
 """
 
-from kube_actors.network.fabric import Fabric, NoNetwork, table
+from kube_actors.network.delays import carry_late
+from kube_actors.network.fabric import Fabric, NoNetwork, family_of, table, with_port
 from kube_actors.network.node import HostPort, NodeNetwork
 from kube_actors.network.routes import connect_tcp, connect_udp
 
-__all__ = ["Fabric", "HostPort", "NoNetwork", "NodeNetwork", "connect_tcp", "connect_udp", "table"]
+__all__ = [
+    "carry_late",
+    "family_of",
+    "with_port",
+    "Fabric",
+    "HostPort",
+    "NoNetwork",
+    "NodeNetwork",
+    "connect_tcp",
+    "connect_udp",
+    "table",
+]

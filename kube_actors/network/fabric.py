@@ -10,11 +10,13 @@ import sys
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from functools import partial
-from ipaddress import IPv4Network
+from ipaddress import IPv4Network, IPv6Network, ip_network
 from pathlib import Path
+from socket import AF_INET, AF_INET6
 
 import anyio
 
+from kube_actors.api import stacked
 from kube_actors.network.routes import ROUTES
 
 _TOOLS = {"nsenter": "util-linux", "ip": "iproute2", "nft": "nftables", "conntrack": "conntrack"}
@@ -31,16 +33,16 @@ class Fabric:
     """Namespaces are known by numbers; its own is ``number``, and has ``address``.
 
     ``inside`` is the command that runs another with the right to enter them. Whoever makes it
-    closes it. Raises NoNetwork.
+    closes it. With ``dual_stack`` every address has its twin. Raises NoNetwork.
     """
 
-    def __init__(self, address: str) -> None:
+    def __init__(self, address: str, *, dual_stack: bool = False) -> None:
         path = f"{os.environ.get('PATH', os.defpath)}:/usr/sbin:/sbin"
         self._tools = {name: shutil.which(name, path=path) or "" for name in _TOOLS}
         if missing := [_TOOLS[name] for name, found in self._tools.items() if not found]:
             raise NoNetwork(f"a network of pods needs the packages {', '.join(missing)}")
-        self.address = address
-        self._routed: list[IPv4Network] = []
+        self.address, self.dual_stack = address, dual_stack
+        self._routed: list[IPv4Network | IPv6Network] = []
         self._orders, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         self._orders.settimeout(_ANSWER_S_MAX)
         command = [sys.executable, "-I", "-S", str(Path(__file__).with_name("holder.py"))]
@@ -71,7 +73,7 @@ class Fabric:
 
     def namespace(self, *, routes: bool = False) -> int:
         """Make an empty one. Raises OSError."""
-        return self._ask(f"new {routes:d}")
+        return self._ask(f"new {routes:d} {self.dual_stack:d}")
 
     def drop(self, number: int) -> None:
         """Let it end with its last process, and its links with it. Raises OSError."""
@@ -81,17 +83,20 @@ class Fabric:
         """Say by which file others enter it."""
         return f"/proc/{self._holder.pid}/fd/{number}"
 
-    def socket(self, number: int, kind: int) -> socket.socket:
+    def socket(
+        self, number: int, kind: int, family: int = AF_INET, protocol: int = 0
+    ) -> socket.socket:
         """Make one in there, which does not block. Raises OSError."""
-        made = socket.socket(fileno=self._ask(f"socket {number} {kind:d}"))
+        made = socket.socket(fileno=self._ask(f"socket {number} {family:d} {kind:d} {protocol}"))
         made.set_inheritable(False)
         made.setblocking(False)
         return made
 
     def route(self, cidr: str, number: int) -> None:
         """Have this process reach these addresses from that namespace."""
-        self._routed.append(IPv4Network(cidr))
-        ROUTES[self._routed[-1]] = partial(self.socket, number)
+        for each, family in zip(stacked(cidr, self.dual_stack), (AF_INET, AF_INET6), strict=False):
+            self._routed.append(ip_network(each))
+            ROUTES[self._routed[-1]] = partial(self.socket, number, family=family)
 
     async def run(self, number: int, command: str, lines: Iterable[str] = ()) -> str:
         """Run a tool in there, to its end even if cancelled; give its output. Raises OSError."""
@@ -113,7 +118,7 @@ class Fabric:
             for (one, other), loss in losses.items()
         )
         hook = "type filter hook forward priority 0"
-        await self.nft(self.number, table("faults", {"links": (hook, *rules)}))
+        await self.nft(self.number, table("inet faults", {"links": (hook, *rules)}))
 
     async def nft(self, number: int, commands: Iterable[str]) -> None:
         """Change nftables in there, in one transaction; without root in several, if it is long."""
@@ -137,12 +142,23 @@ class Fabric:
 def table(name: str, chains: Mapping[str, Iterable[str]], *sets: str) -> list[str]:
     """Return the commands that put a table of nftables in the place of any of that name.
 
-    The first line of a chain says where it hangs, the others are its rules.
+    ``name`` begins with its family. The first line of a chain says where it hangs, the others are
+    its rules.
     """
     lines = {chain: iter(each) for chain, each in chains.items()}
     return [
-        *(f"{verb} table ip {name}" for verb in ("add", "delete", "add")),
+        *(f"{verb} table {name}" for verb in ("add", "delete", "add")),
         *(f"add {each}" for each in sets),
-        *(f"add chain ip {name} {chain} {{ {next(each)}; }}" for chain, each in lines.items()),
-        *(f"add rule ip {name} {chain} {rule}" for chain, each in lines.items() for rule in each),
+        *(f"add chain {name} {chain} {{ {next(each)}; }}" for chain, each in lines.items()),
+        *(f"add rule {name} {chain} {rule}" for chain, each in lines.items() for rule in each),
     ]
+
+
+def family_of(address: str) -> str:
+    """Return what nftables calls the family of an address or a block."""
+    return "ip6" if ":" in address else "ip"
+
+
+def with_port(address: str, port: int) -> str:
+    """Write both as nftables and URLs do."""
+    return f"[{address}]:{port}" if ":" in address else f"{address}:{port}"

@@ -21,7 +21,7 @@ def main() -> None:
         try:
             if verb == b"socket":
                 _check(_libc.setns(numbers[0], _NEWNET))
-                with socket.socket(socket.AF_INET, numbers[1]) as made:
+                with socket.socket(*numbers[1:]) as made:
                     socket.send_fds(orders, [b"0"], [made.fileno()])
             elif verb == b"drop":
                 os.close(numbers[0])
@@ -43,7 +43,7 @@ def _begin() -> bool:
     return True
 
 
-def _new(routes: int) -> int:
+def _new(routes: int, dual_stack: int) -> int:
     with open("/proc/self/ns/net") as home:
         _check(_libc.unshare(_NEWNET))
         _write("/proc/sys/net/ipv4/ip_forward", str(routes))
@@ -51,6 +51,10 @@ def _new(routes: int) -> int:
         # Policies go by addresses: no pod is to send with another's.
         _write("/proc/sys/net/ipv4/conf/all/rp_filter", "1")
         _write("/proc/sys/net/ipv4/conf/default/rp_filter", "1")
+        if dual_stack:
+            _write("/proc/sys/net/ipv6/conf/all/forwarding", str(routes))
+            # A link has two ends, both ours: to ask for a double would only take a second.
+            _write("/proc/sys/net/ipv6/conf/default/accept_dad", "0")
         made = os.open("/proc/self/ns/net", os.O_RDONLY)
         _check(_libc.setns(home.fileno(), _NEWNET))
     return made

@@ -7,7 +7,17 @@ from typing import NamedTuple
 
 import anyio
 
-from kube_actors.network.fabric import Fabric, table
+from kube_actors.api import stacked, twin
+from kube_actors.network.fabric import Fabric, family_of, table, with_port
+
+MAC = "02:00:00:00:00:02"
+"""Of the lower end of every link."""
+_GATEWAY = "fe80::1"
+# What rp_filter does for IPv4: policies go by addresses.
+_OWN_SOURCES = (
+    "type filter hook prerouting priority -300",
+    'iifname "pod*" ip6 saddr != fe80::/10 fib saddr . iif oif missing drop',
+)
 
 
 class HostPort(NamedTuple):
@@ -30,6 +40,7 @@ class NodeNetwork:
 
     def __init__(self, fabric: Fabric, address: str, pod_cidr: str) -> None:
         self.fabric, self.address, self.pod_cidr = fabric, address, pod_cidr
+        self.pod_cidrs = self._both(pod_cidr)
         self.number = fabric.namespace(routes=True)
         self.link, self.path = f"node{self.number}", fabric.path(self.number)
         self._pods: dict[str, _Pod] = {}
@@ -39,11 +50,15 @@ class NodeNetwork:
 
     async def open(self) -> None:
         """Plug it in. This process comes to its pods from here, as a kubelet's probes do."""
-        fabric, pods = self.fabric, f"route add {self.pod_cidr} via {self.address}"
+        fabric, ways = self.fabric, zip(self.pod_cidrs, self._both(self.address), strict=True)
+        pods = (f"route add {cidr} via {own} dev {self.link} onlink" for cidr, own in ways)
         await self._wire(
-            (fabric.number, fabric.address), self.link, (self.number, self.address), pods
+            (fabric.number, fabric.address), self.link, (self.number, self.address), *pods
         )
-        await fabric.run(self.number, f"ip route add unreachable {self.pod_cidr}")
+        nowhere = (f"route add unreachable {cidr}" for cidr in self.pod_cidrs)
+        await fabric.run(self.number, "ip -batch -", nowhere)
+        if fabric.dual_stack:
+            await self.nft(table("ip6 sources", {"own": _OWN_SOURCES}))
         fabric.route(self.pod_cidr, self.number)
 
     async def nft(self, lines: Iterable[str]) -> None:
@@ -64,7 +79,8 @@ class NodeNetwork:
             await self._wire((self.number, self.address), f"pod{next(self._links)}", pod[:2])
             # Flows of an earlier pod would pass this one's policies.
             for end in ("--orig-src", "--reply-src") * (address in self._used):
-                await self.forget_flows(f"{end} {address}")
+                for each in self._both(address):
+                    await self.forget_flows(f"{end} {each}")
             self._used.add(address)
             if ports:
                 await self._open_ports()
@@ -86,30 +102,45 @@ class NodeNetwork:
         for uid in list(self._pods):
             await self.detach(uid)
 
+    def _both(self, address: str) -> tuple[str, ...]:
+        return stacked(address, self.fabric.dual_stack)
+
     async def _wire(
         self, above: tuple[int, str], link: str, below: tuple[int, str], *more: str
     ) -> None:
-        outside = (
-            f"link add name {link} up type veth peer name eth0 netns {self.fabric.path(below[0])}",
+        peer = f"name eth0 address {MAC} netns {self.fabric.path(below[0])}"
+        outside = [
+            f"link add name {link} up type veth peer {peer}",
             f"route replace {below[1]} dev {link} src {above[1]}",
-        )
-        inside = (
+        ]
+        inside = [
             *("link set lo up", "link set eth0 up", f"address add {below[1]}/32 dev eth0"),
             *(f"route add {above[1]} dev eth0", f"route add default via {above[1]}"),
-        )
+        ]
+        if self.fabric.dual_stack:
+            own = twin(below[1])
+            outside += (
+                f"address add {_GATEWAY}/64 dev {link} nodad",
+                f"route replace {own} dev {link}",
+            )
+            inside += (
+                f"address add {own}/128 dev eth0 nodad",
+                f"route add ::/0 via {_GATEWAY} dev eth0",
+            )
         await self.fabric.run(above[0], "ip -batch -", (*outside, *more))
         await self.fabric.run(below[0], "ip -batch -", inside)
 
     async def _open_ports(self) -> None:
-        async with self._changing:
-            rules = [
-                f"ip daddr {self.address} {each.protocol.lower()} dport {each.port} "
-                f"dnat to {pod.address}:{each.target}"
-                for pod in self._pods.values()
-                for each in pod.ports
-                if each.address in ("", "0.0.0.0", self.address)
-            ]
-            hooks = ("prerouting", "output")
-            chains = {hook: (f"type nat hook {hook} priority -101", *rules) for hook in hooks}
-            await self.nft(table("host-ports", chains))
-        await self.forget_flows(f"-p udp -d {self.address}")
+        for place, own in enumerate(self._both(self.address)):
+            async with self._changing:
+                rules = [
+                    f"{family_of(own)} daddr {own} {each.protocol.lower()} dport {each.port} "
+                    f"dnat to {with_port(self._both(pod.address)[place], each.target)}"
+                    for pod in self._pods.values()
+                    for each in pod.ports
+                    if each.address in ("", ("0.0.0.0", "::")[place], own)
+                ]
+                hooks = ("prerouting", "output")
+                chains = {hook: (f"type nat hook {hook} priority -101", *rules) for hook in hooks}
+                await self.nft(table(f"{family_of(own)} host-ports", chains))
+            await self.forget_flows(f"-p udp -d {own}")

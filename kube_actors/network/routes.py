@@ -9,17 +9,17 @@ import os
 import socket
 from collections.abc import Callable
 from contextlib import suppress
-from ipaddress import IPv4Address, IPv4Network
+from ipaddress import IPv4Network, IPv6Network, ip_address
 
 import anyio
 from anyio.abc import ConnectedUDPSocket, SocketStream
 
-ROUTES: dict[IPv4Network, Callable[[int], socket.socket]] = {}
+ROUTES: dict[IPv4Network | IPv6Network, Callable[[int], socket.socket]] = {}
 
 
 def _socket_for(host: str, kind: int) -> socket.socket | None:
     with suppress(ValueError):
-        fitting = (each for each in tuple(ROUTES) if IPv4Address(host) in each)
+        fitting = (each for each in tuple(ROUTES) if ip_address(host) in each)
         return ROUTES[max(fitting, key=lambda each: each.prefixlen)](kind)
     return None
 

@@ -43,6 +43,7 @@ class KubeletConfig:
     )
     pod_cidr: str = "10.244.0.0/24"
     node_ip: str = "127.0.0.1"
+    dual_stack: bool = False
     cluster_dns: tuple[str, ...] = ()
     cluster_domain: str = "cluster.local"
     labels: Mapping[str, str] = field(factory=dict)

@@ -7,7 +7,7 @@ for Services and Pods" in Kubernetes' documentation.
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from kube_actors.api import Object
+from kube_actors.api import Object, stacked
 
 HOSTNAME_LENGTH_MAX = 63
 _LOCAL = """\
@@ -39,7 +39,7 @@ def _names(pod: Object, domain: str) -> tuple[str, str]:
     return short, f"{short}.{spec['subdomain']}.{meta['namespace']}.svc.{domain}"
 
 
-def hosts_file(pod: Object, ip: str, domain: str, host: str) -> str:
+def hosts_file(pod: Object, ip: str, domain: str, host: str, dual_stack: bool = False) -> str:
     """Return the pod's /etc/hosts; ``host`` is the node's own, which ``hostNetwork`` gets."""
     spec = pod["spec"]
     if spec.get("hostNetwork"):
@@ -47,7 +47,8 @@ def hosts_file(pod: Object, ip: str, domain: str, host: str) -> str:
     else:
         short, full = _names(pod, domain)
         names = f"{full}\t{short}" if full else short
-        text = f"# Kubernetes-managed hosts file.\n{_LOCAL}{ip}\t{names}\n"
+        text = f"# Kubernetes-managed hosts file.\n{_LOCAL}"
+        text += "".join(f"{each}\t{names}\n" for each in stacked(ip, dual_stack))
     aliases: Sequence[Mapping[str, Any]] = spec.get("hostAliases") or ()
     if aliases:
         text += "\n# Entries added by HostAliases.\n"

@@ -7,7 +7,7 @@ put on the node are left alone.
 from collections.abc import Container, Mapping
 from typing import Any
 
-from kube_actors.api import Object
+from kube_actors.api import Object, stacked
 from kube_actors.node.config import KUBELET_VERSION, KubeletConfig
 from kube_actors.node.images import ARCHITECTURE
 from kube_actors.node.timestamps import format_micro_timestamp, format_timestamp
@@ -54,7 +54,10 @@ def node_labels(config: KubeletConfig) -> dict[str, str]:
 
 def new_node(config: KubeletConfig, now: float) -> Object:
     """Return the object a kubelet registers itself with."""
-    spec: dict[str, Any] = {"podCIDR": config.pod_cidr, "podCIDRs": [config.pod_cidr]}
+    spec: dict[str, Any] = {
+        "podCIDR": config.pod_cidr,
+        "podCIDRs": [*stacked(config.pod_cidr, config.dual_stack)],
+    }
     if config.taints:
         spec["taints"] = [dict(taint) for taint in config.taints]
     return {
@@ -72,7 +75,7 @@ def adopted_node(config: KubeletConfig, node: Object) -> Object | None:
     labels = {**(meta.get("labels") or {}), **node_labels(config)}
     if labels == meta.get("labels") and spec.get("podCIDR"):
         return None
-    cidr = {"podCIDR": config.pod_cidr, "podCIDRs": [config.pod_cidr]}
+    cidr = {"podCIDR": config.pod_cidr, "podCIDRs": [*stacked(config.pod_cidr, config.dual_stack)]}
     return {**node, "metadata": {**meta, "labels": labels}, "spec": {**cidr, **spec}}
 
 
@@ -109,7 +112,10 @@ def node_status(
         "allocatable": capacity,
         "conditions": others + conditions,
         "addresses": [
-            {"type": "InternalIP", "address": config.node_ip},
+            *(
+                {"type": "InternalIP", "address": each}
+                for each in stacked(config.node_ip, config.dual_stack)
+            ),
             {"type": "Hostname", "address": config.node_name},
         ],
         "daemonEndpoints": {"kubeletEndpoint": {"Port": 10250}},

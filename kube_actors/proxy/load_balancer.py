@@ -31,18 +31,23 @@ def _exposed(service: Object) -> Object:
     return service if service["spec"].get("type") in ("LoadBalancer", "NodePort") else {}
 
 
+def _address(spec: Object) -> str:
+    """Loopback has a single IPv6 address, and so no pool."""
+    return next((each for each in spec["clusterIPs"] if ":" not in each), "")
+
+
 def _is_ours(service: Object) -> bool:
     return service["spec"]["type"] == "LoadBalancer" and "loadBalancerClass" not in service["spec"]
 
 
 def _routes(service: Object, nodes: Sequence[str]) -> Iterator[tuple[Frontend, Route]]:
     spec, name = service["spec"], "{namespace}/{name}".format_map(service["metadata"])
-    for port in spec.get("ports") or ():
+    for port in spec.get("ports", ()) if _address(spec) else ():
         ways = [(node, port["nodePort"]) for node in nodes if port.get("nodePort")]
         fronts: dict[Any, Any] = {way: (way,) for way in ways}
         if _is_ours(service):
             # By the node ports, as a cloud's: a node that must not take it refuses, and is passed.
-            own = (spec["clusterIP"], port["port"])
+            own = (_address(spec), port["port"])
             fronts[own] = tuple(ways) if ways and port["protocol"] == "TCP" else (own,)
         for (address, number), backends in fronts.items() if port["protocol"] != "SCTP" else ():
             yield (
@@ -76,13 +81,14 @@ async def run_load_balancer(
 
 async def _announce(client: Client, events: EventRecorder, service: Object) -> None:
     spec, status = service["spec"], service.get("status") or {}
-    if not (status.get("loadBalancer") or {}).get("ingress"):
-        ingress = {"ingress": [{"ip": on_loopback(spec["clusterIP"]), "ipMode": "Proxy"}]}
+    about = {key: service["metadata"][key] for key in ("namespace", "name", "uid")}
+    warn = partial(events.record, about | {"apiVersion": "v1", "kind": "Service"}, "Warning")
+    if not _address(spec):
+        warn("SyncLoadBalancerFailed", "the pool is of IPv4: say ipFamilyPolicy PreferDualStack")
+    elif not (status.get("loadBalancer") or {}).get("ingress"):
+        ingress = {"ingress": [{"ip": on_loopback(_address(spec)), "ipMode": "Proxy"}]}
         for field in filter(spec.get, ("loadBalancerIP", "loadBalancerSourceRanges")):
             text = f"{field} is not followed: the address is for all programs of this machine"
-            about = {key: service["metadata"][key] for key in ("namespace", "name", "uid")}
-            events.record(
-                about | {"apiVersion": "v1", "kind": "Service"}, "Warning", "NotEnforced", text
-            )
+            warn("NotEnforced", text)
         with suppress(StatusError, ActorError):
             await client.update_status({**service, "status": {**status, "loadBalancer": ingress}})

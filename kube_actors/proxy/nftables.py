@@ -3,7 +3,7 @@
 from itertools import chain
 
 from kube_actors.actor.loop import run_aside
-from kube_actors.network import NodeNetwork
+from kube_actors.network import NodeNetwork, family_of
 from kube_actors.proxy import rules
 
 
@@ -17,12 +17,13 @@ class Nftables:
     async def apply(self, routes: rules.Routes) -> None:
         """Raises OSError, after which only a new proxy knows what is there."""
         old = self._routes or {}
-        frontends = rules.changed(old, routes)
+        families = set(map(family_of, self._network.pod_cidrs))
+        frontends = [f for f in rules.changed(old, routes) if family_of(f.address) in families]
 
         def script() -> list[str]:
-            first = rules.empty(self._network.pod_cidr) if self._routes is None else []
+            first = map(rules.empty, self._network.pod_cidrs) if self._routes is None else []
             changes = (rules.change(each, old.get(each), routes.get(each)) for each in frontends)
-            return [*first, *chain(*changes)]
+            return list(chain(*first, *changes))
 
         if frontends or self._routes is None:
             await self._network.nft(await run_aside(script))

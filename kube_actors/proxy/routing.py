@@ -2,14 +2,16 @@
 
 Rules are kube-proxy's: only ready endpoints take traffic; when a service has none, those that are
 terminating but still serve do (KEP-1669); a ``Local`` traffic policy keeps to this node's pods;
-headless and ExternalName services have no route.
+hints count when every ready endpoint has them and one is for here (KEP-2433); headless and
+ExternalName services have no route.
 """
 
-from collections.abc import Container, Iterable
+from collections.abc import Iterable
+from operator import attrgetter
 
 import attrs
 
-from kube_actors.api import Object
+from kube_actors.api import Object, ip_family, twin
 
 
 @attrs.frozen
@@ -28,7 +30,7 @@ class ServiceInfo:
 
     ``cluster_ips`` is empty for headless and ExternalName services. ``affinity_s`` is how long a
     client keeps its backend while idle, 0 without affinity. ``internal_local`` and
-    ``external_local`` keep traffic to this node's pods; ``distribution`` prefers near ones.
+    ``external_local`` keep traffic to this node's pods.
     """
 
     namespace: str
@@ -40,18 +42,19 @@ class ServiceInfo:
     affinity_s: float
     internal_local: bool
     external_local: bool
-    distribution: str = ""
 
 
 @attrs.frozen
 class EndpointInfo:
-    """One address of an endpoint and its conditions; ``node`` is "" when it is not known."""
+    """One address of an endpoint, its conditions and hints; ``node`` is "" when it is not known."""
 
     address: str
     node: str
     ready: bool
     serving: bool
     terminating: bool
+    for_nodes: tuple[str, ...] = ()
+    for_zones: tuple[str, ...] = ()
 
 
 @attrs.frozen
@@ -106,7 +109,6 @@ def project_service(service: Object) -> ServiceInfo:
         affinity_s=float(config.get("timeoutSeconds", 10800)) if sticky else 0.0,
         internal_local=spec.get("internalTrafficPolicy") == "Local",
         external_local=spec.get("externalTrafficPolicy") == "Local",
-        distribution=spec.get("trafficDistribution") or "",
     )
 
 
@@ -115,7 +117,7 @@ def project_slice(endpoint_slice: Object) -> SliceInfo:
     metadata = endpoint_slice["metadata"]
     endpoints: list[EndpointInfo] = []
     for endpoint in endpoint_slice.get("endpoints") or ():
-        conditions = endpoint.get("conditions") or {}
+        conditions, hints = endpoint.get("conditions") or {}, endpoint.get("hints") or {}
         # A nil condition reads as ready, as the API says.
         ready = conditions.get("ready", True) is not False
         endpoints.extend(
@@ -125,6 +127,10 @@ def project_slice(endpoint_slice: Object) -> SliceInfo:
                 ready,
                 conditions.get("serving", ready) is not False,
                 bool(conditions.get("terminating")),
+                *(
+                    tuple(hint["name"] for hint in hints.get(key, ()))
+                    for key in ("forNodes", "forZones")
+                ),
             )
             for address in endpoint.get("addresses") or ()
         )
@@ -145,25 +151,29 @@ def _backends(
     port: ServicePort,
     slices: Iterable[SliceInfo],
     node: str,
-    nearer: Iterable[Container[str]],
+    zone: str,
+    family: str,
     *,
     local: bool,
 ) -> tuple[tuple[str, int], ...]:
-    ready: dict[tuple[str, int], str] = {}
+    ready: dict[tuple[str, int], EndpointInfo] = {}
     leaving: dict[tuple[str, int], None] = {}
     for endpoint_slice in slices:
         for name, protocol, number in endpoint_slice.ports:
             if (name, protocol) != (port.name, port.protocol):
                 continue
             for endpoint in endpoint_slice.endpoints:
-                if local and endpoint.node != node:
+                if (local and endpoint.node != node) or ip_family(endpoint.address) != family:
                     continue
                 if endpoint.ready:
-                    ready[(endpoint.address, number)] = endpoint.node
+                    ready[(endpoint.address, number)] = endpoint
                 elif endpoint.serving and endpoint.terminating:
                     leaving[(endpoint.address, number)] = None
-    for nodes in nearer:
-        if near := tuple(backend for backend, where in ready.items() if where in nodes):
+    for here, hinted in (
+        () if local else ((node, attrgetter("for_nodes")), (zone, attrgetter("for_zones")))
+    ):
+        near = tuple(backend for backend, endpoint in ready.items() if here in hinted(endpoint))
+        if near and all(map(hinted, ready.values())):
             return near
     return tuple(ready or leaving)
 
@@ -174,38 +184,27 @@ def make_routes(
     *,
     node: str,
     node_address: str,
-    zone: Container[str] = (),
+    zone: str = "",
 ) -> dict[Frontend, Route]:
     """Build this node's whole table; the first service by name wins a disputed frontend.
 
     ``slices_of`` maps (namespace, service name) to its slices. ``node_address`` "" means that no
-    node ports are opened. ``zone`` has the nodes of this one's zone.
+    node ports are opened. ``zone`` is this node's.
     """
     routes: dict[Frontend, Route] = {}
     for service in sorted(services, key=lambda s: (s.namespace, s.name)):
         slices = slices_of.get((service.namespace, service.name), [])
         key = f"{service.namespace}/{service.name}"
-        nearer = {"": (), "PreferSameNode": ((node,), zone)}.get(service.distribution, (zone,))
+        families = dict.fromkeys(map(ip_family, service.cluster_ips))
         for port in service.ports:
-            if port.protocol not in ("TCP", "UDP"):
-                continue
-            inner = Route(
-                key,
-                port.name,
-                _backends(port, slices, node, nearer, local=service.internal_local),
-                service.affinity_s,
-            )
-            for address in service.cluster_ips:
-                routes.setdefault(Frontend(address, port.port, port.protocol), inner)
-            outer = Route(
-                key,
-                port.name,
-                _backends(port, slices, node, nearer, local=service.external_local),
-                service.affinity_s,
-            )
-            for address in service.external_ips:
-                routes.setdefault(Frontend(address, port.port, port.protocol), outer)
-            if port.node_port and node_address:
-                frontend = Frontend(node_address, port.node_port, port.protocol)
-                routes.setdefault(frontend, outer)
+            ways = [(each, port.port, service.internal_local) for each in service.cluster_ips]
+            # Only the cluster itself asks for these, and kube-proxy gives that every endpoint.
+            ways += [(each, port.port, False) for each in service.external_ips]
+            for family in families if port.node_port and node_address else ():
+                own = twin(node_address) if family == "IPv6" else node_address
+                ways.append((own, port.node_port, service.external_local))
+            for address, number, local in ways if port.protocol in ("TCP", "UDP") else ():
+                backends = _backends(port, slices, node, zone, ip_family(address), local=local)
+                route = Route(key, port.name, backends, service.affinity_s)
+                routes.setdefault(Frontend(address, number, port.protocol), route)
     return routes

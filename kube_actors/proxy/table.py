@@ -32,7 +32,9 @@ class RoutingTable:
             label_selector=OURS,
             indexes={"service": lambda s: (f"{s.namespace}/{s.service}",)},
         )
-        self._nodes = Informer(client, "nodes", project=_zone)
+        self._nodes = Informer(
+            client, "nodes", project=_zone, field_selector=f"metadata.name={node}"
+        )
         self._made: dict[tuple[str, str], dict[Frontend, Route]] = {}
         self._news = anyio.Event()
 
@@ -53,8 +55,7 @@ class RoutingTable:
 
     def routes(self) -> dict[Frontend, Route]:
         """Return all; the first Service by name wins a disputed frontend."""
-        self._news, zones = anyio.Event(), dict(self._nodes.values())
-        zone = {name for name, each in zones.items() if each and each == zones.get(self._node)}
+        self._news, zone = anyio.Event(), dict(self._nodes.values()).get(self._node, "")
         for service in self._services.values():
             if (key := (service.namespace, service.name)) not in self._made:
                 slices = {key: self._slices.indexed("service", "/".join(key))}

@@ -1,7 +1,7 @@
 """What Kubernetes fills into services, endpoints, ingresses and network policies.
 
 The rules are those of ``pkg/apis/core/v1``, ``discovery/v1`` and ``networking/v1`` (defaults), for
-a cluster with one address family, IPv4.
+a cluster whose first address family is IPv4.
 """
 
 from kube_actors.api.copy_on_write import (

@@ -21,6 +21,11 @@ def kept_allocations(new: Object, old: Object) -> Object:
         spec = {**spec, "clusterIPs": [spec["clusterIP"], *(before.get("clusterIPs") or [])[1:]]}
     elif spec.get("clusterIP") and not spec.get("clusterIPs"):
         spec = {**spec, "clusterIPs": [spec["clusterIP"]]}
+    if spec.get("ipFamilyPolicy") == "SingleStack" != before.get("ipFamilyPolicy"):
+        # Who gives up the second family need only say that.
+        for name in ("clusterIPs", "ipFamilies"):
+            if spec.get(name) and spec[name] == before.get(name):
+                spec = {**spec, name: spec[name][:1]}
     return replaced(new, "spec", _kept_node_ports(spec, before))
 
 

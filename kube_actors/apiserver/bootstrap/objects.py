@@ -6,7 +6,7 @@ Pure.
 import hashlib
 import ipaddress
 
-from kube_actors.api import Object
+from kube_actors.api import Object, stacked
 from kube_actors.api.storage import LOCAL_PROVISIONER
 from kube_actors.apiserver.config import ApiServerConfig
 from kube_actors.apiserver.who import FRONT_PROXY, front_proxy_authority
@@ -77,7 +77,7 @@ def _service_cidr(config: ApiServerConfig) -> Object:
         "apiVersion": "networking.k8s.io/v1",
         "kind": "ServiceCIDR",
         "metadata": {"name": "kubernetes"},
-        "spec": {"cidrs": [config.service_cidr]},
+        "spec": {"cidrs": list(stacked(config.service_cidr, config.dual_stack))},
     }
 
 

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 import attrs
 
 from kube_actors.actor import Blob
-from kube_actors.api import Cause, Object, errors
+from kube_actors.api import Cause, Object, errors, ip_family, stacked
 from kube_actors.apiserver.objects import encode_value, object_key
 from kube_actors.apiserver.transaction import absent
 from kube_actors.store.messages import Compare, DeleteRange, Put, Range
@@ -86,7 +86,7 @@ def _place(call: "Call", new: Object, old: Object) -> Placed:
     guards: list[Compare] = []
     writes: list[Put | DeleteRange] = []
     had_ips, had_ports = _ips(before), _ports(before)
-    _place_ip(call, new, spec)
+    _place_ip(call, new, spec, had_ips)
     _place_ports(call, new, spec, had_ports)
     for ip in _ips(spec):
         if ip not in had_ips:
@@ -102,32 +102,59 @@ def _place(call: "Call", new: Object, old: Object) -> Placed:
     return Placed(tuple(guards), tuple(writes))
 
 
-def _place_ip(call: "Call", obj: Object, spec: dict[str, Any]) -> None:
+def _place_ip(call: "Call", obj: Object, spec: dict[str, Any], had: list[str]) -> None:
     if spec.get("type") == "ExternalName":
         for field in ("clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy"):
             spec.pop(field, None)
         return
-    ip = spec.get("clusterIP") or next(iter(spec.get("clusterIPs") or ()), "")
-    if ip != "None":
-        blocks = _blocks(call)
-        if not ip:
-            ip = _free_ip(call, blocks)
-        else:
-            _check_ip(call, obj, spec, ip, blocks)
-    spec["clusterIP"] = ip
-    spec["clusterIPs"] = [ip]
+    headless, given = spec.get("clusterIP") == "None", _ips(spec)
+    # One without address and selector leads wherever its owner wants.
+    if not headless or spec.get("selector"):
+        spec["ipFamilies"] = _families(call, obj, spec)
+    ips = ["None"] if headless else []
+    for family in () if headless else spec["ipFamilies"]:
+        ip = next((each for each in (*given, *had) if ip_family(each) == family), "")
+        if ip:
+            # One address has one key, however it is spelled.
+            ip = str(ipaddress.ip_address(ip)) if family == "IPv6" else ip
+            _check_ip(call, obj, spec, ip, _blocks(call, family))
+        ips.append(ip or _free_ip(call, _blocks(call, family)))
+    spec["clusterIP"], spec["clusterIPs"] = ips[0], ips
 
 
-def _blocks(call: "Call") -> list[Any]:
+def _families(call: "Call", obj: Object, spec: dict[str, Any]) -> list[str]:
+    """Complete what a Service asks for (``initIPFamilyFields``); raises ``StatusError`` 422."""
+    served = ["IPv4", "IPv6"] if call.server.config.dual_stack else ["IPv4"]
+    asked, policy, ips = spec.get("ipFamilies") or [], spec.get("ipFamilyPolicy"), _ips(spec)
+    lacking = "not configured on this cluster"
+    causes = [
+        Cause.invalid(f"spec.clusterIPs[{index}]", ips, f"{family} is {lacking}")
+        for index, family in enumerate(map(ip_family, ips))
+        if index >= len(asked) and family not in served
+    ]
+    if not causes and policy == "RequireDualStack" and len(served) < 2:
+        detail = "this cluster is not configured for dual-stack services"
+        causes.append(Cause.invalid("spec.ipFamilyPolicy", policy, detail))
+    causes += (
+        Cause.invalid(f"spec.ipFamilies[{index}]", family, lacking)
+        for index, family in enumerate(asked)
+        if family not in served
+    )
+    if causes:
+        raise errors.invalid(call.kind, obj["metadata"]["name"], causes)
+    families = list(dict.fromkeys((*asked, *map(ip_family, ips), *served)))
+    return families[:1] if policy == "SingleStack" else families
+
+
+def _blocks(call: "Call", family: str) -> list[Any]:
     """Return the configured block, then those that ServiceCIDRs add and that are ready."""
-    found = {call.server.config.service_cidr: None}
+    found = dict.fromkeys(stacked(call.server.config.service_cidr, call.server.config.dual_stack))
     for entry in call.server.cache.resource(_GROUP, "servicecidrs").entries(""):
         added = entry.decode()
         conditions = (added.get("status") or {}).get("conditions") or ()
         if any((one["type"], one["status"]) == ("Ready", "True") for one in conditions):
             found |= dict.fromkeys(added["spec"]["cidrs"])
-    blocks = map(ipaddress.ip_network, found)
-    return [block for block in blocks if block.version == 4]
+    return [ipaddress.ip_network(block) for block in found if ip_family(block) == family]
 
 
 def _taken(call: "Call", ip: str) -> str:
@@ -233,7 +260,7 @@ def _reservation(call: "Call", obj: Object, ip: str) -> bytes:
         "uid": server.uid(),
         "creationTimestamp": server.clock.timestamp(),
         "labels": {
-            "ipaddress.kubernetes.io/ip-family": "IPv4",
+            "ipaddress.kubernetes.io/ip-family": ip_family(ip),
             "ipaddress.kubernetes.io/managed-by": "ipallocator.k8s.io",
         },
     }

@@ -55,12 +55,14 @@ def dns_place(sockets: DnsSockets | None) -> str:
     return f"{sockets.address}:{sockets.port}" if sockets is not None else ""
 
 
-async def run_cluster_dns(root: Supervisor, client: Client, sockets: DnsSockets) -> None:
+async def run_cluster_dns(
+    root: Supervisor, client: Client, address: str, sockets: DnsSockets | None
+) -> None:
     """Put Service and account where everybody looks for them, and have the actor started."""
-    await announce_dns(client, sockets.address, sockets.port)
+    await announce_dns(client, address, sockets.port if sockets else PORT)
 
     async def dns(actor: Actor) -> None:
-        servers = machine_servers(sockets.address)
+        servers = machine_servers(address) if sockets else ()
         await run_dns(actor, DnsConfig(sockets, client.door.apiservers, upstreams=servers))
 
     root.start(Child("dns", dns))

@@ -12,18 +12,20 @@ from anyio.abc import SocketListener, TaskGroup
 from attrs import Factory, define
 
 from kube_actors.actor import Actor, Child, Supervisor
+from kube_actors.api import stacked
 from kube_actors.client import Client, objects_of
 from kube_actors.cluster.addresses.claiming import claimed_plan
 from kube_actors.cluster.addresses.dns import dns_sockets, insist, run_cluster_dns
 from kube_actors.cluster.addresses.plan import AddressPlan
 from kube_actors.cluster.config import ClusterConfig, InvalidConfig
 from kube_actors.cluster.faults import Faults
-from kube_actors.dns import DnsSockets
-from kube_actors.network import Fabric, NodeNetwork
+from kube_actors.dns import DnsSockets, Resolve
+from kube_actors.network import Fabric, NodeNetwork, carry_late
 from kube_actors.proxy import run_load_balancer
 from kube_actors.proxy.policies import USER, Peer, run_network_policies
 
 _API_PORT = 6443
+_DNS_START_S = 30.0
 _NO_POLICIES = 'NetworkPolicies are not enforced here: that takes the pod network "namespaces"'
 _RIGHTS = f"""
 apiVersion: rbac.authorization.k8s.io/v1
@@ -47,10 +49,13 @@ class Wiring:
 
     plan: AddressPlan
     api: tuple[str, int]
+    dual_stack: bool = False
     dns: DnsSockets | None = None
     fabric: Fabric | None = None
     listener: SocketListener | None = None
     nodes: dict[str, NodeNetwork] = Factory(dict)
+    _asked: anyio.Event = Factory(anyio.Event)
+    _answering: anyio.Event = Factory(anyio.Event)
 
     @property
     def unenforced(self) -> dict[str, str]:
@@ -59,8 +64,7 @@ class Wiring:
 
     def start(self, tasks: TaskGroup, root: Supervisor, client: Client, faults: Faults) -> None:
         """Start who answers names, lets this machine in and keeps pods apart."""
-        if self.dns is not None:
-            tasks.start_soon(run_cluster_dns, root, client, self.dns)
+        tasks.start_soon(self._start_dns, root, client)
         if self.plan.real:
             nodes = [each.address for each in self.nodes.values()]
             balancer = partial(run_load_balancer, apiservers=client.door.apiservers, nodes=nodes)
@@ -68,6 +72,20 @@ class Wiring:
         if self.fabric is not None:
             tasks.start_soon(self._start_policies, root, client)
             root.start(Child("links", partial(self._follow, self.fabric, faults)))
+
+    async def resolve(self, actor: Actor, question: Resolve) -> tuple[str, ...]:
+        """Ask the actor ``dns``; raises ActorError."""
+        self._asked.set()
+        with anyio.move_on_after(_DNS_START_S):
+            await self._answering.wait()
+        return tuple((await actor.call("dns", question)).records)
+
+    async def _start_dns(self, root: Supervisor, client: Client) -> None:
+        if self.dns is None:
+            # No pod can ask, and most such clusters are asked by nobody else.
+            await self._asked.wait()
+        await run_cluster_dns(root, client, self.plan.dns_address, self.dns)
+        self._answering.set()
 
     async def _start_policies(self, root: Supervisor, client: Client) -> None:
         for each in objects_of(_RIGHTS):
@@ -78,22 +96,37 @@ class Wiring:
         root.start(Child("network-policies", partial(known, apiservers=client.door.apiservers)))
 
     async def _follow(self, fabric: Fabric, faults: Faults, actor: Actor) -> None:
+        def delay_s(source: str, target: str) -> float:
+            loss, late_s = links.get((source, target), (0.0, 0.0))
+            return late_s if actor.random.random() >= loss else 0.0
+
         while True:
             changed = anyio.Event()
             faults.links_changed = changed.set
             pairs = permutations(self.nodes.items(), 2)
-            losses = {
-                (a.link, b.link): faults.loss(f"node/{m}", f"node/{n}") for (m, a), (n, b) in pairs
+            links = {
+                (a.link, b.link): faults.between(f"node/{m}", f"node/{n}")
+                for (m, a), (n, b) in pairs
             }
-            await fabric.disturb({links: loss for links, loss in losses.items() if loss})
-            await changed.wait()
+            async with anyio.create_task_group() as tasks:
+                if any(late_s for _, late_s in links.values()):
+                    tasks.start_soon(carry_late, fabric, list(self.nodes.values()), delay_s)
+                await fabric.disturb(
+                    {
+                        way: 1 if late_s else loss
+                        for way, (loss, late_s) in links.items()
+                        if loss or late_s
+                    }
+                )
+                await changed.wait()
+                tasks.cancel_scope.cancel()
 
 
 @asynccontextmanager
 async def wired(config: ClusterConfig, seed: int, api: tuple[str, int]) -> AsyncIterator[Wiring]:
     """Hold it for as long as the cluster lives. Raises InvalidConfig, NoFreeBlock."""
     async with AsyncExitStack() as stack:
-        wiring = Wiring(stack.enter_context(claimed_plan(config, seed)), api)
+        wiring = Wiring(stack.enter_context(claimed_plan(config, seed)), api, config.dual_stack)
         try:
             if config.pod_network == "namespaces":
                 await _build(wiring, config, stack)
@@ -105,8 +138,13 @@ async def wired(config: ClusterConfig, seed: int, api: tuple[str, int]) -> Async
 
 async def _build(wiring: Wiring, config: ClusterConfig, stack: AsyncExitStack) -> None:
     plan = wiring.plan
-    wiring.fabric = fabric = stack.enter_context(closing(Fabric(plan.node_address(0))))
-    own = (f"address add {each}/32 dev lo" for each in (fabric.address, plan.dns_address))
+    wiring.fabric = fabric = stack.enter_context(
+        closing(Fabric(plan.node_address(0), dual_stack=config.dual_stack))
+    )
+    own = (
+        f"address add {each} dev lo"
+        for each in (*stacked(fabric.address, config.dual_stack), plan.dns_address)
+    )
     await fabric.run(fabric.number, "ip -batch -", ("link set lo up", *own))
     for number, spec in enumerate(config.nodes, 1):
         if spec.runtime != "simulated":

@@ -30,8 +30,10 @@ from kube_actors.controllers.objects import (
     selecting,
     selectors_for,
 )
+from kube_actors.controllers.services.hints import AUTO, NodeZone
 
 HEADLESS = "service.kubernetes.io/headless"
+_TOPOLOGY = "service.kubernetes.io/topology-"
 ContainerPort = tuple[str, str, int]
 """(name, protocol, number)"""
 
@@ -62,6 +64,7 @@ class ServiceRecord(Record):
     headless: bool
     publish_not_ready: bool
     deleting: bool
+    distribution: str = ""
 
     def selects(self, pod: BackendPod) -> bool:
         """Tell whether the pod has every label of the selector; an empty selector takes none."""
@@ -75,6 +78,7 @@ class ServiceState:
     service: ServiceRecord | None
     pods: Sequence[BackendPod] = ()
     existing: Sequence[Any] = ()
+    nodes: Sequence[NodeZone] = ()
 
 
 def _sidecars_and_containers(spec: Mapping[str, Any]) -> list[Mapping[str, Any]]:
@@ -120,6 +124,8 @@ def service_record(obj: Object) -> ServiceRecord:
     """Keep what its endpoints need of a Service."""
     spec = obj.get("spec") or {}
     external = spec.get("type") == "ExternalName"
+    noted = obj["metadata"].get("annotations") or {}
+    mode = noted.get(f"{_TOPOLOGY}aware-hints", noted.get(f"{_TOPOLOGY}mode", ""))
     return ServiceRecord(
         *identity(obj),
         labels=labels_of(obj),
@@ -128,6 +134,7 @@ def service_record(obj: Object) -> ServiceRecord:
         families=tuple(spec.get("ipFamilies") or ("IPv4",)),
         headless=spec.get("clusterIP") == "None",
         publish_not_ready=bool(spec.get("publishNotReadyAddresses")),
+        distribution=AUTO if mode.title() == AUTO else spec.get("trafficDistribution", ""),
         deleting=bool(obj["metadata"].get("deletionTimestamp")),
     )
 

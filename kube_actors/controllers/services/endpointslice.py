@@ -1,10 +1,24 @@
 """Writes EndpointSlices: which pods stand behind each Service, and which of them are ready."""
 
+from collections.abc import Sequence
 from typing import Any
 
-from kube_actors.controllers.loop import Controller, Effect, Reference, Round, View, split_key
+from attrs import evolve
+
+from kube_actors.controllers.loop import (
+    Controller,
+    Effect,
+    Reference,
+    Round,
+    View,
+    Watch,
+    attribute_index,
+    key_of,
+    split_key,
+)
 from kube_actors.controllers.services import backends
 from kube_actors.controllers.services.backends import BackendPod, ServiceRecord, ServiceState
+from kube_actors.controllers.services.hints import AUTO, NodeZone, give_hints, node_zone
 from kube_actors.controllers.services.slices import (
     MANAGED_BY,
     SERVICE_NAME,
@@ -24,7 +38,20 @@ def gather(view: View, key: str) -> ServiceState | None:
     if service is None or service.deleting or not service.selector:
         return None
     pods = backends.pods_of(view, service)
-    return ServiceState(service, pods, view.indexed("endpointslices", "service", key))
+    theirs = (view.get("nodes", "", node) for node in dict.fromkeys(pod.node for pod in pods))
+    nodes = view.values("nodes") if service.distribution == AUTO else list(filter(None, theirs))
+    return ServiceState(service, pods, view.indexed("endpointslices", "service", key), nodes)
+
+
+def _keys_of_node(view: View, old: NodeZone | None, new: NodeZone | None) -> list[str]:
+    node = new or old
+    if node is None or old == new:
+        return []
+    keys = [key_of(s.namespace, s.name) for s in view.indexed("services", "distribution", AUTO)]
+    if (old.zone if old else "") != (new.zone if new else ""):
+        for pod in view.indexed("pods", "node", node.name):
+            keys += backends.service_keys_of_pod(view, None, pod)
+    return keys
 
 
 def reconcile(state: ServiceState, _round: Round) -> tuple[Effect, ...]:
@@ -35,23 +62,25 @@ def reconcile(state: ServiceState, _round: Round) -> tuple[Effect, ...]:
     owner = Reference("v1", "Service", service.namespace, service.name, service.uid)
     ours = {SERVICE_NAME: service.name, MANAGED_BY: MANAGER}
     publisher = Publisher(owner, {**backends.published_labels(service), **ours})
-    return publish(publisher, wanted_groups(service, state.pods), state.existing)
+    return publish(publisher, wanted_groups(service, state.pods, state.nodes), state.existing)
 
 
-def wanted_groups(service: ServiceRecord, pods: Any) -> list[Group]:
+def wanted_groups(service: ServiceRecord, pods: Any, nodes: Sequence[NodeZone] = ()) -> list[Group]:
     """Sort the Service's pods into groups; a family without endpoints gets an empty one."""
     groups: dict[str, Group] = {}
+    zones = {node.name: {"zone": node.zone} for node in nodes if node.zone}
     for family in service.families:
-        empty = True
+        made = []
         for pod in sorted(pods, key=lambda pod: (pod.namespace, pod.name)):
             address = "" if pod.finished else backends.address_of(pod, family)
             if not address:
                 continue
             group = Group(family, backends.ports_for(service, pod), [])
             group = groups.setdefault(group.key, group)
-            group.endpoints.append(endpoint(service, pod, address))
-            empty = False
-        if empty:
+            made.append(endpoint(service, pod, address) | zones.get(pod.node, {}))
+            group.endpoints.append(made[-1])
+        give_hints(service.distribution, made, nodes)
+        if not made:
             group = Group(family, (), [])
             groups.setdefault(group.key, group)
     return list(groups.values())
@@ -78,7 +107,14 @@ def endpoint(service: ServiceRecord, pod: BackendPod, address: str) -> dict[str,
 ENDPOINTSLICE: Controller[ServiceState] = Controller(
     name="endpointslice",
     account="endpointslice-controller",
-    watches=(*backends.WATCHES, slice_watch(MANAGER)),
+    watches=(
+        *(
+            evolve(watch, indexes={**watch.indexes, more: attribute_index(more)})
+            for watch, more in zip(backends.WATCHES, ("distribution", "node"), strict=True)
+        ),
+        slice_watch(MANAGER),
+        Watch("nodes", node_zone, _keys_of_node),
+    ),
     gather=gather,
     reconcile=reconcile,
     workers=5,

@@ -46,6 +46,7 @@ class Sources:
     """By volume and path."""
     bundles: tuple[Object, ...] = ()
     """All ClusterTrustBundles, where one is asked for."""
+    dual_stack: bool = False
 
 
 def references(container: dict[str, Any]) -> list[Reference]:
@@ -119,7 +120,13 @@ def _value(
     if "fieldRef" in value_from:
         path = value_from["fieldRef"]["fieldPath"]
         try:
-            return field_value(pod, path, pod_ip=sources.pod_ip, host_ip=sources.host_ip)
+            return field_value(
+                pod,
+                path,
+                pod_ip=sources.pod_ip,
+                host_ip=sources.host_ip,
+                dual_stack=sources.dual_stack,
+            )
         except KeyError:
             raise MissingReference(f"failed to resolve fieldRef {path}") from None
     if "fileKeyRef" in value_from:

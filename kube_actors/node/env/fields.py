@@ -2,12 +2,14 @@
 
 import re
 
-from kube_actors.api import Object
+from kube_actors.api import Object, stacked
 
 _SUBSCRIPT = re.compile(r"metadata\.(labels|annotations)\['([^']*)'\]\Z")
 
 
-def field_value(pod: Object, path: str, *, pod_ip: str, host_ip: str) -> str:
+def field_value(
+    pod: Object, path: str, *, pod_ip: str, host_ip: str, dual_stack: bool = False
+) -> str:
     """Return the text of a field; a missing label is "". Raises KeyError for an unknown path."""
     meta, spec = pod["metadata"], pod["spec"]
     match = _SUBSCRIPT.match(path)
@@ -20,9 +22,9 @@ def field_value(pod: Object, path: str, *, pod_ip: str, host_ip: str) -> str:
         "spec.nodeName": spec.get("nodeName", ""),
         "spec.serviceAccountName": spec.get("serviceAccountName", "default"),
         "status.podIP": pod_ip,
-        "status.podIPs": pod_ip,
+        "status.podIPs": ",".join(stacked(pod_ip, dual_stack)),
         "status.hostIP": host_ip,
-        "status.hostIPs": host_ip,
+        "status.hostIPs": ",".join(stacked(host_ip, dual_stack)),
     }
     if path in ("metadata.labels", "metadata.annotations"):
         entries = meta.get(path.partition(".")[2]) or {}

@@ -58,6 +58,7 @@ class Observed:
 
     accepted_at: float
     host_ip: str
+    dual_stack: bool = field(default=False, kw_only=True)
     ip: str = ""
     sandbox: SandboxStatus | None = None
     runs: Runs = field(factory=dict)

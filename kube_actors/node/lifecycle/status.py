@@ -12,6 +12,7 @@ from kube_actors.api import (
     Object,
     container_statuses,
     quality_of_service,
+    stacked,
 )
 from kube_actors.node.lifecycle.actions import TERMINAL, deadline_at, init_failed, is_over
 from kube_actors.node.lifecycle.assessment import Assessment, Containers, Patience, assess_all
@@ -63,10 +64,10 @@ def compute_status(pod: Object, observed: Observed, patience: Patience, now: flo
 
 def _addresses(status: Status, observed: Observed) -> None:
     status["hostIP"] = observed.host_ip
-    status["hostIPs"] = [{"ip": observed.host_ip}]
+    status["hostIPs"] = [{"ip": ip} for ip in stacked(observed.host_ip, observed.dual_stack)]
     if observed.ip:
         status["podIP"] = observed.ip
-        status["podIPs"] = [{"ip": observed.ip}]
+        status["podIPs"] = [{"ip": ip} for ip in stacked(observed.ip, observed.dual_stack)]
 
 
 def _containers(status: Status, pod: Object, containers: Containers, observed: Observed) -> None:

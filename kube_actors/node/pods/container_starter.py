@@ -159,6 +159,7 @@ class ContainerStarter:
                 self._config.node_ip,
                 ip,
                 self._volumes.env_files(entry, container),
+                dual_stack=self._config.dual_stack,
             )
             env = environment(pod, container, sources)
             real = {"security": security_of(pod, container), "limits": limits_of(container)}

@@ -20,7 +20,7 @@ def managed_mounts(
     domain = config.cluster_domain
     own = {mount["mountPath"].rstrip("/") for mount in container.get("volumeMounts") or ()}
     texts = {
-        "hosts": hosts_file(pod, ip, domain, _read("/etc/hosts")),
+        "hosts": hosts_file(pod, ip, domain, _read("/etc/hosts"), config.dual_stack),
         "hostname": hostname_of(pod, domain, config.node_name) + "\n",
         "resolv.conf": resolver_of(pod, config).text(),
     }

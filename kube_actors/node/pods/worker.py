@@ -157,6 +157,7 @@ class PodWorker:
         return Observed(
             accepted_at=entry.accepted_at,
             host_ip=self._config.node_ip,
+            dual_stack=self._config.dual_stack,
             ip=entry.ip,
             sandbox=self._runtime.sandbox(entry.uid),
             runs=runs,

@@ -49,7 +49,9 @@ async def run_network_policies(
             peers = [each for each in (*pods.values(), *others) if each.address]
             now = Policies(policies.values(), peers, dict(namespaces.values()))
             for node in nodes:
-                if (rules := await run_aside(partial(now.rules, node.pod_cidr))) != given.get(node):
+                if (rules := await run_aside(partial(now.rules, *node.pod_cidrs))) != given.get(
+                    node
+                ):
                     await node.nft(rules)
                     given[node] = rules
             await news.wait()

@@ -7,15 +7,16 @@ Policies".
 
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from ipaddress import IPv4Address, IPv4Network
+from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_network
 from itertools import product
 
-from attrs import frozen
+from attrs import evolve, frozen
 
-from kube_actors.api import Object, containers_of
+from kube_actors.api import Object, containers_of, twin
 from kube_actors.api.selectors import from_label_selector
 from kube_actors.network import table
 
+_BLOCKS = {"ip": IPv4Network, "ip6": IPv6Network}
 _SIDES = {"Egress": ("saddr", "daddr", "to"), "Ingress": ("daddr", "saddr", "from")}
 
 
@@ -23,7 +24,7 @@ _SIDES = {"Egress": ("saddr", "daddr", "to"), "Ingress": ("daddr", "saddr", "fro
 class Peer:
     """A pod as policies see it; ``ports`` are name, protocol and number."""
 
-    address: IPv4Address | None
+    address: IPv4Address | IPv6Address | None
     namespace: str
     labels: Mapping[str, str]
     ports: tuple[tuple[str, str, int], ...] = ()
@@ -47,15 +48,20 @@ class Policies:
     policies: Sequence[Object]
     peers: Sequence[Peer]
     namespaces: Mapping[str, Mapping[str, str]]
+    family: str = "ip"
 
-    def rules(self, pod_cidr: str) -> list[str]:
-        """Return the commands that give a node its table."""
-        network = IPv4Network(pod_cidr)
+    def rules(self, pod_cidr: str, twin_cidr: str = "") -> list[str]:
+        """Return the commands that give a node its table, and with a twin that of IPv6."""
+        if twin_cidr:
+            twins = [evolve(p, address=IPv6Address(twin(str(p.address)))) for p in self.peers]
+            return self.rules(pod_cidr) + evolve(self, peers=twins, family="ip6").rules(twin_cidr)
+        network = ip_network(pod_cidr)
         here = [each for each in self.peers if each.address in network]
         chains: dict[str, list[str]] = {}
-        for side, (own, _, _) in _SIDES.items() if self.policies else ():
+        for side, (field, _, _) in _SIDES.items() if self.policies else ():
+            own = f"{self.family} {field}"
             lines = chains[side] = ["type filter hook forward priority 0; policy drop"]
-            lines += ("ct state established,related accept", f"ip {own} != {pod_cidr} accept")
+            lines += ("ct state established,related accept", f"{own} != {pod_cidr} accept")
             free = here
             for policy in (each for each in self.policies if side in each["spec"]["policyTypes"]):
                 namespace, spec = policy["metadata"]["namespace"], policy["spec"]
@@ -67,7 +73,7 @@ class Policies:
                     )
             # A pod runs before the API has its address: until then it is taken to be isolated.
             lines += (f"{match} accept" for match in _among(own, free))
-        return table("network-policy", chains)
+        return table(f"{self.family} network-policy", chains)
 
     def _chosen(self, said: Object, namespace: str, peers: Sequence[Peer]) -> list[Peer]:
         names = {namespace}
@@ -80,16 +86,17 @@ class Policies:
     def _matches(
         self, side: str, rule: Object, namespace: str, chosen: Sequence[Peer]
     ) -> Iterator[str]:
-        own, other, field = _SIDES[side]
+        *ends, field = _SIDES[side]
+        own, other = (f"{self.family} {each}" for each in ends)
         whom = [] if rule.get(field) else [""]
         for said in rule.get(field) or ():
             if block := said.get("ipBlock"):
                 with suppress(ValueError):
                     cidr, *but = (
-                        IPv4Network(e, strict=False)
+                        _BLOCKS[self.family](e, strict=False)
                         for e in (block["cidr"], *block.get("except", ()))
                     )
-                    whom.append(f"ip {other} {cidr}" + "".join(f" ip {other} != {e}" for e in but))
+                    whom.append(f"{other} {cidr}" + "".join(f" {other} != {e}" for e in but))
             else:
                 whom += _among(other, self._chosen(said, namespace, self.peers))
         ports = (
@@ -110,7 +117,9 @@ class Policies:
                 if e[:2] == (port, protocol)
             }
             return (
-                [f"{match} ip daddr . th dport {{ {', '.join(sorted(meant))} }}"] if meant else []
+                [f"{match} {self.family} daddr . th dport {{ {', '.join(sorted(meant))} }}"]
+                if meant
+                else []
             )
         return [
             f"{match} th dport >= {port} th dport <= {said.get('endPort', port)}" if port else match
@@ -119,4 +128,4 @@ class Policies:
 
 def _among(field: str, peers: Sequence[Peer]) -> list[str]:
     addresses = ", ".join(sorted({str(each.address) for each in peers}))
-    return [f"ip {field} {{ {addresses} }}"] if peers else []
+    return [f"{field} {{ {addresses} }}"] if peers else []

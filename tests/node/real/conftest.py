@@ -43,7 +43,7 @@ def mode() -> str:
 def real_cluster(mode: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[BlockingCluster]:
     if refused := namespaces_refused() or (not BUSYBOX and "there is no static busybox"):
         pytest.skip(refused)
-    (runtime, network), directory = mode.split(), tmp_path_factory.mktemp("real")
+    (runtime, network, *dual), directory = mode.split(), tmp_path_factory.mktemp("real")
     own = {"Entrypoint": ["sh", "-c"], "Cmd": ["echo $(id -u):$(id -g) $A $PWD"], "Env": ["A=b"]}
     archives = [
         saved(directory / "box", layout(IMAGE, busybox(), Cmd=["/bin/sleep", "9999"])),
@@ -66,7 +66,14 @@ def real_cluster(mode: str, tmp_path_factory: pytest.TempPathFactory) -> Iterato
             ]
             timings = Timings(restart_backoff_s=0.2, node_grace_s=600)
             cluster = stack.enter_context(
-                BlockingCluster(1, nodes, pod_network=network, timings=timings, images=IMAGES)
+                BlockingCluster(
+                    1,
+                    nodes,
+                    pod_network=network,
+                    timings=timings,
+                    images=IMAGES,
+                    dual_stack=bool(dual),
+                )
             )
         except InvalidConfig as lacking:
             pytest.skip(str(lacking))

@@ -1,18 +1,16 @@
-"""Which addresses and IP families a Service may ask for on a cluster of IPv4 alone.
+"""Which addresses and IP families a Service may ask for; the allocator knows which there are.
 
 The rules are those of ``ValidateServiceClusterIPsRelatedFields`` and of the allocator's
 ``initIPFamilyFields``, which refuse before anything else is looked at, each for itself.
 """
 
-import ipaddress
-
 from kube_actors.api import names
+from kube_actors.api.addresses import ip_family
 from kube_actors.api.causes import Cause
 from kube_actors.api.validation.numbers import Causes, Tree, one_of
 
 FAMILIES = ("IPv4", "IPv6")
 _POLICIES = ("PreferDualStack", "RequireDualStack", "SingleStack")
-_SERVED = "IPv4"
 
 
 def headless(spec: Tree) -> bool:
@@ -27,11 +25,7 @@ def families(spec: Tree) -> Causes:
     found = list(_related(spec))
     yield from found
     if not found:
-        found = list(_contradictions(spec))
-        yield from found
-    # A headless Service without a selector gets no address, and leads wherever its owner wants.
-    if not found and not (headless(spec) and not spec.get("selector")):
-        yield from _not_served(spec)
+        yield from _contradictions(spec)
 
 
 def _related(spec: Tree) -> Causes:
@@ -55,7 +49,7 @@ def _related(spec: Tree) -> Causes:
         yield Cause.invalid("spec.clusterIPs", addresses, "may only hold up to 2 values")
     if faults or headless(spec):
         return
-    own = [family_of(address) for address in addresses]
+    own = [ip_family(address) for address in addresses]
     if len(set(own)) < len(own):
         detail = "may specify no more than one IP for each IP family"
         yield Cause.invalid("spec.clusterIPs", addresses, detail)
@@ -76,11 +70,6 @@ def _addresses(addresses: list[str]) -> Causes:
             yield Cause.invalid(f"spec.clusterIPs[{index}]", address, fault)
 
 
-def family_of(address: str) -> str:
-    """Return ``IPv4`` or ``IPv6``; raises ``ValueError`` for what is no address."""
-    return f"IPv{ipaddress.ip_address(address).version}"
-
-
 def _contradictions(spec: Tree) -> Causes:
     policy, given = spec.get("ipFamilyPolicy"), spec.get("ipFamilies") or []
     addresses = spec.get("clusterIPs") or []
@@ -92,17 +81,3 @@ def _contradictions(spec: Tree) -> Causes:
                     f"{what} are specified"
                 )
                 yield Cause.invalid("spec.ipFamilyPolicy", policy, detail)
-    for index, address in enumerate(addresses[len(given) :], len(given)):
-        if address != "None" and family_of(address) != _SERVED:
-            detail = f"{family_of(address)} is not configured on this cluster"
-            yield Cause.invalid(f"spec.clusterIPs[{index}]", addresses, detail)
-
-
-def _not_served(spec: Tree) -> Causes:
-    if spec.get("ipFamilyPolicy") == "RequireDualStack":
-        detail = "this cluster is not configured for dual-stack services"
-        yield Cause.invalid("spec.ipFamilyPolicy", "RequireDualStack", detail)
-    for index, family in enumerate(spec.get("ipFamilies") or ()):
-        if family != _SERVED:
-            path = f"spec.ipFamilies[{index}]"
-            yield Cause.invalid(path, family, "not configured on this cluster")

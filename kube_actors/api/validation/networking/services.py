@@ -179,6 +179,8 @@ def service_update(new: Tree, old: Tree) -> Causes:
     was, now = before.get("clusterIPs") or [], spec.get("clusterIPs") or []
     if was and was[0] and (not now or now[0] != was[0]):
         yield Cause.invalid("spec.clusterIPs[0]", now, "may not change once set")
+    if was[1:] and now[1:] and was[1] != now[1]:
+        yield Cause.invalid("spec.clusterIPs[1]", now, "may not change once set")
     kind = before.get("loadBalancerClass")
     if spec.get("type") == before.get("type") == "LoadBalancer":
         chosen = spec.get("loadBalancerClass")

@@ -1,0 +1,71 @@
+"""For whom each endpoint is, where traffic is to stay near (KEP-4444, KEP-2433). Pure."""
+
+import math
+from collections import Counter
+from collections.abc import Iterable, Sequence
+
+from attrs import frozen
+
+from kube_actors.api import Object, parse_quantity
+from kube_actors.controllers.loop import Record, identity
+from kube_actors.controllers.objects import is_true
+
+AUTO = "Auto"
+_OVERLOAD = 1.2
+"""How much more than its share an endpoint may get before there are no hints at all."""
+
+
+@frozen
+class NodeZone(Record):
+    """``cpu`` is in millicores, 0 for a node whose traffic is not reckoned with."""
+
+    zone: str
+    cpu: int
+
+
+def node_zone(obj: Object) -> NodeZone:
+    """Keep where a node is, and how much it weighs."""
+    labels, status = obj["metadata"].get("labels") or {}, obj.get("status") or {}
+    counts = (
+        is_true(status.get("conditions"), "Ready")
+        and "node-role.kubernetes.io/control-plane" not in labels
+    )
+    cpu = (
+        parse_quantity((status.get("allocatable") or {}).get("cpu", 0)).milli()
+        if counts
+        else 0
+    )
+    return NodeZone(*identity(obj), labels.get("topology.kubernetes.io/zone", ""), cpu)
+
+
+def give_hints(distribution: str, endpoints: Sequence[Object], nodes: Iterable[NodeZone]) -> None:
+    """Add them to the ready ``endpoints`` of a family; ``AUTO`` weighs ``nodes``."""
+    ready = [each for each in endpoints if each["conditions"]["ready"]] if distribution else []
+    zones = [each.get("zone", "") for each in ready]
+    for each, zone in zip(
+        ready, _shared(zones, nodes) if distribution == AUTO else zones, strict=False
+    ):
+        if zone:
+            each["hints"] = {"forZones": [{"name": zone}]}
+        if distribution == "PreferSameNode" and "nodeName" in each:
+            each.setdefault("hints", {})["forNodes"] = [{"name": each["nodeName"]}]
+
+
+def _shared(homes: list[str], nodes: Iterable[NodeZone]) -> list[str]:
+    """Give each zone endpoints as it has processors, its own first; none if that overloads one."""
+    cpu: Counter[str] = Counter()
+    for node in nodes:
+        cpu[node.zone] += node.cpu
+    cpu = +cpu
+    due = {zone: len(homes) * cpu[zone] / cpu.total() for zone in sorted(cpu)}
+    places = Counter({zone: math.ceil(share / _OVERLOAD) for zone, share in due.items()})
+    if len(due) < 2 or "" in due or "" in homes or places.total() > len(homes):
+        return []
+    while places.total() < len(homes):
+        places[max(due, key=lambda zone: due[zone] - places[zone])] += 1
+    wanting = (places - Counter(homes)).elements()
+    given = []
+    for home in homes:
+        places[home] -= 1
+        given.append(home if places[home] >= 0 else next(wanting))
+    return given
