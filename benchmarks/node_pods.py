@@ -6,16 +6,21 @@ Runtimes with images are measured if one is named that has ``sleep``.
 """
 
 import argparse
+import socket
 import sys
 import time
+from contextlib import AsyncExitStack
+from inspect import getsource
 
 import anyio
+from anyio.abc import SocketAttribute
 from report import Row, median, publish
 
 from kube_actors import Cluster, InvalidConfig
 from kube_actors.network import NodeNetwork, connect_tcp
 from kube_actors.proxy import Frontend, Nftables, Route
 
+REQUEST = b"GET / HTTP/1.1\r\nhost: x\r\n\r\n"
 WEB = """
 apiVersion: v1
 kind: Pod
@@ -40,18 +45,28 @@ async def start(cluster: Cluster, name: str, image: str) -> float:
     return time.perf_counter() - began
 
 
-async def requests_per_s(address: str, count: int) -> float:
-    async def ask() -> None:
-        async with await connect_tcp(address, 8080) as stream:
-            for _ in range(count):
-                await stream.send(b"GET / HTTP/1.1\r\nhost: x\r\n\r\n")
-                assert b" 200 " in await stream.receive()
+def ask(count: int, descriptors: list[int]) -> float:
+    """Keep a request under way on each connection; return how many were answered a second."""
+    links, began = [socket.socket(fileno=each) for each in descriptors], time.perf_counter()
+    for link in links:
+        link.setblocking(True)
+        link.sendall(REQUEST)
+    for link in links * count:
+        assert b" 200 " in link.recv(4096)
+        link.sendall(REQUEST)
+    return len(links) * count / (time.perf_counter() - began)
 
-    began = time.perf_counter()
-    async with anyio.create_task_group() as tasks:
-        for _ in range(8):
-            tasks.start_soon(ask)
-    return 8 * count / (time.perf_counter() - began)
+
+async def requests_per_s(address: str, count: int) -> float:
+    """The client is a process of its own, as a proxy's clients are; it is handed its sockets."""
+    async with AsyncExitStack() as stack:
+        links = [
+            await stack.enter_async_context(await connect_tcp(address, 8080)) for _ in range(16)
+        ]
+        given = [each.extra(SocketAttribute.raw_socket).fileno() for each in links]
+        program = f"import socket, time\n{REQUEST=}\n{getsource(ask)}\nprint(ask({count}, {given}))"
+        done = await anyio.run_process([sys.executable, "-S", "-c", program], pass_fds=given)
+    return float(done.stdout)
 
 
 async def traffic(cluster: Cluster, count: int) -> list[Row]:
@@ -63,11 +78,11 @@ async def traffic(cluster: Cluster, count: int) -> list[Row]:
             break
         except OSError:
             await anyio.sleep(0.1)
-    pairs = [[await requests_per_s(each, count * 10) for each in (service, pod)] for _ in range(7)]
+    pairs = [[await requests_per_s(each, count * 5) for each in (service, pod)] for _ in range(7)]
     if cluster.wiring.fabric is None:
         return [
             Row(
-                "  HTTP through a Service, the client in its process",
+                "  HTTP through a Service, 16 connections",
                 median([p[0] for p in pairs]),
                 "1/s",
                 "≥ 5000",

@@ -12,7 +12,9 @@ from contextlib import suppress
 from ipaddress import IPv4Network, IPv6Network, ip_address
 
 import anyio
-from anyio.abc import ConnectedUDPSocket, SocketStream
+from anyio.abc import ByteStream, ConnectedUDPSocket
+
+from kube_actors.actor.tcp import BareStream
 
 ROUTES: dict[IPv4Network | IPv6Network, Callable[[int], socket.socket]] = {}
 
@@ -24,24 +26,24 @@ def _socket_for(host: str, kind: int) -> socket.socket | None:
     return None
 
 
-async def connect_tcp(host: str, port: int) -> SocketStream:
+async def connect_tcp(host: str, port: int) -> ByteStream:
     """As ``anyio.connect_tcp``, to pods and Services too. Raises OSError."""
-    made = _socket_for(host, socket.SOCK_STREAM)
-    if made is None:
-        return await anyio.connect_tcp(host, port)
     try:
-        made.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        family = socket.AF_INET6 if ip_address(host).version == 6 else socket.AF_INET
+    except ValueError:
+        return await anyio.connect_tcp(host, port)
+    await anyio.lowlevel.checkpoint()
+    made = _socket_for(host, socket.SOCK_STREAM) or socket.socket(family)
+    try:
+        made.setblocking(False)
         if (number := made.connect_ex((host, port))) == errno.EINPROGRESS:
             await anyio.wait_writable(made)
             number = made.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
         if number:
             raise OSError(number, os.strerror(number))
-        return await SocketStream.from_socket(made)
-    except BaseException as error:
+        return BareStream(made)
+    except BaseException:
         made.close()
-        if isinstance(error, ValueError):
-            # anyio's word for a connection that was reset a moment ago.
-            raise ConnectionResetError(errno.ECONNRESET, str(error)) from None
         raise
 
 

@@ -86,6 +86,19 @@ def test_a_stopped_leader_rejoins_and_serves_nothing_stale(masters: Masters) -> 
     check_all_stored(masters, writing, "stop")
 
 
+def test_rules_strike_at_the_door_of_the_master_that_was_told(masters: Masters) -> None:
+    one, other = map(masters.api, masters.names[:2])
+    rule = {"fault": "status", "code": 503, "resources": ["secrets"], "times": 1}
+    assert one.ask("POST", "/debug/kube-actors/chaos/api", {"add": [rule]}).status == 200
+    assert [each.ask("GET", "/api/v1/secrets").status for each in (other, one, one)] == [
+        200,
+        503,
+        200,
+    ]
+    one.close()
+    other.close()
+
+
 def test_a_node_joins_and_runs_the_pod_of_a_job(masters: Masters) -> None:
     """The kubelet and proxy of a fourth process; logs come through any master.
 

@@ -7,9 +7,19 @@ and says so.
 """
 
 from kube_actors.actor.tcp import listening
+from kube_actors.actor.tcp.bare_stream import BareStream
 from kube_actors.actor.tcp.config import TcpConfig, Tls, mutual_tls
 from kube_actors.actor.tcp.listening import accept_stream
 from kube_actors.actor.tcp.network import TcpNetwork
 from kube_actors.actor.tcp.troubles import seldom
 
-__all__ = ["TcpConfig", "TcpNetwork", "Tls", "accept_stream", "listening", "mutual_tls", "seldom"]
+__all__ = [
+    "BareStream",
+    "TcpConfig",
+    "TcpNetwork",
+    "Tls",
+    "accept_stream",
+    "listening",
+    "mutual_tls",
+    "seldom",
+]

@@ -19,7 +19,7 @@ T = TypeVar("T")
 
 SENDS_AT_ONCE = 8
 """Sends that may succeed without waiting before others have a turn."""
-_RECORD_BYTES = 16 * 1024
+_RECORD_BYTES, _RECORDS_MAX = 16 * 1024, 256
 
 
 class BareStream(ByteStream):
@@ -35,6 +35,7 @@ class BareStream(ByteStream):
         self._peer = sock.getpeername()
         self._sock = sock
         self._sends = 0
+        self._bulky = False
 
     async def start_tls(self, context: ssl.SSLContext) -> None:
         """Do the server's side of a handshake; raises OSError and BrokenResourceError."""
@@ -57,10 +58,11 @@ class BareStream(ByteStream):
         return self._with_next_records(data, max_bytes) if secure else data
 
     def _with_next_records(self, first: bytes, max_bytes: int) -> bytes:
-        """OpenSSL gives one record at a time; behind a long one there is often another."""
+        """OpenSSL gives one record at a time; who has sent long ones often has more waiting."""
+        self._bulky = self._bulky or len(first) > _RECORD_BYTES // 4
         records, left = [first], max_bytes - len(first)
         try:
-            while left and len(records[-1]) >= _RECORD_BYTES // 4:
+            while self._bulky and left and records[-1] and len(records) < _RECORDS_MAX:
                 records.append(self._sock.recv(min(left, _RECORD_BYTES)))
                 left -= len(records[-1])
         except OSError:

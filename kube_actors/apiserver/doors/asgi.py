@@ -18,6 +18,7 @@ from kube_actors.api import errors
 from kube_actors.apiserver.doors.compression import compressed, takes_gzip
 from kube_actors.apiserver.doors.frames import watch_pieces
 from kube_actors.apiserver.doors.impersonation import impersonated
+from kube_actors.apiserver.doors.messages import as_messages
 from kube_actors.apiserver.doors.relaying import relay
 from kube_actors.apiserver.doors.talks import hold
 from kube_actors.apiserver.doors.traffic import Traffic, Visit
@@ -95,9 +96,10 @@ def create_app(
             elif rules.standing or rules.listeners:
                 injector = Injector(rules, server, visit.bring)
                 answer = await handle(server, request, injector.bring)
-                send = injector.answered(request, answer, send)
+                send = injector.answered(request, answer, as_messages(scope, answer, send))
             else:
                 answer = await handle(server, request, visit.bring)
+                send = as_messages(scope, answer, send)
             visit.answered()
             if takes_gzip(headers.get(b"accept-encoding", b"")):
                 answer = compressed(answer)

@@ -40,6 +40,8 @@ PEER_FAULTS = (
     ssl.SSLError,
 )
 _ASGI = {"version": "3.0", "spec_version": "2.4"}
+_UPGRADED_READS = 8
+"""So many times as much is read at once of who has been let in: he may be copying files."""
 _log = logging.getLogger(__name__)
 
 
@@ -249,9 +251,9 @@ class _Connection:
             "extensions": {**scope["extensions"], "websocket.http.response": {}},
         }
 
-    async def _receive(self) -> bytes:
+    async def _receive(self, times: int = 1) -> bytes:
         if isinstance(self._stream, ByteReceiveStream):
-            return await self._stream.receive(self._limits.receive_bytes)
+            return await self._stream.receive(times * self._limits.receive_bytes)
         return await self._stream.receive()
 
     def _deadline(self, timeout_s: float) -> None:
@@ -303,7 +305,7 @@ class _Connection:
     async def take(self) -> bytes:
         """Return what a WebSocket's peer says next, b"" once it has ended its side."""
         try:
-            return await self._receive()
+            return await self._receive(_UPGRADED_READS)
         except PEER_FAULTS:
             self.gone = True
             return b""

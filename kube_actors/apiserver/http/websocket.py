@@ -5,6 +5,7 @@ Until the application accepts it, it is a request like any other, and may be ans
 ends its side of the connection, is a ``websocket.disconnect``.
 """
 
+from collections import deque
 from collections.abc import Awaitable, Callable
 from typing import Any, Protocol
 
@@ -30,6 +31,7 @@ Receive = Callable[[], Awaitable[Message]]
 Send = Callable[[Message], Awaitable[None]]
 
 _DENIAL = "websocket.http.response."
+_FRAMES_AT_ONCE = 256
 _NORMAL, _BROKEN, _ABNORMAL, _TOO_BIG = 1000, 1002, 1006, 1009
 
 
@@ -57,7 +59,7 @@ class WebSocket:
         self._early = request.following
         self._limit = message_bytes_max
         self._writing = anyio.Lock()
-        self._messages: list[Message] = [{"type": "websocket.connect"}]
+        self._messages: deque[Message] = deque([{"type": "websocket.connect"}])
         self._parts: list[Any] = []
         self._size = 0
         self._gone = False
@@ -74,7 +76,7 @@ class WebSocket:
             if self._gone or self.finished:
                 return _disconnect(_ABNORMAL)
             await self._read()
-        return self._messages.pop(0)
+        return self._messages.popleft()
 
     async def send(self, message: Message) -> None:
         """Accept, say something, close, or deny (ASGI); raises ``ClientGone``."""
@@ -134,7 +136,9 @@ class WebSocket:
 
     async def _hear(self, data: bytes) -> None:
         self._protocol.receive_data(data)
-        for event in self._protocol.events():
+        for count, event in enumerate(self._protocol.events(), 1):
+            if count % _FRAMES_AT_ONCE == 0:
+                await anyio.lowlevel.checkpoint()
             if isinstance(event, Ping):
                 await self._say(event.response())
             elif isinstance(event, CloseConnection):

@@ -65,10 +65,10 @@ def load_key(pem: bytes) -> ec.EllipticCurvePrivateKey:
 
 
 def encode_key(key: ec.EllipticCurvePrivateKey) -> bytes:
-    """Encode a private key as unencrypted PKCS #8 PEM."""
+    """Encode a private key as unencrypted SEC 1 PEM: fabric8 takes any of PKCS #8 for RSA's."""
     return key.private_bytes(
         serialization.Encoding.PEM,
-        serialization.PrivateFormat.PKCS8,
+        serialization.PrivateFormat.TraditionalOpenSSL,
         serialization.NoEncryption(),
     )
 

@@ -36,7 +36,7 @@ def bundle(name: str = "a", signer: str = "", text: str = ROOT) -> Object:
         (bundle(text="-----BEGIN A-----" * 60_000), "at least one trust anchor must be provided"),
         (bundle(text=LEAF.decode()), "entry 0 does not have the CA bit set"),
         (bundle(text=ROOT * 2), "duplicate trust anchor (indices [0 1])"),
-        (bundle(text=ROOT + AUTHORITY.key_pem.decode()), "entry 1 has bad block type: PRIVATE KEY"),
+        (bundle(text=ROOT + AUTHORITY.key_pem.decode()), "entry 1 has bad block type: EC PRIVATE"),
         (bundle(text=ROOT.replace("MII", "AAA")), "entry 0 does not parse as X.509"),
         (bundle(text=ROOT.replace("MII", "A: b\n\nMII")), "entry 0 has PEM block headers"),
         (bundle(text=ROOT * 3000), "may not be more than 1048576 bytes"),

@@ -16,6 +16,7 @@ IDLE_S = 4 * 3600.0
 AHEAD_BYTES_MAX = 2 << 20
 """What a client may send before programs read it; its pings are heard meanwhile."""
 _JOINED_BYTES, _JOINED_MAX = 256 << 10, 256
+_FRAMES_AT_ONCE = 32
 _PIECE_BYTES = 64
 """What it costs to keep a piece, beside its bytes."""
 
@@ -25,7 +26,7 @@ class Line:
 
     def __init__(self, kind: str, receive: Receive, send: Send, scope: anyio.CancelScope) -> None:
         self._kind, self._receive, self._send, self._scope = kind, receive, send, scope
-        self._ahead = 0
+        self._ahead = self._taken = 0
         self._room = anyio.Event()
         self._used()
 
@@ -56,6 +57,12 @@ class Line:
             await self.hang_up()
         self._used()
         return message.get("bytes") or (message.get("text") or "").encode()
+
+    async def took(self, *, costly: bool = False) -> None:
+        """Count a frame; after a costly one, or some others, everybody else has a turn."""
+        self._taken += 1
+        if costly or self._taken % _FRAMES_AT_ONCE == 0:
+            await anyio.lowlevel.checkpoint()
 
     async def hang_up(self) -> None:
         """End all that is done for this client, the caller too."""

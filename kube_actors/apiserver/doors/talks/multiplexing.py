@@ -6,7 +6,6 @@ from functools import partial
 from operator import add
 
 import anyio
-from anyio.lowlevel import checkpoint
 
 from kube_actors.apiserver.doors.talks import spdy
 from kube_actors.apiserver.doors.talks.line import Lane, Line
@@ -32,7 +31,7 @@ class Channels:
                 self.lanes[message[1]].put(b"", last=True)
             elif message and message[0] < len(self.lanes):
                 self.lanes[message[0]].put(message[1:])
-            await checkpoint()
+            await self._line.took()
 
 
 class Stream(Lane):
@@ -59,7 +58,7 @@ class Streams:
             while True:
                 for event in self._framer.feed(await self._line.hear()):
                     await self._follow(event, accepted)
-                    await checkpoint()
+                    await self._line.took(costly=not isinstance(event, spdy.Data))
         await self._line.hang_up()
 
     async def _follow(self, event: spdy.Event | None, accepted: Callable[[Stream], None]) -> None:

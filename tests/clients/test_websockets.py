@@ -1,0 +1,68 @@
+"""Watches and logs over WebSockets, by the library that the official client uses for them."""
+
+import base64
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+import orjson
+import pytest
+import websocket
+
+from kube_actors import FaultRule
+from kube_actors.apiserver.who.pki import client_context
+from kube_actors.testing import BlockingCluster
+from tests.node.whole import pod
+
+WATCH = "namespaces?watch=1&timeoutSeconds=1"
+
+
+@pytest.fixture(scope="module")
+def running() -> Iterator[BlockingCluster]:
+    with BlockingCluster(1, 1, runtime="simulated") as cluster:
+        yield cluster
+
+
+@contextmanager
+def opened(cluster: BlockingCluster, path: str, **options: object) -> Iterator[websocket.WebSocket]:
+    keys = cluster.cluster.keys
+    socket = websocket.create_connection(
+        f"wss{cluster.cluster.url[5:]}/api/v1/{path}",
+        timeout=60,
+        sslopt={"context": client_context(keys.authority.certificate_pem, keys.admin)},
+        **options,
+    )
+    try:
+        yield socket
+    finally:
+        socket.shutdown()
+
+
+def test_each_event_is_a_message(running: BlockingCluster) -> None:
+    with opened(running, WATCH) as socket:
+        events = [orjson.loads(each) for each in iter(socket.recv, "")]
+    assert [each["type"] for each in events].count("ADDED") == 4
+    with opened(running, WATCH, header=["Accept: application/vnd.kubernetes.protobuf"]) as socket:
+        assert [socket.recv()[:7] for _ in range(4)] == [b"\n\x05ADDED"] * 4
+
+
+def test_a_log_comes_behind_an_empty_message(running: BlockingCluster) -> None:
+    running.apply(pod("a"))
+    running.wait_for("pod/a", "Ready")
+    whole = running.run(running.cluster.client.logs, "default", "a").encode()
+    for protocol, read in (("binary.k8s.io", bytes), ("base64.binary.k8s.io", base64.b64decode)):
+        with opened(running, "namespaces/default/pods/a/log", subprotocols=[protocol]) as socket:
+            assert not socket.recv()
+            assert b"".join(map(read, iter(socket.recv, ""))) == whole != b""
+
+
+def test_rules_strike_them_too(running: BlockingCluster) -> None:
+    async def add() -> None:
+        running.cluster.faults.add(
+            FaultRule("status", code=503, times=1), FaultRule("expire-watch", times=1)
+        )
+
+    running.run(add)
+    with pytest.raises(websocket.WebSocketBadStatusException, match="503"), opened(running, WATCH):
+        pass
+    with opened(running, WATCH) as socket:
+        assert orjson.loads([*iter(socket.recv, "")][-1])["object"]["code"] == 410
