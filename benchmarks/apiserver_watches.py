@@ -1,6 +1,6 @@
 """Memory per idle watch of the HTTP door, plain and with TLS, beside what any server would pay.
 
-The floor is a connection of the same kind whose handler only waits: the loop's transport, the
+The floor is a connection of the same kind whose handler only waits: the socket, the
 stream around it, one task and, with TLS, OpenSSL's own object with the client's certificate. The
 clients are another process. Figures are resident memory of the server per connection.
 """
@@ -53,7 +53,9 @@ async def _only_wait(listener: Any, tls: ssl.SSLContext | None) -> None:
         await listening.serve(listener, handle, connections, print)
 
 
-async def _cost(server: Serve, tls: ssl.SSLContext | None, directory: str, count: int) -> float:
+async def _cost(
+    server: Serve, tls: ssl.SSLContext | None, directory: str, count: int, protocol: str
+) -> float:
     """Return the bytes that each of ``count`` connections adds."""
     clients_of = [sys.executable, str(Path(__file__).with_name("idlers.py")), PATH]
     async with AsyncExitStack() as clients, anyio.create_task_group() as tasks:
@@ -62,7 +64,7 @@ async def _cost(server: Serve, tls: ssl.SSLContext | None, directory: str, count
         tasks.start_soon(server, listener, tls)
         sizes = []
         for some in (WARM, count):
-            arguments = [str(port), str(some), directory if tls is not None else ""]
+            arguments = [str(port), str(some), directory if tls is not None else "", protocol]
             process = await clients.enter_async_context(
                 await anyio.open_process(
                     [*clients_of, *arguments], stdin=subprocess.PIPE, stderr=None
@@ -77,7 +79,7 @@ async def _cost(server: Serve, tls: ssl.SSLContext | None, directory: str, count
     return (sizes[1] - sizes[0]) / count
 
 
-async def measure(count: int, secure: bool, floor: bool) -> float:
+async def measure(count: int, secure: bool, floor: bool, protocol: str) -> float:
     """Return one figure; what an earlier one left free would be counted for less than it is."""
     entropy, now_s = random.Random(1).randbytes, time.time()
     authority = create_authority("bench", now_s=now_s, entropy=entropy)
@@ -93,7 +95,7 @@ async def measure(count: int, secure: bool, floor: bool) -> float:
             async def door(listener: Any, tls: ssl.SSLContext | None) -> None:
                 await serve(app, listener, tls=tls)
 
-            return await _cost(_only_wait if floor else door, context, directory, count)
+            return await _cost(_only_wait if floor else door, context, directory, count, protocol)
 
 
 def _alone(options: argparse.Namespace, case: str) -> float:
@@ -112,7 +114,16 @@ def main(arguments: list[str]) -> None:
     count = 20 if options.smoke else WATCHES
     if options.case:
         secure, floor = "TLS" in options.case, "floor" in options.case
-        print(anyio.run(measure, count, secure, floor, backend=options.backend))
+        print(
+            anyio.run(
+                measure,
+                count,
+                secure,
+                floor,
+                "h2" * ("h2" in options.case),
+                backend=options.backend,
+            )
+        )
         return
     rows = []
     for name in ("plain", "TLS"):
@@ -120,6 +131,7 @@ def main(arguments: list[str]) -> None:
         rows.append(Row(f"{name}, floor", floor / 1e3, "kB"))
         rows.append(Row(f"{name}, watch", whole / 1e3, "kB"))
         rows.append(Row(f"{name}, ours", (whole - floor) / 1e3, "kB"))
+    rows.append(Row("TLS, one of ten watches over HTTP/2", _alone(options, "TLS h2") / 1e3, "kB"))
     workload = f"{count} idle watches of ConfigMaps, {options.backend}"
     publish("apiserver watches", workload, rows, as_json=options.json)
 

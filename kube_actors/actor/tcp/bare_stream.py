@@ -70,6 +70,20 @@ class BareStream(ByteStream):
             pass
         return b"".join(records)
 
+    def send_nowait(self, item: bytes) -> bytes:
+        """Return what the kernel does not take at once; that must be given to ``send`` next.
+
+        Raises OSError.
+        """
+        if (self._sends + 1) % SENDS_AT_ONCE:
+            try:
+                left = item[self._sock.send(item) :]
+            except (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError):
+                return item
+            self._sends += 1
+            return left
+        return item
+
     async def send(self, item: bytes) -> None:
         """Return when the kernel has all of it; raises BrokenResourceError."""
         self._sends += 1

@@ -31,6 +31,7 @@ from kube_actors.api.apply.shapes import newborn, shape_of
 from kube_actors.api.apply.versions import Changes, Convert, reset_fields
 from kube_actors.api.causes import Cause, quote
 from kube_actors.api.errors import StatusError
+from kube_actors.api.kept_json import kept_json
 from kube_actors.api.kinds import Kind, Object
 
 Entries = Sequence[Entry]
@@ -107,7 +108,7 @@ def at_birth(kind: Kind, obj: Object) -> Fields:
         own.pop("status", None)
     if "ownerReferences" in metadata:
         # What a controller makes, it makes again and again from one template.
-        template = orjson.dumps(own)
+        template = kept_json(own)
         if len(template) <= _TEMPLATE_BYTES_MAX:
             return _of_template(kind, template)
     return compare(shape_of(kind), newborn(kind), own).changed

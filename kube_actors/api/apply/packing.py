@@ -15,6 +15,8 @@ from typing import Any
 
 import orjson
 
+from kube_actors.api.kept_json import kept_json
+
 SET_BYTES_MAX = 4096
 _OPEN = b'"managedFields":[['
 # No other text of metadata can have this: within a string the quote would be escaped.
@@ -31,7 +33,7 @@ def packed(managed: list[Any]) -> list[list[str]] | None:
     made = []
     for each in managed:
         if type(each) is dict:
-            tree = orjson.dumps(each["fieldsV1"])
+            tree = kept_json(each["fieldsV1"])
             if len(tree) > SET_BYTES_MAX:
                 return None
             head = (each["manager"], each["operation"], each["apiVersion"])

@@ -11,11 +11,13 @@ from kube_actors.apiserver.cache.feed import run_feed
 from kube_actors.apiserver.cache.past import as_of, revision_before
 from kube_actors.apiserver.cache.read_index import ReadIndex
 from kube_actors.apiserver.cache.resource import Follower, ResourceCache
+from kube_actors.apiserver.cache.rota import Rota
 from kube_actors.apiserver.cache.selection import Selection, choose
 from kube_actors.apiserver.cache.watch_cache import WatchCache
 from kube_actors.apiserver.cache.watcher import Refusal, Watcher
 
 __all__ = [
+    "Rota",
     "Bookmark",
     "Change",
     "Entry",

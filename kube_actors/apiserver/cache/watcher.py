@@ -23,6 +23,7 @@ from kube_actors.apiserver.cache.change import (
     Form,
 )
 from kube_actors.apiserver.cache.entry import Entry
+from kube_actors.apiserver.cache.rota import Rota
 from kube_actors.apiserver.cache.selection import Selection
 from kube_actors.client import WatchEvent
 
@@ -32,7 +33,10 @@ _BATCH_BYTES_MAX = 256 * 1024
 
 
 class Watcher:
-    """Read it with ``next_batch``; an empty batch means that the watch has ended."""
+    """Read it with ``next_batch``; an empty batch means that the watch has ended.
+
+    A door for which each batch is dear gives its watchers a ``rota``.
+    """
 
     def __init__(
         self,
@@ -48,6 +52,7 @@ class Watcher:
         self.form = form
         self.bookmarks = bookmarks
         self.closed = False
+        self.rota: Rota | None = None
         self._all = selection.everything
         self._present: list[Entry] = []
         self._initial: Sequence[tuple[str, Change | Bookmark]] = ()
@@ -102,7 +107,9 @@ class Watcher:
 
     def wake(self) -> None:
         """Wake the reader, if it waits."""
-        if self._sleeper is not None:
+        if self._sleeper is not None and self.rota is not None:
+            self.rota.wake(self._sleeper)
+        elif self._sleeper is not None:
             self._sleeper.wake_all()
 
     def end(self) -> None:
@@ -129,7 +136,7 @@ class Watcher:
                 return []
             if self._sleeper is None:
                 self._sleeper = running_library().parking()
-            await self._sleeper.wait()
+            await (self.rota.sleep(self._sleeper) if self.rota else self._sleeper.wait())
         taken = buffer[:_BATCH_MAX]
         del buffer[:_BATCH_MAX]
         self._held = sum([item.size for _, item in buffer]) if buffer else 0
@@ -168,6 +175,7 @@ class Refusal:
     """A watch that cannot be: one ERROR event says why, then it has ended."""
 
     def __init__(self, error: StatusError) -> None:
+        self.rota: Rota | None = None
         self._events = [_error(error)]
 
     async def next_batch(self) -> list[WatchEvent]:

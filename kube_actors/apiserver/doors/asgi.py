@@ -15,6 +15,7 @@ import anyio
 import attrs
 
 from kube_actors.api import errors
+from kube_actors.apiserver.cache import Rota
 from kube_actors.apiserver.doors.compression import compressed, takes_gzip
 from kube_actors.apiserver.doors.frames import watch_pieces
 from kube_actors.apiserver.doors.impersonation import impersonated
@@ -72,7 +73,7 @@ def create_app(
     """
     routes = dict(extra_routes or {})
     rules = RuleBook(anyio.current_time) if faults is None else faults
-    traffic = Traffic(server)
+    traffic, rota = Traffic(server), Rota()
 
     async def app(scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] == "lifespan":
@@ -106,6 +107,7 @@ def create_app(
             if isinstance(answer, TalkAnswer):
                 await hold(answer, scope, receive, send)
             elif isinstance(answer, WatchAnswer):
+                answer.watcher.rota = rota
                 await _send_watch(answer, request, visit, receive, send, rules, server)
             elif isinstance(answer, ProxyAnswer):
                 await relay(answer, receive, send)
@@ -277,6 +279,8 @@ async def _send_watch(
                     ended = await _take_steps(steps, answer.content_type, send, trace)
                 else:
                     await _send_events(events, answer.content_type, send)
+                # An idle watch would keep them.
+                del events
                 whole = True
                 if ended:
                     break

@@ -19,6 +19,7 @@ import attrs
 from anyio.abc import AnyByteStream, ByteReceiveStream, ByteStream
 
 from kube_actors.actor.loop import loop_time
+from kube_actors.actor.tcp import BareStream
 from kube_actors.apiserver.http.exchange import ClientGone, Exchange, Message
 from kube_actors.apiserver.http.limits import Limits
 from kube_actors.apiserver.http.parsing import BadRequest, Incoming, RequestReader
@@ -290,6 +291,11 @@ class _Connection:
         size = self._limits.piece_bytes
         try:
             if len(data) <= 2 * size:
+                # A deadline costs as much as the sending.
+                if type(self._stream) is BareStream and not (
+                    data := self._stream.send_nowait(data)
+                ):
+                    return
                 self._deadline(self._limits.send_timeout_s)
                 await self._stream.send(data)
             else:

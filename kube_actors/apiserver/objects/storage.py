@@ -11,7 +11,7 @@ from typing import Any
 
 import orjson
 
-from kube_actors.api import Object
+from kube_actors.api import Object, kept_json
 from kube_actors.api.apply import packed, unpacked
 
 PREFIX = b"/registry/"
@@ -70,9 +70,8 @@ def encode_value(obj: Object) -> bytes:
     for key, value in obj.items():
         if key not in ordered:
             ordered[key] = value
-    # The encoder leaves its result in a buffer of several kilobytes; stored bytes live long.
     option = orjson.OPT_APPEND_NEWLINE if short else 0
-    return bytes(memoryview(orjson.dumps(ordered, option=option)))
+    return kept_json(ordered, option=option)
 
 
 def splice(value: bytes, revision: int) -> bytes:

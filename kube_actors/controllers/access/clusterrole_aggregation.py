@@ -10,7 +10,7 @@ from collections.abc import Mapping
 import orjson
 from attrs import frozen
 
-from kube_actors.api import Object
+from kube_actors.api import Object, kept_json
 from kube_actors.api.selectors import aggregated_rules
 from kube_actors.controllers.loop import (
     Controller,
@@ -46,12 +46,8 @@ class Gathering:
 def role_record(obj: Object) -> RoleRecord:
     """Keep what a role gives and what it gathers."""
     rule = obj.get("aggregationRule")
-    selectors = _json(rule.get("clusterRoleSelectors") or []) if rule is not None else b""
-    return RoleRecord(*identity(obj), labels_of(obj), _json(obj.get("rules") or []), selectors)
-
-
-def _json(tree: list[Object]) -> bytes:
-    return bytes(memoryview(orjson.dumps(tree)))
+    selectors = kept_json(rule.get("clusterRoleSelectors") or []) if rule is not None else b""
+    return RoleRecord(*identity(obj), labels_of(obj), kept_json(obj.get("rules") or []), selectors)
 
 
 def _gathers(role: RoleRecord) -> tuple[str, ...]:
@@ -73,7 +69,9 @@ def gather(view: View, key: Key) -> Gathering | None:
     known = (
         (each.name, each.labels, orjson.loads(each.rules)) for each in view.values("clusterroles")
     )
-    return Gathering(role, _json(aggregated_rules(role.name, orjson.loads(role.selectors), known)))
+    return Gathering(
+        role, kept_json(aggregated_rules(role.name, orjson.loads(role.selectors), known))
+    )
 
 
 def reconcile(state: Gathering, _round: Round) -> tuple[Effect, ...]:

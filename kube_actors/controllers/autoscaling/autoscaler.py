@@ -11,7 +11,16 @@ from typing import Any
 import orjson
 from attrs import frozen
 
-from kube_actors.api import BUILTIN, Kind, Kinds, Object, StatusError, UnknownKind, parse_quantity
+from kube_actors.api import (
+    BUILTIN,
+    Kind,
+    Kinds,
+    Object,
+    StatusError,
+    UnknownKind,
+    kept_json,
+    parse_quantity,
+)
 from kube_actors.api.selectors import parse_label_selector
 from kube_actors.controllers.autoscaling.metrics import (
     NoProposal,
@@ -286,7 +295,7 @@ def autoscaler_record(obj: Object) -> Autoscaler:
     """Keep an autoscaler whole."""
     kept = whole(obj)
     where = (kept.namespace, kept.name, kept.uid, kept.resource_version)
-    return Autoscaler(*where, kept.blob, orjson.dumps(obj.get("spec") or {}))
+    return Autoscaler(*where, kept.blob, kept_json(obj.get("spec") or {}))
 
 
 def _target(autoscaler: Autoscaler) -> tuple[str, ...]:

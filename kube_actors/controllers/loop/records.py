@@ -14,7 +14,7 @@ from typing import Any
 import orjson
 from attrs import field, frozen
 
-from kube_actors.api import Object, shared_labels
+from kube_actors.api import Object, kept_json, shared_labels
 
 
 @frozen
@@ -71,7 +71,7 @@ def identity(obj: Object) -> tuple[str, str, str, int]:
 
 def whole(obj: Object) -> Whole:
     """Keep an object as bytes."""
-    return Whole(*identity(obj), bytes(memoryview(orjson.dumps(obj))))
+    return Whole(*identity(obj), kept_json(obj))
 
 
 def labels_of(obj: Object) -> Mapping[str, str]:

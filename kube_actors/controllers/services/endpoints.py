@@ -11,7 +11,7 @@ from typing import Any
 import orjson
 from attrs import frozen
 
-from kube_actors.api import Object
+from kube_actors.api import Object, kept_json
 from kube_actors.controllers.loop import (
     Controller,
     Create,
@@ -51,7 +51,7 @@ def endpoints_record(obj: Object) -> EndpointsRecord:
         *identity(obj),
         labels=meta.get("labels") or {},
         over_capacity=(meta.get("annotations") or {}).get(OVER_CAPACITY, ""),
-        subsets=orjson.dumps(obj.get("subsets") or []),
+        subsets=kept_json(obj.get("subsets") or []),
     )
 
 

@@ -11,7 +11,7 @@ from typing import Any
 import orjson
 from attrs import frozen
 
-from kube_actors.api import Object
+from kube_actors.api import Object, kept_json
 from kube_actors.controllers.loop import (
     Controller,
     Effect,
@@ -70,7 +70,7 @@ def hand_written(obj: Object) -> HandWritten:
     labels = meta.get("labels") or {}
     left_alone = labels.get(SKIP) == "true" or LEADER in (meta.get("annotations") or {})
     subsets = [] if left_alone else obj.get("subsets") or []
-    return HandWritten(*identity(obj), labels, orjson.dumps(subsets))
+    return HandWritten(*identity(obj), labels, kept_json(subsets))
 
 
 def unselecting(obj: Object) -> Unselecting:

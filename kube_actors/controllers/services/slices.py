@@ -11,7 +11,7 @@ from typing import Any
 import orjson
 from attrs import frozen
 
-from kube_actors.api import Object
+from kube_actors.api import Object, kept_json
 from kube_actors.controllers.loop import (
     Create,
     Delete,
@@ -82,7 +82,7 @@ def slice_watch(manager: str) -> Watch:
             service=labels.get(SERVICE_NAME, "") if ours else "",
             labels=labels if ours else {},
             group=group_key(obj.get("addressType", ""), obj.get("ports")),
-            endpoints=orjson.dumps(obj.get("endpoints") or []) if ours else b"[]",
+            endpoints=kept_json(obj.get("endpoints") or []) if ours else b"[]",
         )
 
     return Watch("endpointslices", record, _keys, {"service": _service}, updated=True)

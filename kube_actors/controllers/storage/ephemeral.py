@@ -10,7 +10,7 @@ from typing import Any
 import orjson
 from attrs import frozen
 
-from kube_actors.api import Object
+from kube_actors.api import Object, kept_json
 from kube_actors.controllers.loop import (
     Controller,
     Create,
@@ -57,7 +57,7 @@ def ephemeral_pod(pod: Object) -> EphemeralPod:
     """Keep the templates of a pod's ephemeral volumes."""
     name = pod["metadata"]["name"]
     templates = tuple(
-        (f"{name}-{volume['name']}", orjson.dumps(volume["ephemeral"]["volumeClaimTemplate"]))
+        (f"{name}-{volume['name']}", kept_json(volume["ephemeral"]["volumeClaimTemplate"]))
         for volume in (pod.get("spec") or {}).get("volumes") or ()
         if volume.get("ephemeral") is not None
     )

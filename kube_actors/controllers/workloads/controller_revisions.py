@@ -12,7 +12,7 @@ from typing import Any
 import orjson
 from attrs import frozen
 
-from kube_actors.api import Object
+from kube_actors.api import Object, kept_json
 from kube_actors.controllers.loop import (
     Create,
     Delete,
@@ -52,7 +52,7 @@ def template_revision(obj: Object) -> TemplateRevision:
         owner_uid=controller_uid(obj),
         revision=int(obj.get("revision") or 0),
         digest=template_digest(template),
-        template=orjson.dumps(template),
+        template=kept_json(template),
     )
 
 

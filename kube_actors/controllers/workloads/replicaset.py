@@ -13,7 +13,7 @@ from typing import Any
 import orjson
 from attrs import field, frozen
 
-from kube_actors.api import Object
+from kube_actors.api import Object, kept_json
 from kube_actors.api.selectors import LabelSelector
 from kube_actors.controllers.loop import (
     Controller,
@@ -104,7 +104,7 @@ def replicaset_record(obj: Object) -> ReplicaSetRecord:
         min_ready_s=spec.get("minReadySeconds", 0),
         selector=workload_selector(selector),
         template_labels=(template.get("metadata") or {}).get("labels") or {},
-        template=orjson.dumps(template),
+        template=kept_json(template),
         status=obj.get("status") or {},
         deleting=bool(meta.get("deletionTimestamp")),
     )

@@ -18,6 +18,7 @@ from kube_actors.api import (
     Taint,
     host_ports_of,
     in_units,
+    kept_json,
     pod_requests,
     ports_collide,
     read_amounts,
@@ -77,7 +78,7 @@ def share_of(spec: Object) -> Share:
         key: [{field: each.get(field) for field in fields} for each in spec.get(key) or ()]
         for key in ("initContainers", "containers")
     }
-    return _share(orjson.dumps(asked | {key: spec.get(key) for key in ("resources", "overhead")}))
+    return _share(kept_json(asked | {key: spec.get(key) for key in ("resources", "overhead")}))
 
 
 @lru_cache(maxsize=1024)

@@ -12,7 +12,7 @@ import orjson
 from anyio.abc import TaskGroup
 
 from kube_actors.actor import ActorError
-from kube_actors.api import Object, StatusError
+from kube_actors.api import Object, StatusError, kept_json
 from kube_actors.client import Client
 from kube_actors.node.pods.entry import PodEntry, Reported
 
@@ -102,7 +102,7 @@ class StatusWriter:
         if version == entry.wanted_on:
             # Whoever answered is behind: no reason to decide otherwise, only to wait.
             return False
-        entry.reported = Reported(version, orjson.dumps(newest))
+        entry.reported = Reported(version, kept_json(newest))
         if entry.wanted is wanted:
             entry.wanted = None
         self._written(entry.uid)
@@ -110,7 +110,7 @@ class StatusWriter:
 
     def _acknowledged(self, entry: PodEntry, wanted: bytes, written: Object) -> None:
         version = int(written["metadata"]["resourceVersion"])
-        entry.reported = Reported(version, orjson.dumps(written))
+        entry.reported = Reported(version, kept_json(written))
         entry.acknowledged, entry.acknowledged_on = hash(wanted), version
         if entry.wanted is wanted:
             entry.wanted = None

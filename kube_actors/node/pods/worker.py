@@ -8,10 +8,9 @@ after a crash the next decision is made from what the runtime says is so.
 from typing import Any
 
 import anyio
-import orjson
 
 from kube_actors.actor import ActorError
-from kube_actors.api import Object, StatusError, containers_of
+from kube_actors.api import Object, StatusError, containers_of, kept_json
 from kube_actors.client import NoAddress
 from kube_actors.node.addresses import Addresses
 from kube_actors.node.backoff import BackoffPolicy
@@ -190,7 +189,7 @@ class PodWorker:
         status = compute_status(pod, observed, self._patience, now)
         if status["phase"] in TERMINAL:
             self._allocator.release(entry)
-        wanted = orjson.dumps(status)
+        wanted = kept_json(status)
         version = int(pod["metadata"]["resourceVersion"])
         accepted = hash(wanted) == entry.acknowledged and version == entry.acknowledged_on
         if status == old or accepted:

@@ -13,7 +13,7 @@ from typing import Any
 import attrs
 import orjson
 
-from kube_actors.api import Object, StatusError
+from kube_actors.api import Object, StatusError, kept_json
 from kube_actors.api.selectors import (
     EVERYTHING,
     NOTHING,
@@ -113,7 +113,7 @@ def company_of(pod: Object) -> Company:
         affinity.get("podAntiAffinity") or {},
         spec.get("topologySpreadConstraints") or (),
     )
-    return _company(orjson.dumps(said))
+    return _company(kept_json(said))
 
 
 @lru_cache(maxsize=4096)

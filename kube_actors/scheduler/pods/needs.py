@@ -16,6 +16,7 @@ from kube_actors.api import (
     Toleration,
     host_ports_of,
     in_units,
+    kept_json,
     pod_requests,
     tolerations_of,
 )
@@ -58,7 +59,7 @@ def needs_of(spec: Object) -> Needs:
         "overhead": spec.get("overhead"),
         "resources": spec.get("resources"),
     }
-    return _needs(orjson.dumps(asked))
+    return _needs(kept_json(asked))
 
 
 def _container(container: Object) -> Object:
