@@ -202,10 +202,15 @@ def port_name(text: str) -> list[str]:
     return faults
 
 
+def _zoneless(text: str) -> str:
+    """Python takes any text behind a % for the zone of an IPv6 address; Kubernetes takes none."""
+    return "" if "%" in text else text
+
+
 def ip_address(text: str) -> list[str]:
     """Check an address of either family; IPv4 mapped into IPv6 is refused."""
     try:
-        found = ipaddress.ip_address(text)
+        found = ipaddress.ip_address(_zoneless(text))
     except ValueError:
         return ["must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)"]
     if found.version == 6 and found.ipv4_mapped is not None:
@@ -216,7 +221,7 @@ def ip_address(text: str) -> list[str]:
 def cidr(text: str) -> list[str]:
     """Check an address block: its prefix length, and no bit beyond it."""
     try:
-        ipaddress.ip_interface(text)
+        ipaddress.ip_interface(_zoneless(text))
     except ValueError:
         return ["must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)"]
     if "/" not in text:

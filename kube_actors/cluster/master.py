@@ -186,6 +186,7 @@ def _children(plan: MasterPlan, machine: Machine, door: FrontDoor) -> list[Child
             election=timings.election,
             node_grace_s=timings.node_grace_s,
             node_monitor_s=timings.node_monitor_s,
+            dual_stack=plan.api.dual_stack,
         )
         await run_controllers(actor, config)
 

@@ -85,6 +85,7 @@ class ControllersConfig:
     terminated_pods_max: int = field(default=TERMINATED_PODS_MAX, validator=_positive)
     patience_s: float = field(default=5.0, validator=_positive)
     only: tuple[str, ...] = ()
+    dual_stack: bool = False
 
     def __attrs_post_init__(self) -> None:
         if not self.apiservers:

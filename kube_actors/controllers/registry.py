@@ -28,9 +28,9 @@ from kube_actors.controllers.namespaces import (
 )
 from kube_actors.controllers.nodes import (
     NODE_EVICTION,
-    NODE_IPAM,
     TAINT_EVICTION,
     Grace,
+    node_ipam,
     node_lifecycle,
     pod_garbage_collector,
 )
@@ -105,7 +105,7 @@ def controllers(config: ControllersConfig) -> tuple[Controller[Any], ...]:
         VAC_PROTECTION,
         DEVICE_CLAIMS,
         DEVICE_RESERVATIONS,
-        NODE_IPAM,
+        node_ipam(config.dual_stack),
         STORAGE_MIGRATION,
         GARBAGE_COLLECTOR,
     )

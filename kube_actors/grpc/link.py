@@ -31,6 +31,8 @@ from hyperframe.exceptions import HyperframeError
 
 from kube_actors.grpc.status import Headers
 
+_HARMLESS = frozenset(SettingCodes) - {SettingCodes.HEADER_TABLE_SIZE}
+_KEPT_SETTINGS_MAX, _TABLE_BYTES = 64, 4096
 STREAM_WINDOW = 1 << 20
 CONNECTION_WINDOW = 16 << 20
 OUTPUT_BYTES = 1 << 20
@@ -124,6 +126,7 @@ class Link:
         )
         self._h2 = H2Connection(config)
         self._outboxes: dict[int, _Outbox] = {}
+        self._kept_settings = 0
         settings: dict[SettingCodes, int] = {
             SettingCodes.INITIAL_WINDOW_SIZE: window,
             SettingCodes.MAX_CONCURRENT_STREAMS: streams_max,
@@ -162,9 +165,20 @@ class Link:
                     found.append(Leaving(event.last_stream_id or 0, code))
                 case PingAckReceived():
                     found.append(Ponged())
-                case WindowUpdated() | RemoteSettingsChanged():
+                case RemoteSettingsChanged():
+                    self._judge_settings(event)
+                    self._pump()
+                case WindowUpdated():
                     self._pump()
         return found
+
+    def _judge_settings(self, changed: RemoteSettingsChanged) -> None:
+        """``h2`` keeps each setting that it does not know, and ``hpack`` each size of its table."""
+        self._kept_settings += sum(code not in _HARMLESS for code in changed.changed_settings)
+        if self._kept_settings > _KEPT_SETTINGS_MAX:
+            raise LinkBroken("too many settings")
+        if self._h2.encoder.header_table_size > _TABLE_BYTES:
+            self._h2.encoder.header_table_size = _TABLE_BYTES
 
     def consumed(self, stream: int, weight: int) -> None:
         """Open the windows again by what was taken; a stream that is gone needs no window."""

@@ -9,7 +9,6 @@ from functools import partial
 
 import anyio
 from attrs import frozen
-from gotpl import TemplateError
 
 from kube_actors.actor import Actor, ActorError, Address
 from kube_actors.api import Object, StatusError
@@ -133,7 +132,8 @@ class _Player:
             try:
                 await (self._renew if key[0] == _HEARTBEAT else self._advance)(key)
                 self._queue.forget(key)
-            except (StatusError, ActorError, TemplateError, LookupError, TypeError) as error:
+            except Exception as error:
+                # Objects and templates are anybody's: what one makes fail is no other's end.
                 self._tell(key, error)
                 self._queue.add_rate_limited(key)
             finally:

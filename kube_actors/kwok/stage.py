@@ -81,7 +81,7 @@ class Stage:
 
     def weight(self, obj: Object) -> int:
         """Say how likely it is beside others that match."""
-        with suppress(IndexError, TypeError, ValueError):
+        with suppress(IndexError, OverflowError, TypeError, ValueError):
             return min(max(0, int(self._weight(obj)[0])), 1 << 62)
         return max(0, self._spec.weight)
 

@@ -23,12 +23,18 @@ def running() -> Iterator[BlockingCluster]:
 
 
 @contextmanager
-def opened(cluster: BlockingCluster, path: str, **options: object) -> Iterator[websocket.WebSocket]:
+def opened(
+    cluster: BlockingCluster, path: str, certified: bool = True, **options: object
+) -> Iterator[websocket.WebSocket]:
     keys = cluster.cluster.keys
     socket = websocket.create_connection(
         f"wss{cluster.cluster.url[5:]}/api/v1/{path}",
         timeout=60,
-        sslopt={"context": client_context(keys.authority.certificate_pem, keys.admin)},
+        sslopt={
+            "context": client_context(
+                keys.authority.certificate_pem, keys.admin if certified else None
+            )
+        },
         **options,
     )
     try:
@@ -66,3 +72,24 @@ def test_rules_strike_them_too(running: BlockingCluster) -> None:
         pass
     with opened(running, WATCH) as socket:
         assert orjson.loads([*iter(socket.recv, "")][-1])["object"]["code"] == 410
+
+
+def test_a_browser_shows_its_token_as_a_subprotocol(running: BlockingCluster) -> None:
+    keys = running.cluster.keys
+    token = base64.urlsafe_b64encode(keys.admin_token.encode()).decode().rstrip("=")
+    offered = [f"base64url.bearer.authorization.k8s.io.{token}", "binary.k8s.io"]
+    with opened(running, WATCH, certified=False, subprotocols=offered) as socket:
+        assert "ADDED" in socket.recv()
+
+
+def test_who_leaves_in_the_midst_has_nothing_logged(
+    running: BlockingCluster, caplog: pytest.LogCaptureFixture
+) -> None:
+    running.apply([{"apiVersion": "v1", "kind": "Secret", "metadata": {"generateName": "s"}}] * 200)
+    for _ in range(5):
+        with opened(running, "secrets?watch=1") as socket:
+            socket.send_close()
+            while socket.recv_frame().opcode != websocket.ABNF.OPCODE_CLOSE:
+                pass
+    running.list("namespaces")
+    assert not [each for each in caplog.records if each.exc_info]

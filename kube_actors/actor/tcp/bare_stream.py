@@ -1,29 +1,26 @@
 """A connection as a byte stream on its socket alone, with TLS or without.
 
-anyio's own has a transport below it, and for TLS two buffers in memory and a second stream above:
-a server pays for them with every request and every idle watch
-(``benchmarks/apiserver_watches.py``). Here OpenSSL reads and writes the socket itself, and nothing
-is kept that the kernel has not taken.
+anyio's own has a transport below it, and for TLS a second stream above: a server pays for them with
+every request and every idle watch (``benchmarks/apiserver_watches.py``).
 """
 
 import socket
 import ssl
 from collections.abc import Callable, Mapping
-from typing import Any, TypeVar
+from contextlib import suppress
+from typing import Any
 
 import anyio
 from anyio.abc import ByteStream, SocketAttribute
 from anyio.streams.tls import TLSAttribute
 
-T = TypeVar("T")
-
 SENDS_AT_ONCE = 8
 """Sends that may succeed without waiting before others have a turn."""
-_RECORD_BYTES, _RECORDS_MAX = 16 * 1024, 256
+_RECORD_BYTES = 16 * 1024
 
 
 class BareStream(ByteStream):
-    """Owns ``sock``. One task may receive while another sends; a cancelled send is its last.
+    """Owns ``sock``; one task may receive while another sends.
 
     Raises OSError when it is made of a connection that has ended.
     """
@@ -35,82 +32,50 @@ class BareStream(ByteStream):
         self._peer = sock.getpeername()
         self._sock = sock
         self._sends = 0
-        self._bulky = False
-
-    async def start_tls(self, context: ssl.SSLContext) -> None:
-        """Do the server's side of a handshake; raises OSError and BrokenResourceError."""
-        # Of a socket that was reset meanwhile ``wrap_socket`` makes a second, and leaves that open.
-        self._sock.getpeername()
-        self._sock = context.wrap_socket(
-            self._sock, server_side=True, do_handshake_on_connect=False
-        )
-        await self._do(self._sock.do_handshake)
+        self._unsent: bytes | memoryview = b""
 
     async def receive(self, max_bytes: int = 65536) -> bytes:
-        """Wait for bytes; raises EndOfStream, also where TLS was not ended by an alert."""
-        sock, self._sends = self._open(), 0
-        secure = isinstance(sock, ssl.SSLSocket)
-        if not (isinstance(sock, ssl.SSLSocket) and sock.pending()):
-            await anyio.wait_readable(sock)
-        data = await self._do(sock.recv, min(max_bytes, _RECORD_BYTES) if secure else max_bytes)
-        if not data:
-            raise anyio.EndOfStream
-        return self._with_next_records(data, max_bytes) if secure else data
-
-    def _with_next_records(self, first: bytes, max_bytes: int) -> bytes:
-        """OpenSSL gives one record at a time; who has sent long ones often has more waiting."""
-        self._bulky = self._bulky or len(first) > _RECORD_BYTES // 4
-        records, left = [first], max_bytes - len(first)
-        try:
-            while self._bulky and left and records[-1] and len(records) < _RECORDS_MAX:
-                records.append(self._sock.recv(min(left, _RECORD_BYTES)))
-                left -= len(records[-1])
-        except OSError:
-            # Nothing yet, or an end that the next receive meets again.
-            pass
-        return b"".join(records)
-
-    def send_nowait(self, item: bytes) -> bytes:
-        """Return what the kernel does not take at once; that must be given to ``send`` next.
-
-        Raises OSError.
-        """
-        if (self._sends + 1) % SENDS_AT_ONCE:
+        """Wait for bytes; raises EndOfStream and BrokenResourceError."""
+        self._sends = 0
+        while True:
+            await anyio.wait_readable(self._open())
             try:
-                left = item[self._sock.send(item) :]
-            except (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError):
-                return item
-            self._sends += 1
-            return left
-        return item
+                data = self._open().recv(max_bytes)
+            except BlockingIOError:
+                continue
+            except OSError as error:
+                raise anyio.BrokenResourceError(str(error)) from error
+            if not data:
+                raise anyio.EndOfStream
+            return data
 
     async def send(self, item: bytes) -> None:
         """Return when the kernel has all of it; raises BrokenResourceError."""
-        self._sends += 1
-        if self._sends % SENDS_AT_ONCE == 0:
-            await anyio.lowlevel.checkpoint()
-        left = memoryview(item)
-        while left:
-            left = left[await self._do(self._open().send, left, writes=True) :]
+        if not self.send_nowait(item):
+            await self.flush()
 
-    async def _do(self, step: Callable[..., T], *arguments: Any, writes: bool = False) -> T:
-        while True:
-            try:
-                return step(*arguments)
-            except ssl.SSLWantReadError:
-                wait = anyio.wait_readable
-            except ssl.SSLWantWriteError:
-                wait = anyio.wait_writable
-            except BlockingIOError:
-                wait = anyio.wait_writable if writes else anyio.wait_readable
-            except OSError as error:
-                self._open()
-                raise anyio.BrokenResourceError(str(error)) from error
-            try:
-                await wait(self._sock)
-            except anyio.BusyResourceError as error:
-                # A peer that asks for new keys while it does not read.
-                raise anyio.BrokenResourceError("TLS is stuck both ways") from error
+    def send_nowait(self, item: bytes) -> bool:
+        """Send what the kernel takes at once; False: ``flush`` is due. Raises as ``send``."""
+        self._unsent = bytes(self._unsent) + item
+        self._push()
+        self._sends += 1
+        return not self._unsent and self._sends % SENDS_AT_ONCE > 0
+
+    async def flush(self) -> None:
+        """Let others run, until all has been sent. Raises as ``send``."""
+        await anyio.lowlevel.checkpoint()
+        while self._unsent:
+            await anyio.wait_writable(self._open())
+            self._push()
+
+    def _push(self) -> None:
+        try:
+            taken = self._open().send(self._unsent)
+        except BlockingIOError:
+            return
+        except OSError as error:
+            raise anyio.BrokenResourceError(str(error)) from error
+        self._unsent = memoryview(self._unsent)[taken:] if taken < len(self._unsent) else b""
 
     def _open(self) -> socket.socket:
         if self._sock.fileno() < 0:
@@ -119,7 +84,8 @@ class BareStream(ByteStream):
 
     async def send_eof(self) -> None:
         """End our side, below TLS: what the peer still says can be read."""
-        await self._do(socket.socket.shutdown, self._open(), socket.SHUT_WR)
+        with suppress(OSError):
+            self._open().shutdown(socket.SHUT_WR)
 
     async def aclose(self) -> None:
         """Close at once; who waits for it gets ClosedResourceError."""
@@ -129,16 +95,85 @@ class BareStream(ByteStream):
 
     @property
     def extra_attributes(self) -> Mapping[Any, Callable[[], Any]]:
-        """Both addresses, the socket, and what the handshake has settled."""
-        sock = self._sock
-        known: dict[Any, Callable[[], Any]] = {
-            SocketAttribute.raw_socket: lambda: sock,
-            SocketAttribute.local_address: sock.getsockname,
+        """Both addresses, and the socket."""
+        return {
+            SocketAttribute.raw_socket: lambda: self._sock,
+            SocketAttribute.local_address: self._sock.getsockname,
             SocketAttribute.remote_address: lambda: self._peer,
             SocketAttribute.remote_port: lambda: self._peer[1],
         }
-        if isinstance(sock, ssl.SSLSocket):
-            known[TLSAttribute.peer_certificate] = sock.getpeercert
-            known[TLSAttribute.tls_version] = sock.version
-            known[TLSAttribute.alpn_protocol] = sock.selected_alpn_protocol
-        return known
+
+
+class SecureStream(BareStream):
+    """A server's side of TLS, once it has done its ``handshake``; it needs no closing alert.
+
+    OpenSSL is handed one record's worth at a time, and never the socket: it would not come back
+    from that for as long as a peer sends records without data, such as KeyUpdates.
+    """
+
+    def __init__(self, sock: socket.socket, context: ssl.SSLContext) -> None:
+        super().__init__(sock)
+        self._in, self._out = ssl.MemoryBIO(), ssl.MemoryBIO()
+        self._tls = context.wrap_bio(self._in, self._out, server_side=True)
+
+    async def handshake(self) -> None:
+        """Raises ssl.SSLError, EndOfStream and BrokenResourceError."""
+        while True:
+            try:
+                with suppress(ssl.SSLWantReadError):
+                    return self._tls.do_handshake()
+            finally:
+                # The alert of a failure too.
+                await self.send(b"")
+            self._in.write(await super().receive(_RECORD_BYTES))
+
+    async def receive(self, max_bytes: int = 65536) -> bytes:
+        """Wait for bytes; raises EndOfStream, BrokenResourceError and ssl.SSLError."""
+        parts: list[bytes] = []
+        fed = 0
+        if self._in.pending or self._tls.pending():
+            await anyio.lowlevel.checkpoint()
+        while not (size := self._decrypt(parts, max_bytes)):
+            fed = self._in.write(await super().receive(_RECORD_BYTES))
+        # Where much comes, more is taken without waiting, as long as most of it is data.
+        with suppress(BlockingIOError):
+            while fed % _RECORD_BYTES == 0 < fed <= 2 * size + _RECORD_BYTES and size < max_bytes:
+                if not (more := self._sock.recv(_RECORD_BYTES)):
+                    break
+                fed += self._in.write(more)
+                size += self._decrypt(parts, max_bytes - size)
+        return b"".join(parts)
+
+    def _decrypt(self, parts: list[bytes], max_bytes: int) -> int:
+        size = 0
+        try:
+            while size < max_bytes and (self._in.pending or self._tls.pending()):
+                if not (part := self._tls.read(min(max_bytes - size, _RECORD_BYTES))):
+                    # The closing alert: to meet it again is the end, once all before it is given.
+                    self._in.write(b"\0")
+                    if parts:
+                        break
+                    raise anyio.EndOfStream
+                parts.append(part)
+                size += len(part)
+        except ssl.SSLWantReadError:
+            pass
+        return size
+
+    def send_nowait(self, item: bytes) -> bool:
+        """See ``BareStream``. A buffer of OpenSSL never shrinks, so it gets a record at a time."""
+        records = [self._out.read()]
+        for start in range(0, len(item), _RECORD_BYTES):
+            self._tls.write(item[start : start + _RECORD_BYTES])
+            records.append(self._out.read())
+        return super().send_nowait(b"".join(records))
+
+    @property
+    def extra_attributes(self) -> Mapping[Any, Callable[[], Any]]:
+        """What the handshake has settled, besides."""
+        return {
+            **super().extra_attributes,
+            TLSAttribute.peer_certificate: self._tls.getpeercert,
+            TLSAttribute.tls_version: self._tls.version,
+            TLSAttribute.alpn_protocol: self._tls.selected_alpn_protocol,
+        }

@@ -24,7 +24,7 @@ from anyio.abc import (
 )
 from anyio.streams.tls import TLSStream
 
-from kube_actors.actor.tcp.bare_stream import BareStream
+from kube_actors.actor.tcp.bare_stream import BareStream, SecureStream
 from kube_actors.actor.tcp.config import Endpoint
 from kube_actors.actor.tcp.troubles import seldom
 
@@ -169,8 +169,9 @@ async def secure(
     try:
         with anyio.move_on_after(timeout_s):
             if isinstance(raw, BareStream):
-                await raw.start_tls(context)
-                stream = raw
+                secured = SecureStream(raw.extra(SocketAttribute.raw_socket), context)
+                await secured.handshake()
+                stream = secured
             else:
                 stream = await TLSStream.wrap(
                     raw, server_side=True, ssl_context=context, standard_compatible=False

@@ -1,7 +1,6 @@
 """What Kubernetes fills into services, endpoints, ingresses and network policies.
 
-The rules are those of ``pkg/apis/core/v1``, ``discovery/v1`` and ``networking/v1`` (defaults), for
-a cluster whose first address family is IPv4.
+The rules are those of ``pkg/apis/core/v1``, ``discovery/v1`` and ``networking/v1`` (defaults).
 """
 
 from kube_actors.api.copy_on_write import (
@@ -39,20 +38,6 @@ def _same_cluster_ips(spec: Tree) -> Tree:
     return spec
 
 
-def _ip_families(spec: Tree) -> Tree:
-    """Fill in the cluster's family, or both for who keeps addresses of his own."""
-    addresses, given = spec.get("clusterIPs") or [], spec.get("ipFamilies") or []
-    own = addresses == ["None"] and not spec.get("selector")
-    spec = filled(spec, {"ipFamilyPolicy": "RequireDualStack" if own else "SingleStack"})
-    if not given and any(":" in address for address in addresses):
-        # Whoever checks the addresses says what is wrong with them.
-        return spec
-    given = given or ["IPv4"]
-    if own and len(given) == 1 and spec["ipFamilyPolicy"] != "SingleStack":
-        given = [*given, "IPv6" if given == ["IPv4"] else "IPv4"]
-    return spec if given == spec.get("ipFamilies") else {**spec, "ipFamilies": given}
-
-
 def _service_spec(spec: Tree) -> Tree:
     spec = filled(spec, {"type": "ClusterIP", "sessionAffinity": "None"})
     spec = edited_each(_affinity(spec), "ports", _service_port)
@@ -62,7 +47,6 @@ def _service_spec(spec: Tree) -> Tree:
     spec = _same_cluster_ips(spec)
     if spec["type"] != "ExternalName":
         spec = filled(spec, {"internalTrafficPolicy": "Cluster"})
-        spec = _ip_families(spec)
     if spec["type"] == "LoadBalancer":
         spec = filled(spec, {"allocateLoadBalancerNodePorts": True})
     return spec

@@ -13,7 +13,7 @@ from kube_actors.api.copy_on_write import Tree, dropped, edited, edited_each, fi
 from kube_actors.api.defaults import default_status
 from kube_actors.api.kinds import Kind, Object
 from kube_actors.api.strategy import pods as strategy_pods
-from kube_actors.api.strategy.services import kept_allocations
+from kube_actors.api.strategy.services import kept_allocations, with_families
 
 # Kinds whose generation counts. A custom kind with a status subresource counts too.
 _GENERATION = {
@@ -181,6 +181,7 @@ def _secret_names(new: Object, old: Object | None = None) -> Object:
 
 
 _CREATE: dict[tuple[str, str], Callable[[Object], Object]] = {
+    ("", "Service"): with_families,
     ("", "PersistentVolumeClaim"): _data_sources,
     ("", "ServiceAccount"): _secret_names,
     ("apps", "DaemonSet"): _template_generation,

@@ -1,7 +1,27 @@
-"""What an update of a Service keeps of what the server gave it: addresses and ports of nodes."""
+"""A Service's families of addresses, and what an update keeps of what the server gave it."""
 
 from kube_actors.api.copy_on_write import Tree, dropped, filled, only, replaced
 from kube_actors.api.kinds import Object
+
+
+def with_families(new: Object) -> Object:
+    """Return it with its families; they are no defaults, for an update keeps the old ones."""
+    spec = new.get("spec") or {}
+    return new if spec.get("type") == "ExternalName" else replaced(new, "spec", _ip_families(spec))
+
+
+def _ip_families(spec: Tree) -> Tree:
+    """Fill in the cluster's family, or both for who keeps addresses of his own."""
+    addresses, given = spec.get("clusterIPs") or [], spec.get("ipFamilies") or []
+    own = addresses == ["None"] and not spec.get("selector")
+    spec = filled(spec, {"ipFamilyPolicy": "RequireDualStack" if own else "SingleStack"})
+    if not given and any(":" in address for address in addresses):
+        # Whoever checks the addresses says what is wrong with them.
+        return spec
+    given = given or ["IPv4"]
+    if own and len(given) == 1 and spec["ipFamilyPolicy"] != "SingleStack":
+        given = [*given, "IPv6" if given == ["IPv4"] else "IPv4"]
+    return spec if given == spec.get("ipFamilies") else {**spec, "ipFamilies": given}
 
 
 def kept_allocations(new: Object, old: Object) -> Object:
@@ -12,7 +32,8 @@ def kept_allocations(new: Object, old: Object) -> Object:
     if spec.get("type") != "LoadBalancer":
         new = {**new, "status": {**(new.get("status") or {}), "loadBalancer": {}}}
     if spec.get("type") == "ExternalName" or before.get("type") == "ExternalName":
-        return new
+        return with_families(new)
+    spec = filled(spec, only(before, "ipFamilyPolicy", "ipFamilies"))
     # An old client that knows nothing of addresses leaves them as they are.
     if not spec.get("clusterIP") and before.get("clusterIP"):
         spec = {**spec, **only(before, "clusterIP", "clusterIPs")}
@@ -26,7 +47,7 @@ def kept_allocations(new: Object, old: Object) -> Object:
         for name in ("clusterIPs", "ipFamilies"):
             if spec.get(name) and spec[name] == before.get(name):
                 spec = {**spec, name: spec[name][:1]}
-    return replaced(new, "spec", _kept_node_ports(spec, before))
+    return with_families(replaced(new, "spec", _kept_node_ports(spec, before)))
 
 
 def _without_fields_of_old_type(spec: Tree, before: Tree) -> Tree:

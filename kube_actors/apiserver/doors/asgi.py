@@ -19,7 +19,7 @@ from kube_actors.apiserver.cache import Rota
 from kube_actors.apiserver.doors.compression import compressed, takes_gzip
 from kube_actors.apiserver.doors.frames import watch_pieces
 from kube_actors.apiserver.doors.impersonation import impersonated
-from kube_actors.apiserver.doors.messages import as_messages
+from kube_actors.apiserver.doors.messages import as_messages, offered_token
 from kube_actors.apiserver.doors.relaying import relay
 from kube_actors.apiserver.doors.talks import hold
 from kube_actors.apiserver.doors.traffic import Traffic, Visit
@@ -162,7 +162,10 @@ def _read(scope: Scope, headers: Mapping[bytes, bytes]) -> Request:
         user_agent=headers.get(b"user-agent", b"").decode("latin-1"),
         source_ips=_source_ips(scope, headers),
         audit_id=headers.get(b"audit-id", b"").decode("latin-1"),
-        headers=scope["headers"],
+        # Nobody behind a proxy is to see a token among the subprotocols.
+        headers=scope["headers"]
+        if scope["type"] == "http"
+        else [each for each in scope["headers"] if each[0] != b"sec-websocket-protocol"],
     )
 
 
@@ -193,7 +196,7 @@ def _credentials(scope: Scope, headers: Mapping[bytes, bytes]) -> Credentials:
     if certificate and certificate["common_name"]:
         user = User(certificate["common_name"], certificate["organizations"])
     kind, _, token = headers.get(b"authorization", b"").decode("latin-1").partition(" ")
-    bearer = token.strip() if kind.lower() == "bearer" else None
+    bearer = token.strip() if kind.lower() == "bearer" else offered_token(scope)
     return Credentials(user, bearer if user is None else None, impersonated(scope["headers"]))
 
 

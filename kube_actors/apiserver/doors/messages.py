@@ -4,16 +4,29 @@ An event is a message: text, or for protobuf bytes without their length. A log b
 message. Source: apiserver's ``handlers/watch.go``, and ``wsstream``.
 """
 
-from base64 import b64encode
+from base64 import b64encode, urlsafe_b64decode
 from collections.abc import Awaitable, Callable, Iterator
 from typing import Any
 
+from kube_actors.apiserver.http import ONE_WAY
 from kube_actors.apiserver.request import JSON, AnyAnswer, StreamAnswer, WatchAnswer
 
 Message = dict[str, Any]
 Send = Callable[[Message], Awaitable[None]]
 
 _BASE64 = "base64.binary.k8s.io"
+_BEARER = "base64url.bearer.authorization.k8s.io."
+
+
+def offered_token(scope: dict[str, Any]) -> str | None:
+    """Return the token among the subprotocols: a browser can set no header. "" is a broken one."""
+    for each in scope.get("subprotocols", ()):
+        if each.startswith(_BEARER):
+            try:
+                return urlsafe_b64decode(each.removeprefix(_BEARER) + "==").decode()
+            except ValueError:
+                return ""
+    return None
 
 
 def as_messages(scope: dict[str, Any], answer: AnyAnswer, send: Send) -> Send:
@@ -27,10 +40,10 @@ def as_messages(scope: dict[str, Any], answer: AnyAnswer, send: Send) -> Send:
         if isinstance(answer, StreamAnswer):
             yield {"text": b64encode(body).decode()} if protocol == _BASE64 else {"bytes": body}
         elif answer.content_type == JSON:
-            yield from ({"text": line.decode(errors="replace")} for line in body.splitlines(True))
+            # Of an event that a fault has cut nothing comes: a message is whole or not there.
+            yield from ({"text": f"{line.decode()}\n"} for line in body.split(b"\n")[:-1])
         else:
-            while body:
-                end = 4 + int.from_bytes(body[:4])
+            while (end := 4 + int.from_bytes(body[:4])) <= len(body):
                 yield {"bytes": body[4:end]}
                 body = body[end:]
 
@@ -38,7 +51,7 @@ def as_messages(scope: dict[str, Any], answer: AnyAnswer, send: Send) -> Send:
         nonlocal accepted
         if begins := message.get("status") == 200:
             accepted = True
-            await send({"type": "websocket.accept", "subprotocol": protocol})
+            await send({"type": "websocket.accept", "subprotocol": protocol, ONE_WAY: True})
         if not accepted:
             await send(message)
             return

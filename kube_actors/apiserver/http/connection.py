@@ -154,7 +154,7 @@ class _Connection:
         exchange: Exchange | WebSocket | Upgrade
         try:
             if request.upgrade == "websocket" and request.method == "GET":
-                exchange = WebSocket(self, request, self._limits.message_bytes_max)
+                exchange = WebSocket(self, request, self._limits)
                 await self._app(self._websocket_scope(request), exchange.receive, exchange.send)
                 return await self._part(exchange)
             if request.upgrade:
@@ -290,19 +290,17 @@ class _Connection:
     async def write(self, data: bytes) -> None:
         size = self._limits.piece_bytes
         try:
-            if len(data) <= 2 * size:
-                # A deadline costs as much as the sending.
-                if type(self._stream) is BareStream and not (
-                    data := self._stream.send_nowait(data)
-                ):
-                    return
-                self._deadline(self._limits.send_timeout_s)
-                await self._stream.send(data)
-            else:
-                # A transport copies what the peer does not take at once.
-                for start in range(0, len(data), size):
+            # What the peer does not take at once is copied.
+            size = size if len(data) > 2 * size else 2 * size
+            for start in range(0, len(data), size):
+                piece = data[start : start + size]
+                if not isinstance(self._stream, BareStream):
                     self._deadline(self._limits.send_timeout_s)
-                    await self._stream.send(data[start : start + size])
+                    await self._stream.send(piece)
+                elif not self._stream.send_nowait(piece):
+                    # Only now: a deadline costs as much as the sending.
+                    self._deadline(self._limits.send_timeout_s)
+                    await self._stream.flush()
         except PEER_FAULTS as error:
             self.gone = True
             raise ClientGone(str(error)) from error

@@ -9,6 +9,7 @@ import logging
 import ssl
 from collections.abc import Awaitable, Callable
 from functools import partial
+from importlib import import_module
 from importlib.util import find_spec
 from typing import Any
 
@@ -16,6 +17,7 @@ import anyio
 from anyio.abc import AnyByteStream, SocketAttribute
 from anyio.streams.tls import TLSAttribute
 
+from kube_actors.actor.loop import run_aside
 from kube_actors.actor.tcp import listening as tcp_listening
 from kube_actors.apiserver.http.connection import PEER_FAULTS, AsgiApp, Endpoint, serve_connection
 from kube_actors.apiserver.http.limits import Limits
@@ -91,9 +93,10 @@ async def serve(
     if tls is not None:
         tls.set_alpn_protocols(["h2", "http/1.1"] if find_spec("h2") else ["http/1.1"])
     chosen, draining = limits or Limits(), drain or Drain()
+    streams = anyio.Semaphore(chosen.connections_max)
 
     async def handle(stream: AnyByteStream) -> None:
-        await _handle(app, stream, tls, chosen, draining)
+        await _handle(app, stream, tls, chosen, draining, streams)
 
     async with anyio.create_task_group() as connections, anyio.create_task_group() as accepting:
         accepting.start_soon(tcp_listening.serve, listener, handle, connections, _trouble)
@@ -118,6 +121,7 @@ async def _handle(
     tls: ssl.SSLContext | None,
     limits: Limits,
     drain: Drain,
+    streams: anyio.Semaphore,
 ) -> None:
     ticket = drain.enter()
     try:
@@ -130,7 +134,8 @@ async def _handle(
             )
         if stream is None:
             return
-        await _negotiated(stream)(
+        serving = await _negotiated(stream, streams)
+        await serving(
             app,
             stream,
             endpoint=describe(stream, secure=tls is not None),
@@ -147,13 +152,16 @@ async def _handle(
         await anyio.aclose_forcefully(raw)
 
 
-def _negotiated(stream: AnyByteStream) -> Callable[..., Awaitable[None]]:
+async def _negotiated(
+    stream: AnyByteStream, streams: anyio.Semaphore
+) -> Callable[..., Awaitable[None]]:
     if stream.extra(TLSAttribute.alpn_protocol, None) != "h2":
         return serve_connection
-    # An extra, and only offered where it is installed.
+    # An extra, offered only where it is installed, and too long to import for the loop.
+    await run_aside(partial(import_module, f"{__package__}.multiplexed"))
     from kube_actors.apiserver.http import multiplexed
 
-    return multiplexed.serve_connection
+    return partial(multiplexed.serve_connection, room=streams)
 
 
 def describe(stream: AnyByteStream, *, secure: bool) -> Endpoint:

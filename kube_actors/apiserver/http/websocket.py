@@ -25,11 +25,14 @@ from wsproto.events import Message as Part
 from wsproto.utilities import ProtocolError
 
 from kube_actors.apiserver.http.exchange import ClientGone, Exchange, Line, Message
+from kube_actors.apiserver.http.limits import Limits
 from kube_actors.apiserver.http.parsing import BadRequest, Incoming
 
 Receive = Callable[[], Awaitable[Message]]
 Send = Callable[[Message], Awaitable[None]]
 
+ONE_WAY = "kube_actors.one_way"
+"""In ``websocket.accept``: it is an answer, and has the limits of one that is streamed."""
 _DENIAL = "websocket.http.response."
 _FRAMES_AT_ONCE = 256
 _NORMAL, _BROKEN, _ABNORMAL, _TOO_BIG = 1000, 1002, 1006, 1009
@@ -48,7 +51,7 @@ class Wire(Line, Protocol):
 class WebSocket:
     """``finished`` says that it is over, or was denied; the connection ends with it."""
 
-    def __init__(self, wire: Wire, request: Incoming, message_bytes_max: int) -> None:
+    def __init__(self, wire: Wire, request: Incoming, limits: Limits) -> None:
         self._wire = wire
         self._denial = Exchange(wire, request)
         self._protocol = WSConnection(ConnectionType.SERVER)
@@ -57,7 +60,7 @@ class WebSocket:
         except (ProtocolError, h11.ProtocolError, UnicodeError) as error:
             raise BadRequest(400, f"malformed WebSocket handshake: {error}") from None
         self._early = request.following
-        self._limit = message_bytes_max
+        self._limits, self._limit, self._put = limits, limits.message_bytes_max, wire.put
         self._writing = anyio.Lock()
         self._messages: deque[Message] = deque([{"type": "websocket.connect"}])
         self._parts: list[Any] = []
@@ -86,6 +89,8 @@ class WebSocket:
         elif kind == "websocket.accept":
             accept = AcceptConnection(message.get("subprotocol"), [], message.get("headers") or [])
             self.accepted = self._wire.started = True
+            if message.get(ONE_WAY):
+                self._limit, self._put = self._limits.behind_bytes_max, self._wire.write
             await self._say(accept)
             early, self._early = self._early, b""
             if early:
@@ -120,7 +125,12 @@ class WebSocket:
         if self._gone or (self.accepted and self._protocol.state is ConnectionState.CLOSED):
             raise ClientGone("the WebSocket is closed")
         async with self._writing:
-            await self._wire.put(self._protocol.send(event))
+            try:
+                data = self._protocol.send(event)
+            except ProtocolError:
+                # It was closed while this waited; the error quotes the message, a Secret maybe.
+                raise ClientGone("the WebSocket is closed") from None
+            await self._put(data)
 
     async def _read(self) -> None:
         data = await self._wire.take()
@@ -139,7 +149,7 @@ class WebSocket:
         for count, event in enumerate(self._protocol.events(), 1):
             if count % _FRAMES_AT_ONCE == 0:
                 await anyio.lowlevel.checkpoint()
-            if isinstance(event, Ping):
+            if isinstance(event, Ping) and self._protocol.state is ConnectionState.OPEN:
                 await self._say(event.response())
             elif isinstance(event, CloseConnection):
                 self._messages.append(_disconnect(int(event.code)))
@@ -153,7 +163,8 @@ class WebSocket:
                 await self._gather(event)
 
     async def _gather(self, part: "Part[Any]") -> None:
-        self._parts.append(part.data)
+        if part.data:
+            self._parts.append(part.data)
         self._size += len(part.data)
         if self._size > self._limit:
             self._messages.append(_disconnect(_TOO_BIG))

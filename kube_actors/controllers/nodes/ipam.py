@@ -6,12 +6,13 @@ begins at a hash of the node's name, so it costs the same however many blocks ar
 
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
+from functools import partial
 from ipaddress import IPv4Network
 from zlib import crc32
 
 from attrs import frozen
 
-from kube_actors.api import Object
+from kube_actors.api import Object, stacked
 from kube_actors.controllers.loop import (
     Controller,
     Effect,
@@ -48,6 +49,7 @@ class Allocation:
 
     waiting: Sequence[NodeBlocks]
     holders: Callable[[str], int]
+    dual_stack: bool
 
 
 def _bits(block: IPv4Network) -> str:
@@ -73,7 +75,7 @@ def reconcile(state: Allocation, _round: Round) -> tuple[Effect, ...]:
             about = Reference("v1", "Node", "", node.name, node.uid)
             told = Emit(about, "CIDRNotAvailable", f"no free /{PREFIX} is found in {RANGE}")
             return (Together(tuple(patches.values())), told, RequeueAfter(60))
-        spec = {"podCIDR": str(block), "podCIDRs": [str(block)]}
+        spec = {"podCIDR": str(block), "podCIDRs": stacked(str(block), state.dual_stack)}
         body = {"metadata": {"uid": node.uid}, "spec": spec}
         patches[block] = Patch("Node", "", node.name, body, gone_ok=True)
     return (Together(tuple(patches.values())),)
@@ -90,10 +92,14 @@ def _free(state: Allocation, node: NodeBlocks) -> Iterable[IPv4Network]:
             yield block
 
 
-def gather(view: View, _key: Key) -> Allocation | None:
+def gather(dual_stack: bool, view: View, _key: Key) -> Allocation | None:
     """Collect who waits."""
     waiting = view.indexed("nodes", "held", _NONE)
-    return Allocation(waiting, lambda bits: view.count("nodes", "held", bits)) if waiting else None
+    return (
+        Allocation(waiting, lambda bits: view.count("nodes", "held", bits), dual_stack)
+        if waiting
+        else None
+    )
 
 
 def _keys(view: View, old: NodeBlocks | None, new: NodeBlocks | None) -> tuple[Key, ...]:
@@ -101,11 +107,13 @@ def _keys(view: View, old: NodeBlocks | None, new: NodeBlocks | None) -> tuple[K
     return ("blocks",) if old != new and view.count("nodes", "held", _NONE) else ()
 
 
-NODE_IPAM: Controller[Allocation] = Controller(
-    name="node-ipam",
-    account="node-controller",
-    watches=(Watch("nodes", node_blocks, _keys, {"held": lambda node: node.held}),),
-    gather=gather,
-    reconcile=reconcile,
-    workers=1,
-)
+def node_ipam(dual_stack: bool) -> Controller[Allocation]:
+    """Make the controller; with ``dual_stack`` a block comes with its twin."""
+    return Controller(
+        name="node-ipam",
+        account="node-controller",
+        watches=(Watch("nodes", node_blocks, _keys, {"held": lambda node: node.held}),),
+        gather=partial(gather, dual_stack),
+        reconcile=reconcile,
+        workers=1,
+    )

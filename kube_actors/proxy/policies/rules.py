@@ -91,9 +91,10 @@ class Policies:
         whom = [] if rule.get(field) else [""]
         for said in rule.get(field) or ():
             if block := said.get("ipBlock"):
+                # Python takes any text for a zone, and one may have been stored.
                 with suppress(ValueError):
                     cidr, *but = (
-                        _BLOCKS[self.family](e, strict=False)
+                        _BLOCKS[self.family](e.replace("%", "!"), strict=False)
                         for e in (block["cidr"], *block.get("except", ()))
                     )
                     whom.append(f"{other} {cidr}" + "".join(f" {other} != {e}" for e in but))

@@ -85,11 +85,16 @@ class Peer:
 
 
 @asynccontextmanager
-async def connected(**limits: Any) -> AsyncIterator[Peer]:
+async def connected(room: int = 1000, **limits: Any) -> AsyncIterator[Peer]:
     up, down = (anyio.create_memory_object_stream[bytes](4) for _ in range(2))
     async with StapledObjectStream(up[0], down[1]) as ours, anyio.create_task_group() as tasks:
         peer = Peer(ours)
-        serve = partial(serve_connection, endpoint=Endpoint(), limits=Limits(**limits))
+        serve = partial(
+            serve_connection,
+            endpoint=Endpoint(),
+            limits=Limits(**limits),
+            room=anyio.Semaphore(room),
+        )
         theirs = StapledObjectStream(down[0], up[1])
         tasks.start_soon(partial(serve, peer.app, theirs, opened=peer.closers.append))
         yield peer
@@ -132,8 +137,9 @@ async def test_trailers_are_no_headers() -> None:
         assert peer.app.headers == [(b"host", b"a")]
 
 
-async def test_requests_count_though_they_are_reset() -> None:
-    async with connected(streams_max=3) as peer:
+@pytest.mark.parametrize("limit", ["streams_max", "room"])
+async def test_requests_count_though_they_are_reset(limit: str) -> None:
+    async with connected(**{limit: 3}) as peer:
         for _ in range(50):
             peer.h2.reset_stream(peer.ask("/slow"))
         last = peer.ask("/")
@@ -177,15 +183,23 @@ async def test_who_pings_and_does_not_read_is_not_read() -> None:
         b"\xff\xff\xff" + bytes(6),
         bytes(9),
         b"\0\0\0\1\0\0\0\0\1" + (b"\0\x40\0\x09\0\0\0\0\1" + bytes(16384)) * 5,
+        b"".join(b"\0\0\6\4" + bytes(5) + n.to_bytes(2) + bytes(4) for n in range(99, 199)),
+        b"".join(b"\0\0\6\4" + bytes(5) + b"\0\1" + n.to_bytes(4) for n in range(100)),
     ],
-    ids=["a huge frame", "data of no stream", "a head without end"],
+    ids=[
+        "a huge frame",
+        "data of no stream",
+        "a head without end",
+        "unknown settings",
+        "sizes of the table",
+    ],
 )
 async def test_rubbish_ends_the_connection(rubbish: bytes) -> None:
     async with connected() as peer:
         await peer.stream.send(peer.h2.data_to_send() + rubbish)
-        await anyio.sleep(1)
-        with pytest.raises(anyio.BrokenResourceError):
-            await peer.stream.send(b"x")
+        with anyio.fail_after(1):
+            heard = b"".join([each async for each in peer.stream])
+        assert heard[-1] == ErrorCodes.PROTOCOL_ERROR
 
 
 async def test_a_server_that_drains_answers_what_it_has() -> None:

@@ -4,6 +4,7 @@ from typing import Any
 
 import anyio
 import pytest
+import yaml
 
 from kube_actors import Cluster, NodeSpec
 from kube_actors.api import StatusError
@@ -62,6 +63,10 @@ async def test_slices_follow_the_zone_of_a_node_and_the_families_of_a_service() 
         assert await cluster.resolve("S.default.svc.cluster.local.", "AAAA") == (second,)
         assert await cluster.resolve("t.default.svc.cluster.local") == ()
         await client.get("ipaddresses", second)
+        replaced = await client.update(yaml.safe_load(SERVICE))
+        assert replaced["spec"]["clusterIPs"] == [first, second]
+        with pytest.raises(StatusError, match="must be a valid IP"):
+            await change(externalIPs=["fd00::1%x"])
         with pytest.raises(StatusError, match="may not change"):
             await change(clusterIPs=[first, "fd00:6b61::a00:7"])
         assert await change(ipFamilyPolicy="SingleStack") == [first]

@@ -74,7 +74,9 @@ def _entry_fault(sort: str, body: str) -> str:
     try:
         # Some public roots have the serial number 0.
         with warnings.catch_warnings(action="ignore"):
-            extensions = x509.load_der_x509_certificate(base64.b64decode(body)).extensions
+            extensions = x509.load_der_x509_certificate(
+                base64.b64decode("".join(body.split()), validate=True)
+            ).extensions
     except (
         ValueError,
         x509.InvalidVersion,

@@ -26,6 +26,8 @@ from kube_actors.grpc import Signal, link
 
 _WINDOW_BYTES = 65535
 _FRAMES_AT_ONCE = 16
+_BLOCK_BYTES_MAX = 16 * 1024
+"""Of a head as it is compressed: a byte may take more than a microsecond."""
 # ``h2`` lets spaces through, which would mean something else to a server behind the proxy.
 _METHOD, _TARGET = re.compile("[A-Z-]+"), re.compile(rb"/[^\x00-\x20\x7f]*")
 _log = logging.getLogger(__name__)
@@ -33,12 +35,18 @@ _log = logging.getLogger(__name__)
 
 class _Connection:
     def __init__(
-        self, app: AsgiApp, stream: AnyByteStream, endpoint: Endpoint, limits: Limits
+        self,
+        app: AsgiApp,
+        stream: AnyByteStream,
+        endpoint: Endpoint,
+        limits: Limits,
+        room: anyio.Semaphore,
     ) -> None:
         self.link = link.Link(client=False, streams_max=limits.streams_max, window=_WINDOW_BYTES)
         self.limits = limits
         self.output = Signal()
         self._app = app
+        self._room = room
         self._stream = stream
         self._endpoint = endpoint
         self._streams: dict[int, Stream] = {}
@@ -47,13 +55,17 @@ class _Connection:
         self._life = anyio.CancelScope(deadline=loop_time() + limits.head_timeout_s)
 
     async def run(self) -> None:
+        reason = ErrorCodes.NO_ERROR
         # Requests outlive the connection as those of HTTP/1.1 do: a write is not left half done.
         async with anyio.create_task_group() as requests:
             with self._life:
                 async with anyio.create_task_group() as writing:
                     writing.start_soon(self._write)
-                    with suppress(link.LinkBroken, *PEER_FAULTS):
-                        await self._read(requests)
+                    try:
+                        with suppress(*PEER_FAULTS):
+                            await self._read(requests)
+                    except link.LinkBroken:
+                        reason = ErrorCodes.PROTOCOL_ERROR
                     self._life.cancel()
             self._ended = True
             self._written.notify()
@@ -61,7 +73,7 @@ class _Connection:
                 stream.gone = True
                 stream.changed.notify()
             if not self._writing:
-                self.link.close()
+                self.link.close(reason)
                 with anyio.move_on_after(self.limits.lingering_timeout_s), suppress(*PEER_FAULTS):
                     await self._stream.send(self.link.data_to_send())
 
@@ -75,13 +87,11 @@ class _Connection:
         self._life.deadline = math.inf if self._streams else loop_time() + idle_s
 
     async def _read(self, requests: TaskGroup) -> None:
-        frames = Frames(self.limits.head_bytes_max)
+        frames = Frames(min(self.limits.head_bytes_max, _BLOCK_BYTES_MAX))
         while True:
             data = await self._stream.receive()
             for count, (frame, costly) in enumerate(frames.cut(data), 1):
                 for happening in self.link.receive(frame):
-                    if isinstance(happening, link.Leaving):
-                        return
                     self._happened(happening, requests)
                 if costly or count % _FRAMES_AT_ONCE == 0:
                     await anyio.lowlevel.checkpoint()
@@ -115,17 +125,23 @@ class _Connection:
             if not self.link.waiting(stream):
                 return
 
+    def _is_full(self) -> bool:
+        return (
+            self._closing or not self._room.value or len(self._streams) >= self.limits.streams_max
+        )
+
     def _happened(self, happening: link.Happening, requests: TaskGroup) -> None:
         stream = self._streams.get(getattr(happening, "stream", 0))
         match happening:
-            case link.Began() if self._closing or len(self._streams) >= self.limits.streams_max:
+            case link.Began() if self._is_full():
                 self.link.reset(happening.stream, ErrorCodes.REFUSED_STREAM)
             case link.Began():
+                self._room.acquire_nowait()
                 stream = Stream(self, happening.stream, request_of(happening.headers))
                 self._streams[stream.number] = stream
                 self._mind_idleness()
                 requests.start_soon(self._serve, stream)
-            case link.Arrived() if stream is not None and happening.data:
+            case link.Arrived() if stream is not None and happening.data and not stream.started:
                 stream.request.chunks.append(happening.data)
                 stream.unread += happening.weight
             case link.Arrived():
@@ -161,6 +177,7 @@ class _Connection:
             self.link.reset(stream.number, ErrorCodes.INTERNAL_ERROR)
         stream.take()
         del self._streams[stream.number]
+        self._room.release()
         self._mind_idleness()
 
     def _check(self, request: Incoming) -> None:
@@ -176,14 +193,16 @@ async def serve_connection(
     *,
     endpoint: Endpoint,
     limits: Limits,
+    room: anyio.Semaphore,
     opened: Callable[[Callable[[], None]], None],
 ) -> None:
     """Serve ``app`` on ``stream`` until either side ends it, then close the stream.
 
-    ``opened`` is given a function that ends the connection after the requests at hand.
+    ``opened`` is given a function that ends the connection after the requests at hand. ``room`` is
+    for the streams of all connections: each costs what a connection of HTTP/1.1 does.
     """
     try:
-        connection = _Connection(app, stream, endpoint, limits)
+        connection = _Connection(app, stream, endpoint, limits, room)
         opened(connection.close)
         await connection.run()
     finally:

@@ -5,7 +5,8 @@ from collections.abc import Iterator
 from kube_actors.grpc import link
 
 _PREFACE_BYTES, _HEAD_BYTES, _FRAME_BYTES_MAX = 24, 9, 16 * 1024
-_HEADERS, _PUSH_PROMISE, _CONTINUATION = 1, 5, 9
+_HEADERS, _SETTINGS, _PUSH_PROMISE, _GOAWAY, _CONTINUATION = 1, 4, 5, 7, 9
+_SETTINGS_BYTES_MAX = 6 * 32
 
 
 class Frames:
@@ -25,7 +26,7 @@ class Frames:
             yield data[:at], False
         while self._begun and len(data) - at >= _HEAD_BYTES:
             size, kind = int.from_bytes(data[at : at + 3]), data[at + 3]
-            if size > _FRAME_BYTES_MAX:
+            if size > (_SETTINGS_BYTES_MAX if kind == _SETTINGS else _FRAME_BYTES_MAX):
                 raise link.LinkBroken(f"a frame of {size} bytes")
             end = at + _HEAD_BYTES + size
             if end > len(data):
@@ -34,6 +35,7 @@ class Frames:
             fields = kind in (_HEADERS, _PUSH_PROMISE, _CONTINUATION)
             if fields and self._block_bytes > self._head_bytes_max:
                 raise link.LinkBroken("request header fields too large")
-            yield data[at:end], fields
+            # After a GOAWAY ``h2`` would send no answer that is still owed; its sender hangs up.
+            yield b"" if kind == _GOAWAY else data[at:end], fields
             at = end
         self._rest = data[at:]

@@ -122,6 +122,7 @@ class Stream:
             raise ClientGone("the stream has ended")
         if not self.started:
             self.started = True
+            self.take()
             shared.link.headers(self.number, self._head)
             self._head = []
         if piece or last:

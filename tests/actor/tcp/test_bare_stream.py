@@ -1,0 +1,59 @@
+"""A server's TLS lets others run, whatever records a client sends."""
+
+import ctypes
+import ctypes.util
+import socket
+import time
+from random import Random
+
+import anyio
+import pytest
+
+from kube_actors.actor.tcp.bare_stream import SecureStream
+from kube_actors.apiserver.who import create_authority, issue_server, server_context
+
+
+def flood(library: str, sock: socket.socket) -> bytes:
+    """Shake hands; return many KeyUpdates, a word and the end. Python's ssl can send none."""
+
+    def call(name: str, *arguments: object) -> ctypes.c_void_p:
+        function = getattr(openssl, name)
+        function.restype = ctypes.c_void_p
+        return ctypes.c_void_p(function(*arguments))
+
+    openssl, buffer = ctypes.CDLL(library), ctypes.create_string_buffer(1 << 20)
+    tls = call("SSL_new", call("SSL_CTX_new", call("TLS_client_method")))
+    call("SSL_set_fd", tls, sock.fileno())
+    call("SSL_connect", tls)
+    call("SSL_set0_wbio", tls, kept := call("BIO_new", call("BIO_s_mem")))
+    for _ in range(4000):
+        call("SSL_key_update", tls, 0)
+        call("SSL_do_handshake", tls)
+    call("SSL_write", tls, b"word", 4)
+    call("SSL_shutdown", tls)
+    size = openssl.BIO_read(kept, buffer, len(buffer))
+    return buffer.raw[:size]
+
+
+@pytest.mark.anyio
+@pytest.mark.real_time
+async def test_records_without_data_are_taken_in_many_turns() -> None:
+    async def count() -> None:
+        while True:
+            turns.append(await anyio.lowlevel.checkpoint())
+
+    library = ctypes.util.find_library("ssl") or pytest.skip("there is no libssl")
+    made = {"now_s": time.time(), "entropy": Random(1).randbytes}
+    pair = issue_server(create_authority("a", **made), "a", ["a"], **made)
+    (ours, theirs), turns = socket.socketpair(), []
+    with theirs, anyio.fail_after(60):
+        async with SecureStream(ours, server_context(pair, None)) as stream:
+            async with anyio.create_task_group() as tasks:
+                tasks.start_soon(stream.handshake)
+                records = await anyio.to_thread.run_sync(flood, library, theirs)
+            theirs.sendall(records)
+            async with anyio.create_task_group() as tasks:
+                tasks.start_soon(count)
+                assert [each async for each in stream] == [b"word"]
+                tasks.cancel_scope.cancel()
+    assert len(turns) >= len(records) // 16384 >= 6
