@@ -84,7 +84,8 @@ def check_served(target: Target, method: str) -> Kind:
         sub = kind.subresource(target.subresource.split("/")[0])
         if sub is None:
             raise errors.no_such_path()
-        if target.verb not in sub.verbs:
+        # A proxy passes OPTIONS on, though discovery has no verb for it.
+        if target.verb not in sub.verbs and (sub.name, method) != ("proxy", "OPTIONS"):
             raise errors.method_not_allowed()
         return kind
     if target.verb not in kind.verbs or (target.name and target.verb == "create"):

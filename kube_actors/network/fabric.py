@@ -19,7 +19,13 @@ import anyio
 from kube_actors.api import stacked
 from kube_actors.network.routes import ROUTES
 
-_TOOLS = {"nsenter": "util-linux", "ip": "iproute2", "nft": "nftables", "conntrack": "conntrack"}
+_TOOLS = {
+    "nsenter": "util-linux",
+    "ip": "iproute2",
+    "nft": "nftables",
+    "conntrack": "conntrack",
+    "tee": "coreutils",
+}
 _ANSWER_S_MAX = 120.0
 _BATCH_CHARACTERS = 10_000
 """Only root may send the kernel more than 208 kB at once, and a rule grows tenfold on its way."""

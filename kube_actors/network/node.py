@@ -18,6 +18,11 @@ _OWN_SOURCES = (
     "type filter hook prerouting priority -300",
     'iifname "pod*" ip6 saddr != fe80::/10 fib saddr . iif oif missing drop',
 )
+# Once the node routes its loopback addresses, others could reach them too (CVE-2020-8558).
+_LOOPBACK = {
+    "guard": ("type filter hook prerouting priority -300", "iif != lo ip daddr 127.0.0.0/8 drop"),
+    "back": ("type nat hook postrouting priority 99", "oif != lo ip saddr 127.0.0.0/8 masquerade"),
+}
 
 
 class HostPort(NamedTuple):
@@ -27,6 +32,11 @@ class HostPort(NamedTuple):
     port: int
     target: int
     address: str = ""
+
+    @property
+    def loopback(self) -> str:
+        """Its address, if only the node itself can reach that."""
+        return self.address if self.address.startswith("127.") else ""
 
 
 class _Pod(NamedTuple):
@@ -82,6 +92,11 @@ class NodeNetwork:
                 for each in self._both(address):
                     await self.forget_flows(f"{end} {each}")
             self._used.add(address)
+            if any(each.loopback for each in ports):
+                await self.nft(table("ip loopback", _LOOPBACK))
+                await self.fabric.run(
+                    self.number, "tee /proc/sys/net/ipv4/conf/all/route_localnet", ["1"]
+                )
             if ports:
                 await self._open_ports()
         except OSError:
@@ -134,11 +149,13 @@ class NodeNetwork:
         for place, own in enumerate(self._both(self.address)):
             async with self._changing:
                 rules = [
-                    f"{family_of(own)} daddr {own} {each.protocol.lower()} dport {each.port} "
+                    f"{family_of(own)} daddr {each.loopback or own} "
+                    f"{each.protocol.lower()} dport {each.port} "
                     f"dnat to {with_port(self._both(pod.address)[place], each.target)}"
                     for pod in self._pods.values()
                     for each in pod.ports
                     if each.address in ("", ("0.0.0.0", "::")[place], own)
+                    or (each.loopback and not place)
                 ]
                 hooks = ("prerouting", "output")
                 chains = {hook: (f"type nat hook {hook} priority -101", *rules) for hook in hooks}

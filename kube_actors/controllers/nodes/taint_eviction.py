@@ -1,11 +1,12 @@
 """Deletes pods from nodes with NoExecute taints, each after as long as it tolerates them.
 
 A pod that does not tolerate a taint goes at once; one that tolerates it for a time goes when that
-time has passed since the taint was added. A taint that goes away in time saves the pod: the next
-look at it finds nothing to do.
+time has passed since the taint was added, or first seen if it does not say (``kubectl taint``). A
+taint that goes away in time saves the pod: the next look at it finds nothing to do.
 """
 
 import sys
+from collections.abc import Iterable
 
 from attrs import frozen
 
@@ -17,6 +18,7 @@ from kube_actors.controllers.loop import (
     Emit,
     Record,
     Reference,
+    Remember,
     RequeueAfter,
     Round,
     View,
@@ -89,7 +91,9 @@ def tainted_node(obj: Object) -> TaintedNode:
     return TaintedNode(*identity(obj), taints=taints)
 
 
-def eviction_due_s(state: Exposure, now_s: float) -> float | None:
+def eviction_due_s(
+    state: Exposure, now_s: float, seen: Iterable[tuple[Taint, float]] = ()
+) -> float | None:
     """Tell when the pod has to go: None never, a time in the past at once."""
     due: list[float] = []
     for taint in state.taints:
@@ -98,7 +102,7 @@ def eviction_due_s(state: Exposure, now_s: float) -> float | None:
             return now_s
         limits = [one.for_s for one in fitting if one.for_s is not None]
         if limits:
-            since_s = now_s if taint.since_s is None else taint.since_s
+            since_s = dict(seen).get(taint.taint, now_s) if taint.since_s is None else taint.since_s
             due.append(since_s + max(0, min(limits)))
     return min(due, default=None)
 
@@ -106,11 +110,15 @@ def eviction_due_s(state: Exposure, now_s: float) -> float | None:
 def reconcile(state: Exposure, round_: Round) -> tuple[Effect, ...]:
     """Delete the pod if its time has come, else wait for that time."""
     pod = state.pod
-    due_s = None if pod.deleting else eviction_due_s(state, round_.now_s)
+    before = dict(round_.memory or ())
+    undated = (each.taint for each in state.taints if each.since_s is None)
+    seen = tuple((taint, before.get(taint, round_.now_s)) for taint in undated)
+    kept = (Remember(seen),) if seen or before else ()
+    due_s = None if pod.deleting else eviction_due_s(state, round_.now_s, seen)
     if due_s is None:
-        return ()
+        return kept
     if due_s > round_.now_s:
-        return (RequeueAfter(due_s - round_.now_s),)
+        return (*kept, RequeueAfter(due_s - round_.now_s))
     condition = {
         "type": "DisruptionTarget",
         "status": "True",

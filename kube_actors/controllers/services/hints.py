@@ -30,11 +30,7 @@ def node_zone(obj: Object) -> NodeZone:
         is_true(status.get("conditions"), "Ready")
         and "node-role.kubernetes.io/control-plane" not in labels
     )
-    cpu = (
-        parse_quantity((status.get("allocatable") or {}).get("cpu", 0)).milli()
-        if counts
-        else 0
-    )
+    cpu = parse_quantity((status.get("allocatable") or {}).get("cpu", 0)).milli() if counts else 0
     return NodeZone(*identity(obj), labels.get("topology.kubernetes.io/zone", ""), cpu)
 
 

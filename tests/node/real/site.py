@@ -7,10 +7,12 @@ from functools import partial
 from typing import Any
 
 import anyio
+import httpx
 import pytest
 import yaml
 
-from kube_actors.api import Object
+from kube_actors.api import Object, StatusError
+from kube_actors.apiserver.who.pki import client_context
 from kube_actors.testing import BlockingCluster
 from tests.polling import until
 
@@ -50,6 +52,38 @@ class Site:
         return self.cluster.run(
             self.client.patch, kind, name, parsed(fields), self.namespace, **options
         )
+
+    def get(self, kind: str, name: str, subresource: str = "") -> Object:
+        return self.cluster.run(
+            self.client.get, kind, name, self.namespace, subresource=subresource
+        )
+
+    def replace(
+        self, kind: str, name: str, change: Callable[[Object], object], subresource: str = ""
+    ) -> Object:
+        """Read, change and put back; anew only if a controller has written in between."""
+        written = []
+
+        def put() -> int:
+            change(obj := self.get(kind, name, subresource))
+            try:
+                written.append(self.cluster.run(self.client.update, obj, subresource=subresource))
+            except StatusError as error:
+                if error.code != 409:
+                    raise
+            return len(written)
+
+        self.comes(put, 1)
+        return written[0]
+
+    def names(self, kind: str, selector: str = "") -> list[str]:
+        found = self.cluster.list(kind, self.namespace, label_selector=selector)
+        return [each["metadata"]["name"] for each in found]
+
+    def https(self) -> httpx.Client:
+        keys, url = self.cluster.cluster.keys, self.cluster.cluster.url
+        context = client_context(keys.authority.certificate_pem, keys.admin)
+        return httpx.Client(base_url=url, verify=context, timeout=PATIENCE_S, trust_env=False)
 
     def wait(self, target: str, condition: Any) -> Any:
         return self.cluster.wait_for(

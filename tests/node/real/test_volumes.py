@@ -41,6 +41,14 @@ def test_keys_are_files_with_their_paths_and_modes(
     assert said == f"{site.namespace} " * 3 + "644 400 444 a c"
 
 
+def test_a_projection_belongs_to_the_pods_group(site: Site) -> None:
+    site.needs_root()
+    put(site, "secret", "m", "text")
+    spec = "securityContext: {runAsUser: 5, runAsGroup: 6, fsGroup: 7}, "
+    spec += f"volumes: [{volume('secret', 'name: m', True, 0o440)}]"
+    assert site.says("stat -Lc '%a %g' /v/k; cat /v/k", MOUNT, spec) == "440 7 text"
+
+
 @FORMS
 @KINDS
 def test_files_come_change_and_go_with_their_object(site: Site, kind: str, projected: bool) -> None:

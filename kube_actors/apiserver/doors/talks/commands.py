@@ -1,4 +1,4 @@
-"""Talking to a program, in the way of Kubernetes' remotecommand, versions 4 and 5.
+"""Talking to a program, in the way of Kubernetes' remotecommand, versions 1, 4 and 5.
 
 Source: client-go's ``tools/remotecommand``, and KEP 4006.
 """
@@ -19,14 +19,18 @@ _CHANNELS = ("stdin", "stdout", "stderr", "error", "resize")
 _SIZE_BYTES_MAX = 256
 
 
-async def by_channels(line: Line, tasks: TaskGroup, _: TalkAnswer, talk: Talk) -> None:
-    """Carry a conversation over a WebSocket, to its end."""
+async def by_channels(
+    line: Line, tasks: TaskGroup, _: TalkAnswer, talk: Talk, *, in_words: bool = False
+) -> None:
+    """Carry a conversation over a WebSocket; version 1 tells only of a failure, ``in_words``."""
     channels = Channels(line, len(_CHANNELS))
     lanes = dict(zip(_CHANNELS, channels.lanes, strict=True))
     tasks.start_soon(channels.listen)
     # Clients take the first message, whatever it is, for the sign that all is connected.
     await lanes["stdout"].say(b"")
-    await lanes["error"].say(orjson.dumps(await converse(talk, lanes)))
+    status = await converse(talk, lanes)
+    if said := status.get("message", "").encode() if in_words else orjson.dumps(status):
+        await lanes["error"].say(said)
 
 
 async def by_streams(line: Line, tasks: TaskGroup, answer: TalkAnswer, talk: Talk) -> None:

@@ -2,6 +2,7 @@
 
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
+from functools import partial
 
 import anyio
 from anyio.abc import TaskGroup
@@ -16,7 +17,11 @@ _SPDY = "SPDY/3.1"
 _VERSIONS = b"x-stream-protocol-version"
 _Spoken = dict[str, dict[str, Callable[[Line, TaskGroup, TalkAnswer, Talk], Awaitable[None]]]]
 _OF_COMMANDS: _Spoken = {
-    "websocket": {_V5: commands.by_channels, _V4: commands.by_channels},
+    "websocket": {
+        _V5: commands.by_channels,
+        _V4: commands.by_channels,
+        "channel.k8s.io": partial(commands.by_channels, in_words=True),
+    },
     "upgrade": {_V4: commands.by_streams},
 }
 _OF_PORTS: _Spoken = {
