@@ -85,13 +85,17 @@ class StoredImage:
         except ValueError:
             raise BadImage(f"the image has no user {self._user!r} in /etc/passwd") from None
 
+    def find(self, path: str) -> Path:
+        """Return where a path of the image lies; no link leads out of it. Raises BadImage."""
+        return within(self.root, path)
+
     def close(self) -> None:
         """Let it be collected."""
         self._held.close()
 
     def _table(self, name: str) -> list[list[str]]:
         with suppress(OSError):
-            path = within(self.root, f"etc/{name}")
+            path = self.find(f"etc/{name}")
             lines = (
                 read_start(path.parent, (path.name,), _PIECE).decode(errors="replace").splitlines()
             )

@@ -20,7 +20,7 @@ from kube_actors.node.lifecycle.actions import (
     grace_period_s,
 )
 from kube_actors.node.lifecycle.admission import Offer, Room, Share, offer_of, share_of, unsuited
-from kube_actors.node.lifecycle.assessment import Patience, image_of
+from kube_actors.node.lifecycle.assessment import Patience, images_of
 from kube_actors.node.lifecycle.observation import (
     Eviction,
     Observed,
@@ -56,7 +56,7 @@ __all__ = [
     "decide",
     "definition_of",
     "grace_period_s",
-    "image_of",
+    "images_of",
     "limits_of",
     "offer_of",
     "recover_runs",

@@ -17,7 +17,6 @@ from kube_actors.node.lifecycle.assessment import (
     Need,
     Patience,
     assess_all,
-    image_of,
 )
 from kube_actors.node.lifecycle.observation import Observed
 from kube_actors.node.lifecycle.restarts import Role, is_outdated
@@ -39,7 +38,7 @@ class RunSandbox:
 
 @frozen
 class Pull:
-    """Begin to pull the image of the container called ``name``."""
+    """Begin to pull an image for the container called ``name``."""
 
     name: str
     image: ImageSpec
@@ -156,8 +155,8 @@ def _advance(
     for found in (*_in_turn(containers, observed), *containers.of(Role.EPHEMERAL)):
         if found.need is Need.START:
             actions.append(Start(found.name, found.attempt, containers.round))
-        elif found.need is Need.PULL:
-            actions.append(Pull(found.name, image_of(found.container)))
+        elif found.need is Need.PULL and found.image:
+            actions.append(Pull(found.name, found.image))
         elif found.need is Need.WAIT:
             wake_at = min(wake_at, found.until)
         elif found.running and (stop := _condemned(pod, found, observed)) is not None:

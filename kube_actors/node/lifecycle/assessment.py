@@ -4,8 +4,8 @@ One ``Assessment`` per container is the ground on which both the actions and the
 that what a pod's status says (CrashLoopBackOff, ImagePullBackOff) is always what is being done.
 """
 
+from collections.abc import Iterator
 from enum import StrEnum
-from typing import Any
 
 from attrs import evolve, frozen
 
@@ -47,7 +47,7 @@ class Need(StrEnum):
 class Assessment:
     """``reason``, ``message``, ``until`` explain a WAIT; DONE is an end without a restart.
 
-    A run is ``outlived`` when the whole pod begins anew.
+    A run is ``outlived`` when the whole pod begins anew. ``image`` is what to PULL.
     """
 
     container: Container
@@ -60,6 +60,7 @@ class Assessment:
     reason: str = ""
     message: str = ""
     until: float = float("inf")
+    image: ImageSpec | None = None
 
     @property
     def name(self) -> str:
@@ -94,9 +95,14 @@ class Containers:
         return [found for found in self.every if found.role in wanted]
 
 
-def image_of(container: dict[str, Any]) -> ImageSpec:
-    """Return what the runtime must pull for the container."""
-    return ImageSpec(container.get("image", ""), bool(container.get("command")))
+def images_of(pod: Object, container: Container) -> Iterator[tuple[ImageSpec, str]]:
+    """Give the container's image and those that it mounts, each with its pull policy."""
+    own = ImageSpec(container.get("image", ""), bool(container.get("command")))
+    yield own, container.get("imagePullPolicy", "")
+    for volume in pod["spec"].get("volumes") or ():
+        name, source = volume["name"], volume.get("image")
+        if source and any(each["name"] == name for each in container.get("volumeMounts") or ()):
+            yield ImageSpec(source["reference"], volume=f"volume/{name}"), source["pullPolicy"]
 
 
 def assess_all(pod: Object, observed: Observed, patience: Patience, now: float) -> Containers:
@@ -121,7 +127,7 @@ def _assess(
     runs = observed.runs.get(name) or ()
     if not runs:
         return _to_start(
-            observed, patience, now, Assessment(container, role, Need.START, None, None, 0)
+            pod, observed, patience, now, Assessment(container, role, Need.START, None, None, 0)
         )
     run, previous = runs[-1], runs[-2] if len(runs) > 1 else None
     outlived = run.origin.round < current and role is not Role.EPHEMERAL
@@ -138,38 +144,50 @@ def _assess(
         who = f"{meta['name']}_{meta['namespace']}({meta['uid']})"
         text = f"back-off {_duration(backoff.delay_s)} restarting failed container={name} pod={who}"
         return _wait(found, "CrashLoopBackOff", text, due)
-    return _to_start(observed, patience, now, found)
+    return _to_start(pod, observed, patience, now, found)
 
 
-def _to_start(observed: Observed, patience: Patience, now: float, found: Assessment) -> Assessment:
+def _to_start(
+    pod: Object, observed: Observed, patience: Patience, now: float, found: Assessment
+) -> Assessment:
     """The container should run: what stands between it and its start?"""
-    name, container = found.name, found.container
-    problem = observed.problems.get(name)
+    problem = observed.problems.get(found.name)
     if problem is not None and problem.retry_at > now:
         return _wait(found, problem.reason, problem.message, problem.retry_at)
+    for spec, policy in images_of(pod, found.container):
+        if found.need is Need.START:
+            found = _to_have(spec, policy, observed, patience, now, found)
+    return found
+
+
+def _to_have(
+    spec: ImageSpec,
+    policy: str,
+    observed: Observed,
+    patience: Patience,
+    now: float,
+    found: Assessment,
+) -> Assessment:
+    name, text = spec.volume or found.name, spec.image
     image = observed.images.get(name)
-    text = container.get("image", "")
     if not names.is_image(text):
         message = f'Failed to apply default image tag "{text}": invalid reference format'
         return _wait(found, "InvalidImageName", message, float("inf"))
     if image is None or image.state is ImageState.ABSENT:
-        if container.get("imagePullPolicy") == "Never":
+        if policy == "Never":
             message = f'Container image "{text}" is not present with pull policy of Never'
             return _wait(found, "ErrImageNeverPull", message, float("inf"))
-        return evolve(found, need=Need.PULL)
+        return evolve(found, need=Need.PULL, image=spec)
     if image.state is ImageState.PRESENT:
-        # Pulls are counted from one start to the next.
-        unasked = (
-            container.get("imagePullPolicy") == "Always"
-            and f"image/{name}" not in observed.backoffs
-        )
-        return evolve(found, need=Need.PULL) if unasked else found
+        # Pulls are counted from one start to the next; a volume's for the pod's whole life.
+        unasked = policy == "Always" and f"image/{name}" not in observed.backoffs
+        return evolve(found, need=Need.PULL, image=spec) if unasked else found
     if image.state is ImageState.PULLING:
         return _wait(found, "", "", float("inf"))
     backoff = observed.backoffs.get(f"image/{name}")
     due = retry_at(backoff, patience.image, image.failed_at, now)
     if due <= now:
-        return evolve(found, need=Need.PULL)
+        return evolve(found, need=Need.PULL, image=spec)
     shown_until = image.failed_at + ERROR_SHOWN_S
     if now < shown_until < due:
         return _wait(found, image.reason, image.message, shown_until)

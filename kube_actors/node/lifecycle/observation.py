@@ -50,7 +50,8 @@ class Observed:
     """``runs`` are by container name, oldest first; ``stale`` names those older than the sandbox.
 
     ``stopping`` maps container ids told to stop to when they will be killed; ``hooking`` are ids
-    whose postStart hook still runs; ``images`` and ``problems`` are by container name;
+    whose postStart hook still runs; ``images`` and ``problems`` are by container name,
+    mounted images by ``ImageSpec.volume``;
     ``backoffs`` by ``restart/<name>`` and ``image/<name>``. ``sandbox_problem``: its address or
     volumes are missing. ``gone``: no longer in the API. ``unresized``: why it has other resources
     than its spec says. ``ending_since``: when the first container was stopped for good.

@@ -48,9 +48,18 @@ def security_of(pod: Object, container: Object) -> Security:
     )
 
 
-def limits_of(container: Object) -> Limits:
-    """Read what it may use at most."""
-    limits = in_units(read_amounts((container.get("resources") or {}).get("limits")))
+def limits_of(pod: Object, container: Object) -> Limits:
+    """Read what a container may use at most: never more than its whole pod."""
+    own, whole = _limits(container), _limits(pod["spec"])
+    if whole == Limits():
+        return own
+    pairs = ((own.cpu_m, whole.cpu_m), (own.memory_bytes, whole.memory_bytes))
+    cpu_m, memory_bytes = (min(pair) or max(pair) for pair in pairs)
+    return Limits(cpu_m, memory_bytes, whole)
+
+
+def _limits(holder: Object) -> Limits:
+    limits = in_units(read_amounts((holder.get("resources") or {}).get("limits")))
     return Limits(limits.get("cpu", 0), limits.get("memory", 0))
 
 
@@ -93,8 +102,8 @@ def unenforced(spec: Object, config: SandboxConfig, enforced: Container[str]) ->
         **{name: any(e.get(key) == value for e in places) for key, value, name in _SAID_BY_VALUE},
         **{f"{name.partition('.')[0]} sysctls": True for name, _ in config.sysctls},
         "hostPort": bool(config.ports),
-        "limits": any(limits_of(each) != Limits() for each in every),
-        "the pod's own limits": limits_of(spec) != Limits(),
+        "limits": any(_limits(each) != Limits() for each in every),
+        "the pod's own limits": _limits(spec) != Limits(),
     }
     return [name for name, is_asked in asked.items() if is_asked and name not in enforced]
 

@@ -89,7 +89,7 @@ class ContainerStarter:
         """Begin to pull; the outcome shows in the runtime's image status."""
         logins = logins_for(action.image.image, await self._pull_secrets(entry, pod))
         now = self._clock.now()
-        self._grow(entry, f"image/{action.name}", self._patience.image)
+        self._grow(entry, f"image/{action.image.volume or action.name}", self._patience.image)
         text = f'Pulling image "{action.image.image}"'
         self._events.record(entry, "Normal", "Pulling", text, action.name)
         await self._runtime.pull_image(entry.uid, action.image, now, logins)
@@ -162,7 +162,7 @@ class ContainerStarter:
                 dual_stack=self._config.dual_stack,
             )
             env = environment(pod, container, sources)
-            real = {"security": security_of(pod, container), "limits": limits_of(container)}
+            real = {"security": security_of(pod, container), "limits": limits_of(pod, container)}
             # A kubelet before this one may have mounted them.
             await self._volumes.find_claimed(entry, pod)
         role = next(role for each, role in roles(pod["spec"]) if each is container)
@@ -198,7 +198,7 @@ class ContainerStarter:
         for run in self._runtime.containers(entry.uid):
             try:
                 if run.state is ContainerState.RUNNING:
-                    await self._limiting.limit(run.id, limits_of(container_of(pod, run.name)))
+                    await self._limiting.limit(run.id, limits_of(pod, container_of(pod, run.name)))
             except RuntimeRefused as error:
                 self._events.record(entry, "Warning", "ResizeError", error.message, run.name)
 

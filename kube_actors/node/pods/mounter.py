@@ -1,7 +1,7 @@
 """A pod's volumes on a node that uses files: written before the sandbox, refreshed while it runs.
 
 Below the pod's directory each volume is ``volumes/<name>``; hostPath volumes are the host's own
-paths. Disk work runs in a thread.
+paths, and images are the runtime's to find. Disk work runs in a thread.
 """
 
 from collections.abc import Callable, Mapping
@@ -76,7 +76,7 @@ class VolumeMounter:
         empty: list[Path] = []
         for volume in pod["spec"].get("volumes") or ():
             place = directory / "volumes" / segment(volume["name"])
-            if claim_of(pod, volume):
+            if claim_of(pod, volume) or "image" in volume:
                 continue
             if not is_supported(volume):
                 kind = next((key for key in volume if key != "name"), "unknown")
@@ -149,13 +149,17 @@ class VolumeMounter:
             volume = volumes.get(mount["name"])
             if volume is None:
                 raise VolumeProblem(f'volume "{mount["name"]}" not found in pod')
+            part = mount.get("subPath") or expand(mount.get("subPathExpr") or "", env)
+            if "image" in volume:
+                image = volume["image"]["reference"]
+                mounts.append(Mount(mount["mountPath"], Path(part), True, image=image))
+                continue
             if "hostPath" in volume:
                 place = Path(volume["hostPath"]["path"])
             elif volume["name"] in claimed:
                 place = claimed[volume["name"]]
             else:
                 place = directory / "volumes" / segment(volume["name"])
-            part = mount.get("subPath") or expand(mount.get("subPathExpr") or "", env)
             volume_place = place
             if part:
                 place = _sub_path(place, part)

@@ -31,7 +31,7 @@ from kube_actors.node.lifecycle import (
     StopSandbox,
     compute_status,
     decide,
-    image_of,
+    images_of,
     recover_runs,
     unenforced,
     with_namespaces,
@@ -162,8 +162,9 @@ class PodWorker:
             runs=runs,
             stale=stale,
             images={
-                container["name"]: self._runtime.image(entry.uid, image_of(container))
+                image.volume or container["name"]: self._runtime.image(entry.uid, image)
                 for container in containers_of(pod["spec"], ephemeral=True)
+                for image, _ in images_of(pod, container)
             },
             probes=entry.probe_views(pod, {name: run.id for name, run in running.items()}),
             problems=entry.problems or {},

@@ -115,10 +115,14 @@ class SandboxStatus:
 
 @frozen
 class ImageSpec:
-    """``has_command``: the pod says what to run, so the image need not bring an entry point."""
+    """``has_command``: the pod says what to run, so the image need not bring an entry point.
+
+    ``volume`` is ``volume/<name>`` if it is wanted for its files, which nothing can stand in for.
+    """
 
     image: str
     has_command: bool = False
+    volume: str = ""
 
 
 @frozen
@@ -137,7 +141,8 @@ class Mount:
     """``host_path`` appears at ``container_path`` inside the container.
 
     ``volume`` is the directory that it must not leave, whatever links are planted there. If it
-    ``follows``, what the machine mounts there later appears too.
+    ``follows``, what the machine mounts there later appears too. With an ``image``, ``host_path``
+    is a path in that one.
     """
 
     container_path: str
@@ -145,6 +150,7 @@ class Mount:
     read_only: bool = False
     volume: Path | None = None
     follows: bool = False
+    image: str = ""
 
 
 @frozen

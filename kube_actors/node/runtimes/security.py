@@ -78,10 +78,11 @@ class Security:
 
 @frozen
 class Limits:
-    """Millicores and bytes; 0 is no limit."""
+    """Millicores and bytes; 0 is no limit. ``pod`` is for all of a pod's containers together."""
 
     cpu_m: int = 0
     memory_bytes: int = 0
+    pod: "Limits | None" = None
 
     @property
     def quota_us(self) -> int:

@@ -168,6 +168,17 @@ def test_an_image_brings_its_program_user_directory_and_environment(site: Site) 
     site.wait("pod/a", lambda pod: "onnection refused" in str(pod["status"]))
 
 
+def test_an_image_is_a_volume_that_nobody_changes(site: Site) -> None:
+    spec = f"volumes: [{{name: v, image: {{reference: '{IMAGE}'}}}}]"
+    site.pod("a", "true", VOLUME.replace("/v", "/v, subPath: none"), spec)
+    refusal = "image volumes are not supported" if "cri" in site.mode else 'has no "none"'
+    site.wait("pod/a", lambda pod: refusal in str(pod["status"]))
+    if "cri" not in site.mode:
+        mounts = VOLUME.replace("[", "[{name: v, mountPath: /part, subPath: etc}, ")
+        script = "ls /v /part; touch /v/x /part/x 2>&1 | grep -c Read-only"
+        assert site.says(script, mounts, spec) == "/part: passwd /v: bin etc tmp 2"
+
+
 def test_a_service_leads_to_it_from_this_machine(site: Site) -> None:
     script = "echo hello > /tmp/index.html; exec httpd -f -p $POD_IP:8080 -h /tmp"
     site.running("a", script, "readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 1}")

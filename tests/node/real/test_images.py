@@ -18,6 +18,7 @@ from kube_actors.cli import main
 from kube_actors.node.images import BadImage, ImageStore, load, pull
 from kube_actors.node.images.layers import Allowance
 from tests.node.real.archives import digest, layout, saved, tar
+from tests.node.real.site import Site
 
 LAYER = tar(("a", b"1"))
 
@@ -174,3 +175,29 @@ def test_a_pull_takes_the_login_that_works_and_no_layer_twice(
     _, layer, manifest, *_ = map(digest, Registry.files.values())
     pull(store, f"{name}@{manifest}", ("ann:pw",), wanted)
     assert (len(store.names()), registry.asked.count(f"/elsewhere/{layer}")) == (2, 1)
+
+
+def test_a_volumes_image_is_pulled_as_its_policy_says(
+    site: Site, registry: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    host = f"127.0.0.1:{registry.server_port}"
+    login = orjson.dumps({"auths": {host: {"auth": "YW5uOnB3"}}}).decode()
+    site.make(
+        "Secret",
+        "s",
+        "type: kubernetes.io/dockerconfigjson",
+        stringData={".dockerconfigjson": login},
+    )
+    mounts = "volumeMounts: [{name: v, mountPath: /v, subPath: link}]"
+    spec = f"""imagePullSecrets: [{{name: s}}],
+        volumes: [{{name: v, image: {{reference: '{host}/x:1', pullPolicy: %s}}}}]"""
+    site.pod("a", "true", mounts, spec % "Never")
+    site.wait("pod/a", lambda pod: "ErrImageNeverPull" in str(pod["status"]))
+    for policy, offered, wanted in (
+        ("Always", b"1", "1"),
+        ("IfNotPresent", b"2", "1"),
+        ("Always", b"2", "2"),
+    ):
+        layer = tar(("etc/passwd", offered), ("link", "/etc"))
+        monkeypatch.setattr(Registry, "files", layout("x:1", layer))
+        assert site.says("cat /v/passwd", mounts, spec % policy) == wanted

@@ -97,8 +97,13 @@ def container_config(
 
 
 def check_parts(mounts: Iterable[Mount], others: Sequence[Mount]) -> None:
-    """Raise OSError for a subPath that others could make a link of: the engine follows it."""
+    """Raise OSError for a subPath that others could make a link of: the engine follows it.
+
+    And for an image: an older engine would overlook that, and mount a path of the machine.
+    """
     for each in mounts:
+        if each.image:
+            raise OSError("image volumes are not supported on this node")
         if each.volume and each.host_path != each.volume:
             above = (o for o in others if not o.read_only and o.host_path in each.host_path.parents)
             if any(above):

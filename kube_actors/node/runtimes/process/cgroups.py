@@ -1,12 +1,14 @@
 """Limits of memory and processor time, by control groups of either version; it takes root.
 
 Only a container with limits gets a group: to move a process into one waits for every processor.
-Version 1 has them below this process's own, so that what limits that limits them too. Version 2
+It lies in one of its pod, which has the limits of the whole.
+Version 1 has those below this process's own, so that what limits that limits them too. Version 2
 allows no groups with limits below one that has processes: there they lie at the top.
 """
 
+import errno
 import os
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from pathlib import Path
 
@@ -34,15 +36,16 @@ def find_parents(top: Path = Path("/sys/fs/cgroup")) -> tuple[Path, ...]:
     for left in (each for parent in parents for each in parent.glob("kube-actors.*.*")):
         if not Path("/proc", left.name.split(".")[1]).exists():
             with suppress(OSError):
-                left.rmdir()
+                for group in (*filter(Path.is_dir, left.iterdir()), left):
+                    group.rmdir()
     return parents if all(os.access(each, os.W_OK) for each in parents) else ()
 
 
 class Cgroup:
     """One container's; it is not there before it has ``limits``."""
 
-    def __init__(self, parents: Iterable[Path], name: str) -> None:
-        self._places = [each / f"kube-actors.{os.getpid()}.{name}" for each in parents]
+    def __init__(self, parents: Iterable[Path], pod: str, name: str) -> None:
+        self._places = [each / f"kube-actors.{os.getpid()}.{pod}" / name for each in parents]
         self._made: list[Path] = []
         self.limits = Limits()
 
@@ -52,17 +55,29 @@ class Cgroup:
             return
         self._made = self._places
         for place in self._places:
-            place.mkdir(exist_ok=True)
-        memory, cpu = self._places[0], self._places[-1]
-        if memory == cpu:
-            (memory / "memory.max").write_text(str(limits.memory_bytes or "max"))
-            (cpu / "cpu.max").write_text(f"{limits.quota_us or 'max'} {CPU_PERIOD_US}")
-        else:
-            (memory / "memory.limit_in_bytes").write_text(str(limits.memory_bytes or -1))
-            (cpu / "cpu.cfs_quota_us").write_text(str(limits.quota_us or -1))
-        with suppress(OSError):
-            (memory / ("memory.swap.max" if memory == cpu else "memory.swappiness")).write_text("0")
+            place.mkdir(parents=True, exist_ok=True)
+        if len(self._places) == 1:
+            self._places[0].with_name("cgroup.subtree_control").write_text("+memory +cpu")
+        # Version 1 lets no group have more time than the one above it: the pod's grows before
+        # that of its first container, and shrinks after that of its last.
+        self._limit_pod(limits.pod)
+        _write(self._places, limits)
+        self._limit_pod(limits.pod)
         self.limits = limits
+
+    def _limit_pod(self, limits: Limits | None) -> None:
+        try:
+            if limits:
+                _write([each.parent for each in self._places], limits)
+        except OSError as error:
+            if error.errno != errno.EINVAL:
+                raise
+
+    def ended(self) -> None:
+        """Give up its time, which in version 1 would keep the pod's from shrinking."""
+        for cpu in self._made[1:]:
+            with suppress(OSError):
+                (cpu / "cpu.cfs_quota_us").write_text("-1")
 
     def take(self, pid: int) -> None:
         """Move a process in, and so all that it starts. Raises OSError."""
@@ -78,7 +93,20 @@ class Cgroup:
         return False
 
     def remove(self) -> None:
-        """Take it away, if nobody is in there."""
+        """Take it away, if nobody is in there; the pod's goes with the last."""
         for place in self._made:
             with suppress(OSError):
                 place.rmdir()
+                place.parent.rmdir()
+
+
+def _write(places: Sequence[Path], limits: Limits) -> None:
+    memory, cpu = places[0], places[-1]
+    if memory == cpu:
+        (memory / "memory.max").write_text(str(limits.memory_bytes or "max"))
+        (cpu / "cpu.max").write_text(f"{limits.quota_us or 'max'} {CPU_PERIOD_US}")
+    else:
+        (memory / "memory.limit_in_bytes").write_text(str(limits.memory_bytes or -1))
+        (cpu / "cpu.cfs_quota_us").write_text(str(limits.quota_us or -1))
+    with suppress(OSError):
+        (memory / ("memory.swap.max" if memory == cpu else "memory.swappiness")).write_text("0")

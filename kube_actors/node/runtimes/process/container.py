@@ -132,6 +132,7 @@ class ProcessContainer:
         if isinstance(self.place, BundlePlace) and (failure := self.place.failure()):
             exit_code, reason, message = START_FAILED, "StartError", failure
         reason = reason or ("OOMKilled" if exit_code and self.cgroup.has_killed() else "")
+        self.cgroup.ended()
         message = message or self.place.termination_message()
         if not message and exit_code and self.config.message_from_log:
             message = last_words(self.log)

@@ -73,7 +73,11 @@ class ProcessPod:
     ) -> ProcessContainer:
         """Make a run's place on the disk; nothing runs yet. Raises RuntimeRefused."""
         key = f"{self.config.directory}/{config.name}/{config.attempt}/{self.status.created_at}"
-        digest, stored = hashlib.sha256(key.encode()).hexdigest(), self.stored(config.image)
+        digest = hashlib.sha256(key.encode()).hexdigest()
+        # An image may be held for a volume alone.
+        stored = (
+            self.stored(config.image) if self.oci and not catalogue.find(config.image) else None
+        )
         image = stored.program if stored else catalogue.find(config.image) or Image()
         status = ContainerStatus(
             f"{'oci' if stored else 'process'}://{digest}", config.pod_uid, config.name,
@@ -84,7 +88,10 @@ class ProcessPod:
             asked = config.security
             if text := asked.refusal(stored.user(asked.user, 0)[0] if stored else os.geteuid()):
                 raise RuntimeRefused("CreateContainerConfigError", text)
-            place, cgroup = self._place(config, image, stored), Cgroup(cgroups, digest[:16])
+            config = evolve(config, mounts=tuple(map(self._located, config.mounts)))
+            ours = hashlib.sha256(str(self.config.directory).encode()).hexdigest()
+            place = self._place(config, image, stored)
+            cgroup = Cgroup(cgroups, ours[:16], digest[:16])
             made = ProcessContainer(
                 config, self.config, image, place, self._env(), status, cgroup, clock
             )
@@ -108,6 +115,17 @@ class ProcessPod:
             container.cgroup.remove()
         while self.images:
             self.images.pop()[1].close()
+
+    def _located(self, mount: Mount) -> Mount:
+        if not mount.image:
+            return mount
+        if self.namespaces is None:
+            # Through a link it could change what all pods of the machine share.
+            raise OSError("image volumes need namespaces")
+        stored = self.stored(mount.image)
+        if stored is None or not (part := stored.find(str(mount.host_path))).exists():
+            raise OSError(f'image "{mount.image}" has no "{mount.host_path}"')
+        return Mount(mount.container_path, part, True, stored.root)
 
     def _place(self, config: ContainerConfig, image: Image, stored: StoredImage | None) -> Place:
         assert self.config.directory is not None

@@ -27,21 +27,24 @@ class Pulls:
 
     def status(self, pod: ProcessPod | None, spec: ImageSpec) -> ImageStatus:
         """Say whether the pod could use it now; without images, any will do beside a command."""
-        name, real = spec.image, pod is not None and pod.oci is not None
-        if self._catalogue.find(name) is not None or (spec.has_command and not real):
+        name, real = spec.image, pod is not None and self._is_real(pod, spec)
+        if not real and (spec.has_command or self._catalogue.find(name) is not None):
             return ImageStatus(ImageState.PRESENT, ref=f"process://{name}")
         if pod is None or name in pod.pulls:
             return pod.pulls[name] if pod else ImageStatus(ImageState.ABSENT)
         if real and not pod.stored(name) and (found := self._store.open(name)):
             pod.hold(name, found)
-        stored = pod.stored(name)
+        stored = pod.stored(name) if real else None
         return (
             ImageStatus(ImageState.PRESENT, stored.id) if stored else ImageStatus(ImageState.ABSENT)
         )
 
+    def _is_real(self, pod: ProcessPod, spec: ImageSpec) -> bool:
+        return bool(spec.volume or (pod.oci and self._catalogue.find(spec.image) is None))
+
     def begin(self, pod: ProcessPod, spec: ImageSpec, logins: Sequence[str], now: float) -> None:
         """Ask its registry, also if it is there: the name may mean another image by now."""
-        if pod.oci and self._catalogue.find(spec.image) is None:
+        if self._is_real(pod, spec):
             pod.pulls[spec.image] = ImageStatus(ImageState.PULLING)
             self._waiting.append((pod, spec.image, logins))
             self._asked.set()

@@ -198,7 +198,7 @@ class ProcessRuntime:
 
     def _enforces(self, oci: str | None) -> frozenset[str]:
         given = {
-            "limits": self._cgroups,
+            **dict.fromkeys(("limits", "the pod's own limits"), self._cgroups),
             "hostPID": not oci,
             "seccompProfile": oci or (self._isolation.launcher and find_spec("pyseccomp")),
             **dict.fromkeys(("hostPort", "net sysctls"), self._network),
