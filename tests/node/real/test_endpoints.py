@@ -1,5 +1,6 @@
 """Where a Service leads, and the other ways to a pod's port; see docs/conformance.md."""
 
+import os
 from functools import partial
 
 from tests.node.real.site import SERVE, Site, box
@@ -141,6 +142,10 @@ def test_a_nodes_port_is_shared_by_address_and_protocol(site: Site) -> None:
     site.comes(
         lambda: [site.fetch("host", f"{each}:9") for each in ("127.0.0.1", address)], ["a", "b"]
     )
+    if os.geteuid() == 0:
+        site.running("spy", "exec sleep 999", "securityContext: {privileged: true}", there)
+        outwards = "sysctl -qw net.ipv4.conf.all.route_localnet=1; ip address flush lo"
+        assert (site.exec("spy", outwards), site.fetch("spy", "127.0.0.1:9")) == ("", "-")
 
 
 def test_the_api_passes_every_method_on_to_pods_and_services(site: Site) -> None:
