@@ -36,6 +36,34 @@ SUBRESOURCES: dict[str, tuple[str, str, str, tuple[str, ...]]] = {
     "proxy": ("", "v1", "PodProxyOptions", _PROXY_VERBS),
 }
 
+# Kinds whose deletion answers what was deleted, and not a Status.
+ANSWERS_DELETED = {
+    "": frozenset(
+        (
+            "pods",
+            "services",
+            "serviceaccounts",
+            "persistentvolumes",
+            "persistentvolumeclaims",
+            "podtemplates",
+            "resourcequotas",
+            "namespaces",
+        )
+    ),
+    "storage.k8s.io": frozenset(
+        (
+            "csidrivers",
+            "csinodes",
+            "storageclasses",
+            "volumeattachments",
+            "volumeattributesclasses",
+        )
+    ),
+    "resource.k8s.io": frozenset(
+        ("deviceclasses", "resourceclaims", "resourceclaimtemplates", "resourceslices")
+    ),
+}
+
 
 class Row(NamedTuple):
     """One kind of a group version; an empty ``plural`` is the kind in lower case with an s."""

@@ -167,6 +167,11 @@ class Kind:
         """Whether the status is written through a subresource of its own."""
         return "status" in self.subresources
 
+    @property
+    def answers_deleted(self) -> bool:
+        """Whether a deletion that is done answers the object, and not a Status."""
+        return self.plural in kinds_builtin.ANSWERS_DELETED.get(self.group, ())
+
     def subresource(self, name: str) -> Subresource | None:
         """Return what ``name`` takes and answers, None if this kind has no such subresource."""
         if name not in self.subresources:

@@ -3,6 +3,7 @@
 import itertools
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
+from ipaddress import IPv4Address
 from typing import NamedTuple
 
 import anyio
@@ -36,7 +37,10 @@ class HostPort(NamedTuple):
     @property
     def loopback(self) -> str:
         """Its address, if only the node itself can reach that."""
-        return self.address if self.address.startswith("127.") else ""
+        # The API takes any text for a hostIP, and this one is written into rules.
+        with suppress(ValueError):
+            return self.address if IPv4Address(self.address).is_loopback else ""
+        return ""
 
 
 class _Pod(NamedTuple):

@@ -196,7 +196,7 @@ def _operation(
     """Describe one; ``by`` is the method of one that connects, which its id names."""
     answer = answer or {
         "list": f"{component_name(kind)}List",
-        "delete": STATUS,
+        "delete": component_name(kind) if kind.answers_deleted else STATUS,
         "deletecollection": STATUS,
     }.get(action, component_name(kind))
     content = {"application/json": {"schema": reference(answer)}}

@@ -57,6 +57,11 @@ class Change:
         assert subject is not None
         return subject
 
+    @property
+    def kind(self) -> str:
+        """What it is to a watcher who selects nothing."""
+        return DELETED if self.after is None else ADDED if self.before is None else MODIFIED
+
     def shown(self, kind: str) -> Entry:
         """Return the state that an event shows; a DELETED one shows the last."""
         entry = self.before if kind == DELETED else self.after

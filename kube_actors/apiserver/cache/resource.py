@@ -171,9 +171,10 @@ class ResourceCache:
         if len(ring) > _ENCODED_KEPT:
             ring[-_ENCODED_KEPT - 1].forget()
         if self._watcher_count:
+            plainly = (change.kind, change)
             for bucket in self._buckets(change):
                 for watcher in list(self._watchers.get(bucket, ())):
-                    if watcher.offer(change):
+                    if watcher.offer(plainly):
                         woken[watcher] = None
 
     def _buckets(self, change: Change) -> list[Bucket]:

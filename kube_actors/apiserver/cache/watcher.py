@@ -72,22 +72,21 @@ class Watcher:
         self._present = present[::-1]
         self._initial = initial
 
-    def offer(self, change: Change) -> bool:
-        """Take what concerns this watcher; returns whether it has something new."""
+    def offer(self, plainly: tuple[str, Change]) -> bool:
+        """Take a change, given with its ``kind``, if it concerns this watcher; say whether."""
         if self.closed:
             return False
-        kind = self.kind_of(change)
-        if kind is None:
-            return False
-        return self._push(kind, change)
+        # What all who select nothing are given is one object: a thousand would wake the collector.
+        if self._all:
+            return self._push(plainly)
+        kind = self.kind_of(plainly[1])
+        return kind is not None and self._push((kind, plainly[1]))
 
     def kind_of(self, change: Change) -> str | None:
         """Return what a change at a place it covers is to it, None if it is nothing."""
         before, after = change.before, change.after
         if self._all:
-            if after is None:
-                return DELETED
-            return ADDED if before is None else MODIFIED
+            return change.kind
         was = before is not None and self.selection.matches(before)
         if after is not None and self.selection.matches(after):
             return MODIFIED if was else ADDED
@@ -95,14 +94,14 @@ class Watcher:
 
     def offer_bookmark(self, bookmark: Bookmark) -> bool:
         """Take a bookmark if this watch asked for them; returns whether it did."""
-        return self.bookmarks and not self.closed and self._push(BOOKMARK, bookmark)
+        return self.bookmarks and not self.closed and self._push((BOOKMARK, bookmark))
 
-    def _push(self, kind: str, item: Change | Bookmark) -> bool:
+    def _push(self, item: tuple[str, Change | Bookmark]) -> bool:
         if len(self._buffer) >= self._buffer_max or self._held > self._bytes_max:
             self.end()
             return True
-        self._held += item.size
-        self._buffer.append((kind, item))
+        self._held += item[1].size
+        self._buffer.append(item)
         return True
 
     def wake(self) -> None:

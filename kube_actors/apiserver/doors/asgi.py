@@ -17,7 +17,7 @@ import attrs
 from kube_actors.api import errors
 from kube_actors.apiserver.cache import Rota
 from kube_actors.apiserver.doors.compression import compressed, takes_gzip
-from kube_actors.apiserver.doors.frames import watch_pieces
+from kube_actors.apiserver.doors.frames import LastPieces, watch_pieces
 from kube_actors.apiserver.doors.impersonation import impersonated
 from kube_actors.apiserver.doors.messages import as_messages, offered_token
 from kube_actors.apiserver.doors.relaying import relay
@@ -73,7 +73,7 @@ def create_app(
     """
     routes = dict(extra_routes or {})
     rules = RuleBook(anyio.current_time) if faults is None else faults
-    traffic, rota = Traffic(server), Rota()
+    traffic, rota, pieces = Traffic(server), Rota(), LastPieces()
 
     async def app(scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] == "lifespan":
@@ -108,7 +108,7 @@ def create_app(
                 await hold(answer, scope, receive, send)
             elif isinstance(answer, WatchAnswer):
                 answer.watcher.rota = rota
-                await _send_watch(answer, request, visit, receive, send, rules, server)
+                await _send_watch(answer, request, visit, receive, send, rules, server, pieces)
             elif isinstance(answer, ProxyAnswer):
                 await relay(answer, receive, send)
             else:
@@ -263,6 +263,7 @@ async def _send_watch(
     send: Send,
     rules: RuleBook,
     server: Server,
+    pieces: LastPieces,
 ) -> None:
     watcher, whole = answer.watcher, True
     try:
@@ -281,7 +282,7 @@ async def _send_watch(
                     trace = partial(trace_events, rules, server.cache, subject)
                     ended = await _take_steps(steps, answer.content_type, send, trace)
                 else:
-                    await _send_events(events, answer.content_type, send)
+                    await _send_pieces(pieces.of(events, answer.content_type), send)
                 # An idle watch would keep them.
                 del events
                 whole = True
@@ -299,8 +300,8 @@ async def _send_watch(
         raise ConnectionAbortedError("the watch ended in the middle of its events")
 
 
-async def _send_events(events: Sequence[WatchEvent], content_type: str, send: Send) -> None:
-    for body in watch_pieces(events, content_type):
+async def _send_pieces(pieces: Iterable[bytes], send: Send) -> None:
+    for body in pieces:
         await send({"type": "http.response.body", "body": body, "more_body": True})
 
 
@@ -318,7 +319,7 @@ async def _take_steps(
         if step.held is not None:
             await step.held.hold()
         sent = partial(cut_short, send) if step.cut else send
-        await _send_events(step.events, content_type, sent)
+        await _send_pieces(watch_pieces(step.events, content_type), sent)
         trace(step.events)
         if step.ends:
             return True

@@ -1,6 +1,6 @@
 """Watch events as clients read them, encoded once per event and shared by all who watch alike."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 
 import orjson
 
@@ -17,6 +17,22 @@ def watch_pieces(events: Iterable[WatchEvent], media_type: str) -> Iterator[byte
     """
     frame = _line if media_type == "application/json" else _frame
     return _joined(map(frame, events))
+
+
+class LastPieces:
+    """``watch_pieces`` for one door: watchers who are served in a row often get the same events."""
+
+    def __init__(self) -> None:
+        self._asked: tuple[Sequence[WatchEvent], str] = ((), "")
+        self._pieces: tuple[bytes, ...] = ()
+
+    def of(self, events: Sequence[WatchEvent], media_type: str) -> Iterable[bytes]:
+        """Give their pieces; only a short batch is kept."""
+        if (events, media_type) != self._asked:
+            if sum([len(event.object) for event in events]) > PIECE_BYTES:
+                return watch_pieces(events, media_type)
+            self._asked, self._pieces = (events, media_type), (*watch_pieces(events, media_type),)
+        return self._pieces
 
 
 def _joined(frames: Iterable[bytes]) -> Iterator[bytes]:

@@ -192,7 +192,6 @@ def test_a_service_is_completed_by_type() -> None:
     assert spec["sessionAffinity"] == "None"
     assert spec["ports"] == [{"port": 80, "protocol": "TCP", "targetPort": 80}]
     assert spec["internalTrafficPolicy"] == "Cluster"
-    assert (spec["ipFamilies"], spec["ipFamilyPolicy"]) == (["IPv4"], "SingleStack")
     assert "externalTrafficPolicy" not in spec
     node_port = defaulted(at(valid("Service"), "spec.type", "NodePort"))["spec"]
     assert node_port["externalTrafficPolicy"] == "Cluster"

@@ -196,6 +196,7 @@ async def test_who_pings_and_does_not_read_is_not_read() -> None:
 )
 async def test_rubbish_ends_the_connection(rubbish: bytes) -> None:
     async with connected() as peer:
+        await peer.hear()
         await peer.stream.send(peer.h2.data_to_send() + rubbish)
         with anyio.fail_after(1):
             heard = b"".join([each async for each in peer.stream])
