@@ -36,7 +36,6 @@ from kube_actors.api.errors import (
     service_unavailable,
     unauthorized,
 )
-from kube_actors.api.kept_json import kept_json
 from kube_actors.api.kinds import (
     BUILTIN,
     Custom,
@@ -63,7 +62,6 @@ from kube_actors.api.taints import (
 )
 
 __all__ = [
-    "kept_json",
     "ip_family",
     "stacked",
     "twin",

@@ -22,7 +22,7 @@ def chaos(kubectl: Kubectl, *arguments: str) -> tuple[int, str]:
 def test_an_answer_is_lost_listed_and_healed(kubectl: Kubectl) -> None:
     rule = ("--in", kubectl.namespace, "--verb", "create", "--rule", "night")
     assert chaos(kubectl, "add", "lose-answer", *rule) == (0, "night stands\n")
-    assert "EOF" in kubectl.fails("create", "configmap", "a")
+    assert "stream error" in kubectl.fails("create", "configmap", "a")
     assert kubectl.json("get", "configmap", "a")["metadata"]["name"] == "a"
     code, listed = chaos(kubectl, "list")
     assert code == 0

@@ -43,7 +43,7 @@ class Calls:
     def __init__(self, api: client.ApiClient, kind: Any) -> None:
         group = kind.group.removesuffix(".k8s.io").replace(".", "_") or "core"
         title = "".join(word.title() for word in group.split("_"))
-        self._api = getattr(client, f"{title}{kind.version.title()}Api")(api)
+        self._api = getattr(client, f"{title}{kind.version.capitalize()}Api")(api)
         self._noun = ("namespaced_" if kind.namespaced else "") + snake(kind.kind)
         self._where = (NAMESPACE,) if kind.namespaced else ()
 

@@ -179,8 +179,8 @@ async def test_every_verb_refuses_what_it_does_not_know() -> None:
             if verb == "heal":
                 continue
             with pytest.raises(UnknownTarget, match="nothing here is called 'nobody'"):
-                cluster.chaos(verb, ["nobody"])
-            with pytest.raises(ValueError, match="use kill"):
+                cluster.chaos(verb, ["nobody", "0.5"])
+            with pytest.raises(ValueError, match=f"use .*{verb}"):
                 cluster.chaos(verb, [])
         with pytest.raises(ValueError, match="use kill"):
             cluster.chaos("explode", ["store/1"])

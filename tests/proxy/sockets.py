@@ -79,7 +79,9 @@ async def talk(address: str, port: int, text: bytes = b"hi", source: str = "") -
             try:
                 stream = await anyio.connect_tcp(address, port, local_host=source or None)
             except OSError as error:
-                raise ConnectionRefusedError from error
+                # A reset may come before the client has seen that it was connected.
+                reset = "reset" in str(error.__cause__)
+                raise (ConnectionResetError if reset else ConnectionRefusedError) from error
             async with stream:
                 await stream.send(text)
                 await stream.send_eof()

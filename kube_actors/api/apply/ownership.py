@@ -31,8 +31,8 @@ from kube_actors.api.apply.shapes import newborn, shape_of
 from kube_actors.api.apply.versions import Changes, Convert, reset_fields
 from kube_actors.api.causes import Cause, quote
 from kube_actors.api.errors import StatusError
-from kube_actors.api.kept_json import kept_json
 from kube_actors.api.kinds import Kind, Object
+from kube_actors.api.manifest import kept_json
 
 Entries = Sequence[Entry]
 

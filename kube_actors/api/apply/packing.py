@@ -15,7 +15,7 @@ from typing import Any
 
 import orjson
 
-from kube_actors.api.kept_json import kept_json
+from kube_actors.api.manifest import kept_json
 
 SET_BYTES_MAX = 4096
 _OPEN = b'"managedFields":[['

@@ -11,8 +11,9 @@ from typing import Any
 
 import orjson
 
-from kube_actors.api import Object, kept_json
+from kube_actors.api import Object
 from kube_actors.api.apply import packed, unpacked
+from kube_actors.api.manifest import kept_json
 
 PREFIX = b"/registry/"
 _MARK = b'"metadata":{'

@@ -10,7 +10,8 @@ from collections.abc import Mapping
 import orjson
 from attrs import frozen
 
-from kube_actors.api import Object, kept_json
+from kube_actors.api import Object
+from kube_actors.api.manifest import kept_json
 from kube_actors.api.selectors import aggregated_rules
 from kube_actors.controllers.loop import (
     Controller,

@@ -18,9 +18,9 @@ from kube_actors.api import (
     Object,
     StatusError,
     UnknownKind,
-    kept_json,
     parse_quantity,
 )
+from kube_actors.api.manifest import kept_json
 from kube_actors.api.selectors import parse_label_selector
 from kube_actors.controllers.autoscaling.metrics import (
     NoProposal,

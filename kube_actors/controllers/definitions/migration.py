@@ -65,12 +65,15 @@ def reconcile(migration: Object, round_: Round) -> tuple[Effect, ...]:
     """Find the resource, and go on with it."""
     if not round_.asked(Discover()):
         return (Discover(),)
-    named = migration["spec"]["resource"]
-    wanted = (named.get("group", ""), named["resource"])
+    named = migration.get("spec", {}).get("resource", {})
+    wanted = (named.get("group", ""), named.get("resource"))
     kinds = round_.answers[Discover()].all()
     kind = next((k for k in kinds if (k.group, k.plural) == wanted and "patch" in k.verbs), None)
     if kind is None:
-        if round_.now_s < (seconds(migration["metadata"]["creationTimestamp"]) or 0) + PATIENCE_S:
+        if (
+            round_.now_s
+            < (seconds(migration["metadata"].get("creationTimestamp")) or 0) + PATIENCE_S
+        ):
             return (RequeueAfter(_RETRY_S),)
         return _told(migration, round_, "Failed", "resource does not exist in discovery")
     if round_.failure is not None and round_.failure.reason in _REFUSALS:

@@ -14,7 +14,8 @@ from typing import Any
 import orjson
 from attrs import field, frozen
 
-from kube_actors.api import Object, kept_json, shared_labels
+from kube_actors.api import Object, shared_labels
+from kube_actors.api.manifest import kept_json
 
 
 @frozen

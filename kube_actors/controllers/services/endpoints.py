@@ -11,7 +11,8 @@ from typing import Any
 import orjson
 from attrs import frozen
 
-from kube_actors.api import Object, kept_json
+from kube_actors.api import Object
+from kube_actors.api.manifest import kept_json
 from kube_actors.controllers.loop import (
     Controller,
     Create,

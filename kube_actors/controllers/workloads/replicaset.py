@@ -13,7 +13,8 @@ from typing import Any
 import orjson
 from attrs import field, frozen
 
-from kube_actors.api import Object, kept_json
+from kube_actors.api import Object
+from kube_actors.api.manifest import kept_json
 from kube_actors.api.selectors import LabelSelector
 from kube_actors.controllers.loop import (
     Controller,

@@ -18,7 +18,6 @@ from kube_actors.api import (
     Taint,
     host_ports_of,
     in_units,
-    kept_json,
     pod_requests,
     ports_collide,
     read_amounts,
@@ -27,6 +26,7 @@ from kube_actors.api import (
     taints_of,
     tolerations_of,
 )
+from kube_actors.api.manifest import kept_json
 from kube_actors.api.selectors import allows, required_terms
 from kube_actors.node.lifecycle.observation import Rejection
 

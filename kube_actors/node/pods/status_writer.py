@@ -12,7 +12,8 @@ import orjson
 from anyio.abc import TaskGroup
 
 from kube_actors.actor import ActorError
-from kube_actors.api import Object, StatusError, kept_json
+from kube_actors.api import Object, StatusError
+from kube_actors.api.manifest import kept_json
 from kube_actors.client import Client
 from kube_actors.node.pods.entry import PodEntry, Reported
 

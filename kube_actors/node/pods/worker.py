@@ -10,7 +10,8 @@ from typing import Any
 import anyio
 
 from kube_actors.actor import ActorError
-from kube_actors.api import Object, StatusError, containers_of, kept_json
+from kube_actors.api import Object, StatusError, containers_of
+from kube_actors.api.manifest import kept_json
 from kube_actors.client import NoAddress
 from kube_actors.node.addresses import Addresses
 from kube_actors.node.backoff import BackoffPolicy

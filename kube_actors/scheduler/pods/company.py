@@ -13,7 +13,8 @@ from typing import Any
 import attrs
 import orjson
 
-from kube_actors.api import Object, StatusError, kept_json
+from kube_actors.api import Object, StatusError
+from kube_actors.api.manifest import kept_json
 from kube_actors.api.selectors import (
     EVERYTHING,
     NOTHING,

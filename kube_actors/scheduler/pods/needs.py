@@ -16,10 +16,10 @@ from kube_actors.api import (
     Toleration,
     host_ports_of,
     in_units,
-    kept_json,
     pod_requests,
     tolerations_of,
 )
+from kube_actors.api.manifest import kept_json
 from kube_actors.api.selectors import NAME_FIELD, NodeTerm, Operator, node_term, required_terms
 from kube_actors.scheduler.pods.quantities import Amounts
 
