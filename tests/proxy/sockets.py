@@ -84,7 +84,9 @@ async def talk(address: str, port: int, text: bytes = b"hi", source: str = "") -
                 raise (ConnectionResetError if reset else ConnectionRefusedError) from error
             async with stream:
                 await stream.send(text)
-                await stream.send_eof()
+                # Of one that was reset just now, reading says so.
+                with suppress(OSError):
+                    await stream.send_eof()
                 answer = b""
                 async for chunk in stream:
                     answer += chunk

@@ -34,7 +34,7 @@ QUESTION_ROUNDS_MAX = 8
 
 
 class Loop:
-    """The state of one running controller."""
+    """The state of one running controller; ``needed`` is set by its first key."""
 
     def __init__(
         self,
@@ -56,6 +56,7 @@ class Loop:
         self._deferred: dict[Key, None] = {}
         self._gone: dict[Key, int] = {}
         self._memory: dict[Key, Any] = {}
+        self.needed = anyio.Event()
 
     def on_event(self, kind: str, watch: Watch, old: Any, new: Any) -> None:
         """Take in one event of a view (``kind`` is its group resource)."""
@@ -74,6 +75,7 @@ class Loop:
 
     def enqueue(self, key: Key) -> None:
         """Queue a key now, or at the end of its interval if it was served a moment ago."""
+        self.needed.set()
         served_s = self._served_s.get(key)
         if served_s is not None:
             due_s = served_s + self._controller.interval_s - self._clock.monotonic()
@@ -196,8 +198,6 @@ async def run_controller(
     for watch in controller.watches:
         _subscribe(loop, watch, informers[watch.kind], resource_of(watch.kind))
     async with anyio.create_task_group() as group:
-        group.start_soon(recorder.run)
-        group.start_soon(queue.run)
         first = controller.idle_without
         if first:
             group.start_soon(informers[first].run)
@@ -210,8 +210,10 @@ async def run_controller(
         if controller.custom is not None:
             make = partial(_custom_informer, watcher, loop, controller.custom)
             group.start_soon(CustomKinds(watcher, view, make).run)
-        for _ in range(controller.workers):
-            group.start_soon(loop.work)
+        # Most controllers of a test's cluster never have anything to do, and need no tasks for it.
+        await loop.needed.wait()
+        for run in (recorder.run, queue.run, *[loop.work] * controller.workers):
+            group.start_soon(run)
 
 
 def _informer(client: Client, kind: Kind | str, watch: Watch) -> Informer[Any]:
