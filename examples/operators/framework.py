@@ -67,8 +67,17 @@ async def read(client, obj):
     return await unless(404, client.get(obj["kind"], meta["name"], meta.get("namespace")))
 
 
+async def put(client, obj):
+    """Write on what was read: a request may arrive after its sender has begun anew."""
+    if found := await read(client, obj):
+        obj["metadata"]["resourceVersion"] = found["metadata"]["resourceVersion"]
+    await (client.update if found else client.create)(obj)
+
+
 async def delete(client, obj):
-    await client.delete(obj["kind"], obj["metadata"]["name"], obj["metadata"].get("namespace"))
+    """Delete that very object if it has been read, else whatever has its name."""
+    meta = obj["metadata"]
+    await client.delete(obj["kind"], meta["name"], meta.get("namespace"), uid=meta.get("uid"))
 
 
 async def hold(client, database, held):

@@ -2,13 +2,13 @@
 
 import asyncio
 
-from framework import MENDED, follow, settings, unless
+from framework import MENDED, follow, put, settings, unless
 
 from kube_actors.client.remote import connect
 
 
 async def reconcile(client, database):
-    await client.apply(settings(database))
+    await put(client, settings(database))
 
 
 async def main():

@@ -9,7 +9,9 @@ async def reconcile(client, database):
     if MENDED and not (database := await read(client, database)):
         return
     if "deletionTimestamp" in database["metadata"]:
-        await unless(404, delete(client, part(database, "data")))
+        data = part(database, "data")
+        if not MENDED or (data := await read(client, data)):
+            await unless(404, delete(client, data))
         await hold(client, database, False)
     else:
         await hold(client, database, True)

@@ -2,13 +2,13 @@
 
 import asyncio
 
-from framework import MENDED, operate, read, settings
+from framework import MENDED, operate, put, read, settings
 
 
 async def reconcile(client, database):
     database = await read(client, database)
     if database and database.get("status", {}).get("done") != database["metadata"]["generation"]:
-        await client.apply(settings(database))
+        await put(client, settings(database))
         # Read anew to be spared a conflict: which was there to say just this.
         database = database if MENDED else await read(client, database)
         database["status"] = {"done": database["metadata"]["generation"]}
