@@ -44,7 +44,7 @@ from kube_actors.scheduler.watching import Watching
 
 USER = "system:kube-scheduler"
 GROUPS = ("system:authenticated",)
-DECISIONS_PER_TURN = 16
+DECISIONS_PER_TURN = 32
 
 Writing = Callable[[], Awaitable[Result | None]]
 """Something that a binder tells the API server; it returns what came of it, None for not yet."""
@@ -59,7 +59,7 @@ class SchedulerConfig:
     identity: str
     apiservers: tuple[Address, ...]
     profiles: tuple[Profile, ...] = (DEFAULT_PROFILE,)
-    binders: int = 32
+    binders: int = 64
     queue_times: QueueTimes = attrs.field(factory=QueueTimes)
     election: ElectionTimes = attrs.field(factory=ElectionTimes)
     extenders: tuple[Extender, ...] = ()
@@ -152,7 +152,12 @@ class _Scheduling:
                     break
                 write = await self._decide(pod)
                 self._attempts.decided(began_s)
-                await attempts.send((pod.scheduler_name, began_s, write))
+                # To yield for each would have every binding, and all that follows from it, go
+                # through the store and the watches alone.
+                try:
+                    attempts.send_nowait((pod.scheduler_name, began_s, write))
+                except anyio.WouldBlock:
+                    await attempts.send((pod.scheduler_name, began_s, write))
             # Decisions are pure computing: without this, watches and heartbeats would wait.
             await anyio.lowlevel.checkpoint()
 
