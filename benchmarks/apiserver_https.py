@@ -7,6 +7,7 @@ load comes from a process of its own, so that it does not steal the server's loo
 import argparse
 import asyncio
 import json
+import os
 import random
 import ssl
 import subprocess
@@ -34,8 +35,10 @@ async def _exchange(
     head = f"{method} {path} HTTP/1.1\r\nhost: bench\r\ncontent-type: application/json\r\n"
     writer.write(head.encode() + b"content-length: %d\r\n\r\n" % len(body) + body)
     header = await reader.readuntil(b"\r\n\r\n")
-    at = header.lower().index(b"content-length: ") + 16
-    await reader.readexactly(int(header[at : header.index(b"\r", at)]))
+    if (at := header.lower().find(b"content-length: ")) < 0:
+        await reader.readuntil(b"\r\n0\r\n\r\n")
+    else:
+        await reader.readexactly(int(header[at + 16 : header.index(b"\r", at)]))
     return int(header[9:12])
 
 
@@ -49,7 +52,7 @@ async def _caller(
     creates, count = method == "POST", 0
     while not count or time.perf_counter() < until:
         began = time.perf_counter()
-        name = f"c-{number}-{count if creates else 0}"
+        name = f"c-{os.getpid()}-{number}-{count if creates else 0}"
         path = CONFIG_MAPS if creates else f"{CONFIG_MAPS}/{name}"
         body = bytes(config_map(name)) if creates else b""
         status = await _exchange(*link, method, path, body)
@@ -60,20 +63,20 @@ async def _caller(
 
 
 async def _load(
-    port: int, directory: Path, seconds: float, methods: Sequence[str]
+    port: int, directory: Path, seconds: float, connections: int, methods: Sequence[str]
 ) -> dict[str, float]:
     context = ssl.create_default_context(cafile=str(directory / "ca.pem"))
     context.load_cert_chain(directory / "client.pem")
     figures: dict[str, float] = {"requests": 0}
     links = [
-        await asyncio.open_connection("127.0.0.1", port, ssl=context) for _ in range(CONNECTIONS)
+        await asyncio.open_connection("127.0.0.1", port, ssl=context) for _ in range(connections)
     ]
     for method in methods:
         latencies: list[float] = []
         began = time.perf_counter()
         callers = (
             _caller(links[number], number, method, began + seconds, latencies)
-            for number in range(CONNECTIONS)
+            for number in range(connections)
         )
         await asyncio.gather(*callers)
         figures[method] = len(latencies) / (time.perf_counter() - began)
@@ -83,6 +86,18 @@ async def _load(
     for _, writer in links:
         writer.close()
     return figures
+
+
+async def load(
+    port: int, directory: Path, seconds: float, connections: int, methods: Sequence[str]
+) -> dict[str, float]:
+    """Have another process ask, with ``ca.pem`` and ``client.pem`` of the directory."""
+    given = map(str, (port, directory, seconds, connections, *methods))
+    command = [sys.executable, __file__, "--load", *given]
+    done = await anyio.run_process(command, stderr=subprocess.STDOUT, check=False)
+    if done.returncode:
+        raise RuntimeError(done.stdout.decode())
+    return dict(json.loads(done.stdout))
 
 
 async def measure(
@@ -114,22 +129,20 @@ async def measure(
                 await serve(app, listener, tls=tls)
 
             tasks.start_soon(served)
-            command = [sys.executable, __file__, "--load", str(port), name, str(seconds), *methods]
             used_s = time.process_time()
-            done = await anyio.run_process(command, stderr=subprocess.STDOUT, check=False)
+            found = await load(port, directory, seconds, CONNECTIONS, methods)
             used_s = time.process_time() - used_s
             tasks.cancel_scope.cancel()
-    if done.returncode:
-        raise RuntimeError(done.stdout.decode())
-    found: dict[str, float] = json.loads(done.stdout)
     found["server_us"] = used_s / found["requests"] * 1e6
     return found
 
 
 def main(arguments: list[str]) -> None:
     if arguments[:1] == ["--load"]:
-        _, port, directory, seconds, *methods = arguments
-        figures = asyncio.run(_load(int(port), Path(directory), float(seconds), methods))
+        _, port, directory, seconds, connections, *methods = arguments
+        figures = asyncio.run(
+            _load(int(port), Path(directory), float(seconds), int(connections), methods)
+        )
         print(json.dumps(figures))
         return
     parser = argparse.ArgumentParser(description=__doc__)

@@ -2,6 +2,7 @@
 
 import ast
 import functools
+import re
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -346,3 +347,9 @@ def test_only_what_sleeps_may() -> None:
         for path, names in SLEEPING.items()
         for name in names - {used for _, used in real_sleeps(parsed(ROOT / path))}
     } == set()
+
+
+def test_no_pattern_repeats_a_group_possessively() -> None:
+    """Before Python 3.11.5, so in Debian 12, such a one matches wrongly: use an atomic group."""
+    possessive = re.compile(r"[^(\\]\)[*+?]\+")
+    assert not [path for path in LIBRARY if possessive.search(path.read_text(encoding="utf-8"))]

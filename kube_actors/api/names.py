@@ -168,10 +168,11 @@ def path_segment_prefix(text: str) -> list[str]:
     return [f"may not contain '{char}'" for char in ("/", "%") if char in text]
 
 
-_IMAGE_PART = r"[a-z0-9]++(?:(?:__|[._]|-++)[a-z0-9]++)*+"
+_IMAGE_PART = r"[a-z0-9]++(?>(?:(?:__|[._]|-++)[a-z0-9]++)*)"
 _IMAGE = re.compile(
     r"(?:(?:[a-zA-Z0-9][a-zA-Z0-9.-]*+|\[[a-fA-F0-9:]++\])(?::[0-9]++)?/)?"
-    rf"{_IMAGE_PART}(?:/{_IMAGE_PART})*+(?::\w[\w.-]{{0,127}})?(?:@[\w+.-]++:[0-9a-fA-F]{{32,}})?",
+    rf"{_IMAGE_PART}(?>(?:/{_IMAGE_PART})*)"
+    rf"(?::\w[\w.-]{{0,127}})?(?:@[\w+.-]++:[0-9a-fA-F]{{32,}})?",
     re.ASCII,
 )
 

@@ -168,7 +168,7 @@ def _cel(text: str) -> Query:
 def _seconds(found: list[Any], now_s: float, otherwise_ms: int | None) -> float | None:
     """Read a duration of Go's, or a time as how long it is until then."""
     for text in map(str, found[:1]):
-        if len(text) < 64 and re.fullmatch(f"0|({_AMOUNT})++", text):
+        if len(text) < 64 and re.fullmatch(f"0|(?>({_AMOUNT})+)", text):
             return sum(float(number) * _UNITS[unit] for number, unit in re.findall(_AMOUNT, text))
         with suppress(ValueError):
             return datetime.fromisoformat(text).timestamp() - now_s

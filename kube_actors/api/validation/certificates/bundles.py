@@ -15,7 +15,7 @@ from kube_actors.api.validation.numbers import Causes, Tree, required, unchanged
 
 BUNDLE_BYTES_MAX = 1 << 20
 _FAULTS_MAX = 20
-_BLOCK = re.compile(r"-----BEGIN ([A-Z0-9 ]+)-----((?:[^-]++|-(?!-))*+)-----END \1-----")
+_BLOCK = re.compile(r"-----BEGIN ([A-Z0-9 ]+)-----((?>(?s:.*?)(?=--)))-----END \1-----")
 
 
 def anchors_of(bundle: Tree) -> list[bytes]:
