@@ -1,9 +1,13 @@
-"""Lays one layer of an image over the others, whatever its archive says.
+"""Unpacks a layer of an image and lays it over the others, whatever its archive says.
+
+Unpacked, it is its files by number and a list of its entries. An image's root is made of hard links
+to these, so images that have a layer in common have its bytes once.
 
 Links are followed as the container would follow them, with the image's root as the root; devices
 are left out. See the OCI Image Format Specification, "Image Layer Filesystem Changeset".
 """
 
+import json
 import os
 import shutil
 import tarfile
@@ -18,6 +22,8 @@ from kube_actors.node.confinement import parts_below, segment
 
 _WHITEOUT, _OPAQUE = ".wh.", ".wh..wh..opq"
 _LINKS_MAX, _HEADER_BYTES_MAX = 40, 1 << 20
+_ENTRIES, _KEPT = "entries", ("name", "linkname", "mode", "uid", "gid", "mtime")
+_TOO_MUCH = "it unpacks to more than an image may"
 _LONG_HEADERS = (b"x", b"X", b"g", b"L", b"K")
 
 
@@ -58,22 +64,48 @@ def within(root: Path, path: str) -> Path:
     return here
 
 
-def lay(layer: IO[bytes], root: Path, left: Allowance) -> None:
-    """Unpack a plain tar. Raises BadImage, OSError and ``tarfile.TarError``."""
+def unpack(archived: IO[bytes], layer: Path, left: Allowance) -> None:
+    """Unpack a plain tar into a directory. Raises BadImage, OSError and ``tarfile.TarError``."""
+    with (
+        tarfile.open(fileobj=archived, mode="r|", tarinfo=_Member) as archive,
+        (layer / _ENTRIES).open("w", encoding="ascii") as entries,
+    ):
+        for number, member in enumerate(archive):
+            left.bytes -= abs(member.size)
+            if left.bytes < 0 or number >= left.files:
+                raise BadImage(f"{member.name}: {_TOO_MUCH}")
+            said = [member.type[0], *(getattr(member, name) for name in _KEPT)]
+            print(json.dumps(said), file=entries)
+            if not (member.islnk() or member.issym()) and (content := archive.extractfile(member)):
+                with (place := layer / str(number)).open("xb") as file:
+                    shutil.copyfileobj(content, file)
+                _describe(member, place)
+
+
+def lay(layer: Path, root: Path, left: Allowance) -> None:
+    """Put what was unpacked in its places. Raises BadImage and OSError."""
     laid: set[Path] = set()
-    with tarfile.open(fileobj=layer, mode="r|", tarinfo=_Member) as archive:
-        for member in archive:
-            left.bytes, left.files = left.bytes - abs(member.size), left.files - 1
-            if min(left.bytes, left.files) < 0:
-                raise BadImage(f"{member.name}: it unpacks to more than an image may")
+    with (layer / _ENTRIES).open(encoding="ascii") as entries:
+        for number, member in enumerate(map(_member, entries)):
+            left.files -= 1
+            if left.files < 0:
+                raise BadImage(f"{member.name}: {_TOO_MUCH}")
             place = _place(root, member.name)
             if place.name == _OPAQUE:
                 _clear(place.parent, laid)
             elif place.name.startswith(_WHITEOUT):
                 _remove(place.with_name(segment(place.name.removeprefix(_WHITEOUT))))
             elif place != root and not (member.ischr() or member.isblk()):
-                _put(archive, member, place, root)
+                _put(layer / str(number), member, place, root)
                 laid.update((place, *place.parents))
+
+
+def _member(line: str) -> tarfile.TarInfo:
+    member, (kind, *values) = tarfile.TarInfo(), json.loads(line)
+    member.type = bytes((kind,))
+    for name, value in zip(_KEPT, values, strict=True):
+        setattr(member, name, value)
+    return member
 
 
 def _place(root: Path, name: str) -> Path:
@@ -94,7 +126,7 @@ def _clear(directory: Path, laid: set[Path]) -> None:
         _clear(each, laid) if each in laid else _remove(each)
 
 
-def _put(archive: tarfile.TarFile, member: tarfile.TarInfo, place: Path, root: Path) -> None:
+def _put(content: Path, member: tarfile.TarInfo, place: Path, root: Path) -> None:
     for missing in reversed(list(takewhile(lambda each: not each.exists(), place.parents))):
         missing.mkdir()
         missing.chmod(0o755)
@@ -108,13 +140,15 @@ def _put(archive: tarfile.TarFile, member: tarfile.TarInfo, place: Path, root: P
         place.symlink_to(member.linkname)
     elif member.isfifo():
         os.mkfifo(place)
-    elif content := archive.extractfile(member):
-        with place.open("xb") as file:
-            shutil.copyfileobj(content, file)
+    else:
+        return os.link(content, place)
+    return _describe(member, place)
+
+
+def _describe(member: tarfile.TarInfo, place: Path) -> None:
     # Without root all belongs to one user, who must be able to lay the next layer.
     with suppress(OSError):
         os.chown(place, member.uid, member.gid, follow_symlinks=False)
     if not member.issym():
         place.chmod(member.mode & 0o7777 | 0o700 * member.isdir())
         os.utime(place, (member.mtime, member.mtime))
-    return None

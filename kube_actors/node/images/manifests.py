@@ -2,7 +2,6 @@
 
 import hashlib
 import platform
-import re
 import tarfile
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack
@@ -15,7 +14,7 @@ import orjson
 from kube_actors.api import names as spelling
 from kube_actors.node.images.catalogue import full_name
 from kube_actors.node.images.layers import BadImage, within
-from kube_actors.node.images.store import ImageStore, refusing
+from kube_actors.node.images.store import ImageStore, refusing, sha256_digest
 
 Fetch = Callable[[str, str], AbstractContextManager[IO[bytes]]]
 """Opens one of the ``manifests`` or ``blobs`` by its digest or tag."""
@@ -74,9 +73,7 @@ def _names(given: Sequence[str]) -> list[str]:
 
 
 def _digest(descriptor: Mapping[str, str]) -> str:
-    if not re.fullmatch("sha256:[0-9a-f]{64}", descriptor["digest"]):
-        raise BadImage(f"{descriptor['digest'][:80]!r} is no digest of SHA-256")
-    return descriptor["digest"]
+    return sha256_digest(descriptor["digest"])
 
 
 def _document(fetch: Fetch, kind: str, reference: str) -> bytes:

@@ -8,13 +8,16 @@ import fcntl
 import gzip
 import hashlib
 import os
+import re
 import shutil
+import sys
 import tarfile
 import tempfile
 import zlib
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
+from contextlib import AbstractContextManager, ExitStack, closing, contextmanager, suppress
 from http.client import HTTPException
+from importlib import import_module
 from pathlib import Path
 from signal import Signals
 from typing import IO, Any
@@ -25,7 +28,7 @@ import orjson
 from kube_actors.boundary import make_private_directory, remove_tree
 from kube_actors.node.confinement import read_start
 from kube_actors.node.images.catalogue import Image, full_name
-from kube_actors.node.images.layers import Allowance, BadImage, lay, within
+from kube_actors.node.images.layers import Allowance, BadImage, lay, unpack, within
 
 Layer = Callable[[], AbstractContextManager[IO[bytes]]]
 _PIECE = 1 << 20
@@ -123,14 +126,14 @@ class ImageStore:
         return None
 
     def add(self, names: Sequence[str], config: bytes, layers: Sequence[Layer]) -> None:
-        """Give an image names; its layers are read only if it is new. Raises BadImage."""
+        """Give an image names; only layers that no image has are read. Raises BadImage."""
         place = self.directory / "images" / hashlib.sha256(config).hexdigest()
         # Nodes that want the same image fetch it once; a slow one keeps next to no other waiting.
         with refusing(), self._alone(place.name[:2]) as own, ExitStack() as held:
             try:
                 held.callback(StoredImage(place).close)
             except OSError:
-                _unpack(config, layers, own / "new")
+                _build(config, layers, own / "new", place.parent)
             with self._changing():
                 if not place.exists():
                     (own / "new").rename(place)
@@ -178,7 +181,7 @@ class ImageStore:
                     place.rename(scratch / place.name)
 
 
-def _unpack(config: bytes, layers: Sequence[Layer], place: Path) -> None:
+def _build(config: bytes, layers: Sequence[Layer], place: Path, images: Path) -> None:
     _program(config)
     digests = orjson.loads(config)["rootfs"]["diff_ids"]
     if len(digests) != len(layers):
@@ -188,22 +191,60 @@ def _unpack(config: bytes, layers: Sequence[Layer], place: Path) -> None:
     left = Allowance()
     left.bytes = min(left.bytes, shutil.disk_usage(place).free // 3)
     for layer, digest in zip(layers, digests, strict=True):
-        # Nothing is unpacked before it is known to be what the configuration names.
-        with layer() as packed, tempfile.TemporaryFile(dir=place) as plain:
-            if (found := _inflate(packed, plain, left.bytes)) != digest:
-                raise BadImage(f"a layer is {found}, and should be {digest}")
-            plain.seek(0)
-            lay(plain, place / "root", left)
+        unpacked = place / "layers" / sha256_digest(digest).removeprefix("sha256:")
+        if not unpacked.exists() and not _borrowed(images, unpacked):
+            # Nothing is unpacked before it is known to be what the configuration names.
+            with (
+                layer() as packed,
+                _inflating(packed) as source,
+                tempfile.TemporaryFile(dir=place) as plain,
+            ):
+                if (found := _inflate(source, plain, left.bytes)) != digest:
+                    raise BadImage(f"a layer is {found}, and should be {digest}")
+                plain.seek(0)
+                unpacked.mkdir(parents=True)
+                unpack(plain, unpacked, left)
+        lay(unpacked, place / "root", left)
     (place / "config.json").write_bytes(config)
 
 
-def _inflate(packed: Any, plain: IO[bytes], most: int) -> str:
-    if (magic := packed.peek(4)).startswith(b"\x28\xb5\x2f\xfd"):
-        raise BadImage("its layers are packed by zstd: copy it with gzip")
-    source, digest = (
-        gzip.GzipFile(fileobj=packed) if magic[:1] == b"\x1f" else packed,
-        hashlib.sha256(),
-    )
+def sha256_digest(text: str) -> str:
+    """Return it if it is one; raises BadImage."""
+    if not re.fullmatch("sha256:[0-9a-f]{64}", text):
+        raise BadImage(f"{text[:80]!r} is no digest of SHA-256")
+    return text
+
+
+def _borrowed(images: Path, layer: Path) -> bool:
+    """Link the files of a layer if another image has it; that one is not collected meanwhile."""
+    for found in images.glob(f"*/layers/{layer.name}"):
+        with suppress(OSError), closing(StoredImage(found.parents[1])):
+            shutil.copytree(found, layer, copy_function=os.link)
+            return True
+        remove_tree(layer)
+    return False
+
+
+@contextmanager
+def _inflating(packed: Any) -> Iterator[Any]:
+    # A peek may give a single byte.
+    if (magic := packed.peek(4)[:4]) and b"\x28\xb5\x2f\xfd".startswith(magic):
+        try:
+            zstd = import_module(
+                "compression.zstd" if sys.version_info >= (3, 14) else "backports.zstd"
+            )
+        except ImportError:
+            raise BadImage("its layers need an extra: pip install 'kube-actors[zstd]'") from None
+        try:
+            yield zstd.ZstdFile(packed)
+        except zstd.ZstdError as error:
+            raise BadImage(str(error)) from None
+    else:
+        yield gzip.GzipFile(fileobj=packed) if magic[:1] == b"\x1f" else packed
+
+
+def _inflate(source: IO[bytes], plain: IO[bytes], most: int) -> str:
+    digest = hashlib.sha256()
     while piece := source.read(_PIECE):
         digest.update(piece)
         plain.write(piece)

@@ -1,12 +1,14 @@
 """Images from files and from a registry; and what hostile ones cannot do."""
 
 import gzip
+import sys
 import tarfile
 import threading
 from collections.abc import Iterator
 from contextlib import closing
 from functools import partial
 from http.server import BaseHTTPRequestHandler, HTTPServer
+from importlib import import_module
 from pathlib import Path
 from typing import Any
 
@@ -47,6 +49,34 @@ def test_later_layers_take_away(store: ImageStore) -> None:
         ("c", {"type": tarfile.LNKTYPE, "linkname": "b"}),
     )
     assert files_of(store, first, second) == ["b", "c", "d/e/new"]
+
+
+def test_images_have_a_common_layer_once_and_neither_changes_the_other(
+    store: ImageStore, tmp_path: Path
+) -> None:
+    common = tar(("kept", b"1"), ("changed", b"1"))
+    load(store, saved(tmp_path / "x", layout("x:1", common)))
+    files = layout("y:1", LAYER, common, tar(("changed", b"2")))
+    del files[list(files)[2]]
+    load(store, saved(tmp_path / "y", files))
+    with closing(store.open("y:1")) as y:
+        with closing(store.open("x:1")) as x:
+            assert x.find("kept").samefile(y.find("kept"))
+            assert [each.find("changed").read_text() for each in (x, y)] == ["1", "2"]
+        store.remove("x:1")
+        assert (x.root.exists(), y.find("kept").read_text()) == (False, "1")
+
+
+def test_layers_may_be_packed_by_zstd(store: ImageStore, tmp_path: Path) -> None:
+    zstd = import_module("compression.zstd" if sys.version_info >= (3, 14) else "backports.zstd")
+    files, packed = layout("x:1", LAYER), zstd.compress(LAYER)
+    name = list(files)[1]
+    for damaged in (packed[:-9], packed[:4] + b"\xff" * 99):
+        with pytest.raises(BadImage):
+            load(store, saved(tmp_path / "x", files | {name: damaged}))
+    load(store, saved(tmp_path / "x", files | {name: packed}))
+    with closing(store.open("x:1")) as image:
+        assert image.find("a").read_text() == "1"
 
 
 def test_no_link_leads_out_and_no_device_comes_in(store: ImageStore, tmp_path: Path) -> None:
