@@ -26,6 +26,9 @@ from kube_actors.node.runtimes import (
     RuntimeRefused,
     SandboxConfig,
 )
+from kube_actors.node.runtimes.process.descriptors import (
+    pidfd_open,
+)
 from kube_actors.node.runtimes.process.group import group_members, marked_processes, start_ticks
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
@@ -82,7 +85,7 @@ async def open_bench(root: Path, isolation: str = "auto") -> AsyncIterator[Bench
 async def gone(pid: int) -> None:
     """Wait for the end of a process that is nobody's child here."""
     try:
-        handle = os.pidfd_open(pid)
+        handle = pidfd_open(pid)
     except ProcessLookupError:
         return
     try:

@@ -19,6 +19,11 @@ from typing import Protocol
 
 from attrs import frozen
 
+from kube_actors.node.runtimes.process.descriptors import (
+    pidfd_open,
+    pidfd_send_signal,
+)
+
 READ_BYTES = 65536
 _KILL_ROUNDS = 8
 _DEATH_MS_MAX = 1000
@@ -111,7 +116,7 @@ class ProcessGroup:
         err_read, err_write = os.pipe2(os.O_CLOEXEC)
         try:
             self._child = spawn(Streams(gate_read, out_write, err_write, stdin, name))
-            self.pidfd = os.pidfd_open(self._child.pid)
+            self.pidfd = pidfd_open(self._child.pid)
         except BaseException:
             for end in (self._gate, out_read, err_read, master, self._terminal):
                 if end >= 0:
@@ -163,7 +168,7 @@ class ProcessGroup:
     def terminate(self) -> None:
         """Ask the leader, and only the leader, to end: as a container's first process is asked."""
         with contextlib.suppress(ProcessLookupError):
-            signal.pidfd_send_signal(self.pidfd, self.stop_signal)
+            pidfd_send_signal(self.pidfd, self.stop_signal)
 
     def poll(self) -> int | None:
         """Reap the leader; its exit code (128 + signal when killed) or None while it runs."""
@@ -280,8 +285,8 @@ def _kill_and_wait(pids: Sequence[int]) -> None:
     try:
         for pid in pids:
             with contextlib.suppress(ProcessLookupError, PermissionError):
-                handles.append(os.pidfd_open(pid))
-                signal.pidfd_send_signal(handles[-1], signal.SIGKILL)
+                handles.append(pidfd_open(pid))
+                pidfd_send_signal(handles[-1], signal.SIGKILL)
         for handle in handles:
             ended = select.poll()
             ended.register(handle, select.POLLIN)

@@ -10,7 +10,7 @@ itself, the ``keeper`` does, and the next start clears what a pid file still nam
 import signal
 from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
 from contextlib import asynccontextmanager
-from functools import partial
+from functools import cache, partial
 from importlib.util import find_spec
 from pathlib import Path
 
@@ -53,6 +53,11 @@ from kube_actors.node.runtimes.session import Session, SessionConfig
 
 _INF = float("inf")
 Images = Mapping[str, Image | tuple[str, ...]]
+
+
+@cache
+def _has_seccomp() -> bool:
+    return find_spec("pyseccomp") is not None
 
 
 class ProcessRuntime:
@@ -200,7 +205,7 @@ class ProcessRuntime:
         given = {
             **dict.fromkeys(("limits", "the pod's own limits"), self._cgroups),
             "hostPID": not oci,
-            "seccompProfile": oci or (self._isolation.launcher and find_spec("pyseccomp")),
+            "seccompProfile": oci or (self._isolation.launcher and _has_seccomp()),
             **dict.fromkeys(("hostPort", "net sysctls"), self._network),
         }
         return self._isolation.enforces.union(filter(given.get, given))

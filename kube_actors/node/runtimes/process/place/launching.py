@@ -17,6 +17,10 @@ from typing import Any
 
 import anyio
 
+from kube_actors.node.runtimes.process.descriptors import (
+    memfd_create,
+    pidfd_open,
+)
 from kube_actors.node.runtimes.process.group import ProcessGroup, Stdin, Streams
 from kube_actors.node.runtimes.protocol import RuntimeRefused
 
@@ -104,7 +108,7 @@ class Launcher:
         if self._orders is None:
             raise OSError("the launcher of this node's containers is not running")
         # An environment may be larger than any message.
-        with open(os.memfd_create("order"), "w+b") as file:
+        with open(memfd_create("order"), "w+b") as file:
             marshal.dump(dict(order), file)
             file.flush()
             socket.send_fds(self._orders, [b"!"], [*descriptors, file.fileno()])
@@ -178,7 +182,7 @@ class LaunchedProcess:
     def wait(self, timeout: float | None = None) -> int:
         """Wait for its end. Raises subprocess.TimeoutExpired."""
         if self._code is None and timeout is not None:
-            handle = os.pidfd_open(self.pid)
+            handle = pidfd_open(self.pid)
             try:
                 ended = select.poll()
                 ended.register(handle, select.POLLIN)
