@@ -6,7 +6,7 @@ dictionaries and are never changed in place: what comes out shares what did not 
 """
 
 from kube_actors.api import discovery, errors, names
-from kube_actors.api.addresses import ip_family, stacked, twin
+from kube_actors.api.addresses import ip_family, stacked, twin, untwinned, with_port
 from kube_actors.api.amounts import (
     Amounts,
     in_units,
@@ -62,6 +62,8 @@ from kube_actors.api.taints import (
 )
 
 __all__ = [
+    "untwinned",
+    "with_port",
     "ip_family",
     "stacked",
     "twin",

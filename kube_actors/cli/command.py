@@ -167,7 +167,7 @@ def _runtime(command: Any) -> Any:
     multiple=True,
     help="KWOK's Stages, a file or directory: for Nodes annotated kwok.x-k8s.io/node=fake.",
 )
-@click.option("--dual-stack", is_flag=True, help="IPv6 beside IPv4: in namespaces, or simulated.")
+@click.option("--ip-family", default="ipv4", help="Or ipv6, or dual: in namespaces, or simulated.")
 @click.option(
     "--pod-network",
     type=click.Choice(["loopback", "namespaces"]),

@@ -75,7 +75,7 @@ async def _up(options: dict[str, Any]) -> None:
         quota_bytes=quota_of(options["store_quota"]),
         audit=audit_of(options),
         token_issuers=issuers_of(options),
-        dual_stack=options["dual_stack"],
+        ip_family=options["ip_family"],
         stages=list(options["stages"]),
         admission_plugins=options["enable_admission_plugins"],
         scheduler=scheduler_of(options),

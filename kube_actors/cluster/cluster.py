@@ -17,6 +17,7 @@ from typing import Any
 import anyio
 
 from kube_actors.actor import Actor, ActorSystem, Address, Child, Clock, MemoryNetwork, Supervisor
+from kube_actors.api import with_port
 from kube_actors.apiserver import ApiServerConfig
 from kube_actors.apiserver.audit import AuditConfig
 from kube_actors.apiserver.http import serve
@@ -82,9 +83,9 @@ class Cluster(Life):
     of the API is audited, and where to; ``token_issuers`` are whose users may log in; ``scheduler``
     is what ``read_scheduler`` makes of a KubeSchedulerConfiguration. ``dns`` False leaves the
     cluster's names unanswered. ``pod_network`` is "loopback", or "namespaces" of its own;
-    ``dual_stack`` adds IPv6 there, and for simulated nodes. ``admission_plugins`` enables what
-    kube-apiserver leaves off: "PodNodeSelector". ``stages`` is a manifest of KWOK's Stages, as
-    ``client.apply`` takes one.
+    there, and for simulated nodes, ``ip_family`` may be "ipv6" or "dual". ``admission_plugins``
+    enables what kube-apiserver leaves off: "PodNodeSelector". ``stages`` is a manifest of KWOK's
+    Stages, as ``client.apply`` takes one.
     """
 
     # There from the moment the cluster begins.
@@ -126,7 +127,7 @@ class Cluster(Life):
         scheduler: SchedulerConfiguration | None = None,
         dns: bool = True,
         pod_network: str = "loopback",
-        dual_stack: bool = False,
+        ip_family: str = "ipv4",
         stages: Any = None,
     ) -> None:
         self.config = ClusterConfig(
@@ -144,7 +145,7 @@ class Cluster(Life):
             scheduler=SchedulerConfiguration() if scheduler is None else scheduler,
             dns=dns,
             pod_network=pod_network,
-            dual_stack=dual_stack,
+            ip_family=ip_family,
         )
         waits = isinstance(ready_timeout_s, int | float)
         taken(waits, "ready_timeout_s", "a number of seconds", ready_timeout_s)
@@ -243,7 +244,7 @@ class Cluster(Life):
     async def _serving(self, listener: Any, host: str, port: int) -> AsyncIterator[None]:
         clock = self._clock or Clock(time.time())
         network = self._network or MemoryNetwork(self._seed)
-        self.url = f"https://{host}:{port}" if listener is not None else ""
+        self.url = f"https://{with_port(host, port)}" if listener is not None else ""
         async with wired(self.config, self._seed, (host, port)) as self.wiring:
             self.keys = self._keys((host, self.wiring.plan.api_address), clock)
             self.app = FrontDoor(ADMIN_GROUP, self.keys.admin_token, self._debug)

@@ -214,7 +214,12 @@ class ClusterConfig:
     )
     dns: bool = attrs.field(default=True, validator=_is("True or False", bool))
     pod_network: str = "loopback"
-    dual_stack: bool = attrs.field(default=False, validator=_is("True or False", bool))
+    ip_family: str = "ipv4"
+
+    @property
+    def dual_stack(self) -> bool:
+        """Whether every address of a node or a pod has its twin beside it."""
+        return self.ip_family == "dual"
 
     def __attrs_post_init__(self) -> None:
         apart = self.pod_network == "namespaces"
@@ -227,8 +232,10 @@ class ClusterConfig:
         real = [node for node in self.nodes if node.runtime != "simulated"]
         if apart and (not real or any(n.runtime == "cri" or n.isolation == "none" for n in real)):
             raise InvalidConfig("the pod network namespaces is for isolated process and oci nodes")
-        if self.dual_stack and real and not apart:
-            raise InvalidConfig("dual stack takes the pod network namespaces, or simulated nodes")
+        known = self.ip_family in ("ipv4", "ipv6", "dual")
+        taken(known, "ip_family", "ipv4, ipv6 or dual", self.ip_family)
+        if self.ip_family != "ipv4" and real and not apart:
+            raise InvalidConfig("IPv6 takes the pod network namespaces, or simulated nodes")
         if self.masters not in MASTER_COUNTS:
             raise InvalidConfig(masters_refused(self.masters))
         if self.listen is not None:

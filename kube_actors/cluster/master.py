@@ -187,6 +187,7 @@ def _children(plan: MasterPlan, machine: Machine, door: FrontDoor) -> list[Child
             node_grace_s=timings.node_grace_s,
             node_monitor_s=timings.node_monitor_s,
             dual_stack=plan.api.dual_stack,
+            ipv6_alone=":" in plan.api.service_cidr,
         )
         await run_controllers(actor, config)
 

@@ -57,7 +57,7 @@ def plan_node(
 ) -> NodePlan:
     """Plan node ``number``, from 1; a simulated one has addresses that exist nowhere."""
     real = spec.runtime != "simulated"
-    plan = wiring.plan if real else SIMULATED_PLAN
+    plan = wiring.plan if real else SIMULATED_PLAN.in_family(ipv6=wiring.plan.ipv6)
     first = number % len(apiservers)
     return NodePlan(
         spec=spec,

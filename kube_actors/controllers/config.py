@@ -86,6 +86,7 @@ class ControllersConfig:
     patience_s: float = field(default=5.0, validator=_positive)
     only: tuple[str, ...] = ()
     dual_stack: bool = False
+    ipv6_alone: bool = False
 
     def __attrs_post_init__(self) -> None:
         if not self.apiservers:

@@ -105,7 +105,7 @@ def controllers(config: ControllersConfig) -> tuple[Controller[Any], ...]:
         VAC_PROTECTION,
         DEVICE_CLAIMS,
         DEVICE_RESERVATIONS,
-        node_ipam(config.dual_stack),
+        node_ipam(config.dual_stack, config.ipv6_alone),
         STORAGE_MIGRATION,
         GARBAGE_COLLECTOR,
     )

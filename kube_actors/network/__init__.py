@@ -7,14 +7,14 @@ inside when the address is in there.
 """
 
 from kube_actors.network.delays import carry_late
-from kube_actors.network.fabric import Fabric, NoNetwork, family_of, table, with_port
+from kube_actors.network.fabric import Fabric, NoNetwork, family_of, socket_family, table
 from kube_actors.network.node import HostPort, NodeNetwork
 from kube_actors.network.routes import connect_tcp, connect_udp
 
 __all__ = [
+    "socket_family",
     "carry_late",
     "family_of",
-    "with_port",
     "Fabric",
     "HostPort",
     "NoNetwork",

@@ -12,6 +12,7 @@ from ipaddress import IPv4Address, IPv4Network
 
 import anyio
 
+from kube_actors.api import untwinned
 from kube_actors.network.fabric import Fabric
 from kube_actors.network.node import MAC, NodeNetwork
 
@@ -36,7 +37,9 @@ async def carry_late(
     def link_to(packed: bytes) -> str:
         address = IPv4Address(int.from_bytes(packed))
         owners = (
-            n for n in nodes if n.address == str(address) or address in IPv4Network(n.pod_cidr)
+            n
+            for n in nodes
+            if untwinned(n.address) == str(address) or address in IPv4Network(untwinned(n.pod_cidr))
         )
         return next((each.link for each in owners), "")
 

@@ -7,8 +7,7 @@ import shutil
 import socket
 import subprocess
 import sys
-from collections import defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from functools import partial
 from ipaddress import IPv4Network, IPv6Network, ip_network
 from pathlib import Path
@@ -48,6 +47,7 @@ class Fabric:
         if missing := [_TOOLS[name] for name, found in self._tools.items() if not found]:
             raise NoNetwork(f"a network of pods needs the packages {', '.join(missing)}")
         self.address, self.dual_stack = address, dual_stack
+        self.has_ipv6 = dual_stack or ":" in address
         self._routed: list[IPv4Network | IPv6Network] = []
         self._orders, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         self._orders.settimeout(_ANSWER_S_MAX)
@@ -79,7 +79,7 @@ class Fabric:
 
     def namespace(self, *, routes: bool = False) -> int:
         """Make an empty one. Raises OSError."""
-        return self._ask(f"new {routes:d} {self.dual_stack:d}")
+        return self._ask(f"new {routes:d} {self.has_ipv6:d}")
 
     def drop(self, number: int) -> None:
         """Let it end with its last process, and its links with it. Raises OSError."""
@@ -89,10 +89,9 @@ class Fabric:
         """Say by which file others enter it."""
         return f"/proc/{self._holder.pid}/fd/{number}"
 
-    def socket(
-        self, number: int, kind: int, family: int = AF_INET, protocol: int = 0
-    ) -> socket.socket:
-        """Make one in there, which does not block. Raises OSError."""
+    def socket(self, number: int, kind: int, family: int = 0, protocol: int = 0) -> socket.socket:
+        """Make one in there, of our own family by default; it does not block. Raises OSError."""
+        family = family or socket_family(self.address)
         made = socket.socket(fileno=self._ask(f"socket {number} {family:d} {kind:d} {protocol}"))
         made.set_inheritable(False)
         made.setblocking(False)
@@ -100,9 +99,9 @@ class Fabric:
 
     def route(self, cidr: str, number: int) -> None:
         """Have this process reach these addresses from that namespace."""
-        for each, family in zip(stacked(cidr, self.dual_stack), (AF_INET, AF_INET6), strict=False):
+        for each in stacked(cidr, self.dual_stack):
             self._routed.append(ip_network(each))
-            ROUTES[self._routed[-1]] = partial(self.socket, number, family=family)
+            ROUTES[self._routed[-1]] = partial(self.socket, number, family=socket_family(each))
 
     async def run(self, number: int, command: str, lines: Iterable[str] = ()) -> str:
         """Run a tool in there, to its end even if cancelled; give its output. Raises OSError."""
@@ -127,12 +126,11 @@ class Fabric:
         await self.nft(self.number, table("inet faults", {"links": (hook, *rules)}))
 
     async def nft(self, number: int, commands: Iterable[str]) -> None:
-        """Change nftables in there, in one transaction; without root in several, if it is long."""
-        batches, size = defaultdict(list), 0
-        for command in commands:
-            size += len(command)
-            batches[size // _BATCH_CHARACTERS if self.inside else 0].append(command)
-        for batch in batches.values():
+        """Change nftables in there, in one transaction; without root in several, if it is long.
+
+        The lines of one command stay together, unless they are too many by themselves.
+        """
+        for batch in batched(commands, _BATCH_CHARACTERS) if self.inside else (commands,):
             await self.run(number, "nft -f -", batch)
 
     def _ask(self, order: str) -> int:
@@ -143,6 +141,20 @@ class Fabric:
         if not answer.isdigit():
             raise OSError(answer.decode() or "the process that held the pods' network has ended")
         return descriptors[0] if descriptors else int(answer)
+
+
+def batched(commands: Iterable[str], characters: int) -> Iterator[list[str]]:
+    """Divide commands into batches of at most so many characters, or of a single line."""
+    batch: list[str] = []
+    size = 0
+    for command in commands:
+        for part in command.splitlines() if len(command) > characters else (command,):
+            if batch and size + len(part) > characters:
+                yield batch
+                batch, size = [], 0
+            batch.append(part)
+            size += len(part)
+    yield batch
 
 
 def table(name: str, chains: Mapping[str, Iterable[str]], *sets: str) -> list[str]:
@@ -165,6 +177,6 @@ def family_of(address: str) -> str:
     return "ip6" if ":" in address else "ip"
 
 
-def with_port(address: str, port: int) -> str:
-    """Write both as nftables and URLs do."""
-    return f"[{address}]:{port}" if ":" in address else f"{address}:{port}"
+def socket_family(address: str) -> int:
+    """Return what sockets call it."""
+    return AF_INET6 if ":" in address else AF_INET

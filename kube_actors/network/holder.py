@@ -43,7 +43,7 @@ def _begin() -> bool:
     return True
 
 
-def _new(routes: int, dual_stack: int) -> int:
+def _new(routes: int, ipv6: int) -> int:
     with open("/proc/self/ns/net") as home:
         _check(_libc.unshare(_NEWNET))
         _write("/proc/sys/net/ipv4/ip_forward", str(routes))
@@ -51,7 +51,7 @@ def _new(routes: int, dual_stack: int) -> int:
         # Policies go by addresses: no pod is to send with another's.
         _write("/proc/sys/net/ipv4/conf/all/rp_filter", "1")
         _write("/proc/sys/net/ipv4/conf/default/rp_filter", "1")
-        if dual_stack:
+        if ipv6:
             _write("/proc/sys/net/ipv6/conf/all/forwarding", str(routes))
             # A link has two ends, both ours: to ask for a double would only take a second.
             _write("/proc/sys/net/ipv6/conf/default/accept_dad", "0")

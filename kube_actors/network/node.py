@@ -8,8 +8,8 @@ from typing import NamedTuple
 
 import anyio
 
-from kube_actors.api import stacked, twin
-from kube_actors.network.fabric import Fabric, family_of, table, with_port
+from kube_actors.api import stacked, twin, with_port
+from kube_actors.network.fabric import Fabric, family_of, table
 
 MAC = "02:00:00:00:00:02"
 """Of the lower end of every link."""
@@ -71,7 +71,7 @@ class NodeNetwork:
         )
         nowhere = (f"route add unreachable {cidr}" for cidr in self.pod_cidrs)
         await fabric.run(self.number, "ip -batch -", nowhere)
-        if fabric.dual_stack:
+        if fabric.has_ipv6:
             await self.nft(table("ip6 sources", {"own": _OWN_SOURCES}))
         fabric.route(self.pod_cidr, self.number)
 
@@ -128,15 +128,15 @@ class NodeNetwork:
         self, above: tuple[int, str], link: str, below: tuple[int, str], *more: str
     ) -> None:
         peer = f"name eth0 address {MAC} netns {self.fabric.path(below[0])}"
-        outside = [
-            f"link add name {link} up type veth peer {peer}",
-            f"route replace {below[1]} dev {link} src {above[1]}",
-        ]
-        inside = [
-            *("link set lo up", "link set eth0 up", f"address add {below[1]}/32 dev eth0"),
-            *(f"route add {above[1]} dev eth0", f"route add default via {above[1]}"),
-        ]
-        if self.fabric.dual_stack:
+        outside = [f"link add name {link} up type veth peer {peer}"]
+        inside = ["link set lo up", "link set eth0 up"]
+        if family_of(self.address) == "ip":
+            outside.append(f"route replace {below[1]} dev {link} src {above[1]}")
+            inside += (
+                f"address add {below[1]}/32 dev eth0",
+                *(f"route add {above[1]} dev eth0", f"route add default via {above[1]}"),
+            )
+        if self.fabric.has_ipv6:
             own = twin(below[1])
             outside += (
                 f"address add {_GATEWAY}/64 dev {link} nodad",
@@ -158,8 +158,8 @@ class NodeNetwork:
                     f"dnat to {with_port(self._both(pod.address)[place], each.target)}"
                     for pod in self._pods.values()
                     for each in pod.ports
-                    if each.address in ("", ("0.0.0.0", "::")[place], own)
-                    or (each.loopback and not place)
+                    if each.address in ("", "::" if ":" in own else "0.0.0.0", own)
+                    or (each.loopback and ":" not in own)
                 ]
                 hooks = ("prerouting", "output")
                 chains = {hook: (f"type nat hook {hook} priority -101", *rules) for hook in hooks}

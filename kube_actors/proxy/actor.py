@@ -6,13 +6,15 @@ addresses exist nowhere) it only gives addresses and watches nothing. Either way
 which addresses one before it gave, so that none is given twice.
 """
 
+import socket
 from functools import partial
 
 import anyio
 import attrs
+from anyio.abc import TaskGroup
 
 from kube_actors.actor import Actor, ActorError, Address, Delivery, Metrics, ReadMetrics
-from kube_actors.api import StatusError
+from kube_actors.api import StatusError, stacked
 from kube_actors.client import (
     REQUEST_MEANINGS,
     AddressAssigned,
@@ -22,9 +24,10 @@ from kube_actors.client import (
     NoAddress,
     ReleaseAddress,
 )
-from kube_actors.network import NodeNetwork
+from kube_actors.network import NodeNetwork, socket_family
 from kube_actors.proxy.addresses import AddressesExhausted, PodAddresses
 from kube_actors.proxy.frontends import Frontends, tell_refused
+from kube_actors.proxy.health import HealthPorts
 from kube_actors.proxy.limits import Limits
 from kube_actors.proxy.nftables import Nftables
 from kube_actors.proxy.table import RoutingTable
@@ -131,7 +134,10 @@ class _Proxy:
                 self._config.limits,
             )
             tasks.start_soon(self._rebind, frontends)
+            health = self._health_ports(tasks)
             while True:
+                for each in health:
+                    each.apply(table.health())
                 began_s = self._actor.clock.monotonic()
                 if kernel is None:
                     frontends.apply(table.routes())
@@ -140,6 +146,16 @@ class _Proxy:
                 took_s = self._actor.clock.monotonic() - began_s
                 self._metrics.histogram(_SYNC, (), SYNC_SECONDS).observe(took_s)
                 await table.changed()
+
+    def _health_ports(self, tasks: TaskGroup) -> list[HealthPorts]:
+        address, network = self._config.node_address, self._config.network
+        if network is None:
+            return [HealthPorts(tasks, address, socket.socket)] if address else []
+        make = partial(network.fabric.socket, network.number, socket.SOCK_STREAM)
+        return [
+            HealthPorts(tasks, each, partial(make, socket_family(each)))
+            for each in stacked(address, network.fabric.dual_stack)
+        ]
 
     async def _rebind(self, frontends: Frontends) -> None:
         while True:

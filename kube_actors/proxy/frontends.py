@@ -12,6 +12,7 @@ from random import Random
 import anyio
 from anyio.abc import TaskGroup
 
+from kube_actors.api import with_port
 from kube_actors.client import EventRecorder
 from kube_actors.proxy.balancer import Balancer
 from kube_actors.proxy.limits import Limits
@@ -25,7 +26,7 @@ Refused = Callable[[Frontend, Route, OSError], None]
 def tell_refused(events: EventRecorder, frontend: Frontend, route: Route, error: OSError) -> None:
     """Tell a Service that its port cannot be opened; but for the API's, which only root can."""
     text = (
-        f"cannot open {frontend.protocol} {frontend.address}:{frontend.port} "
+        f"cannot open {frontend.protocol} {with_port(frontend.address, frontend.port)} "
         f"for service {route.service}: {error.strerror or error}"
     )
     namespace, _, name = route.service.partition("/")
@@ -89,6 +90,9 @@ class Frontends:
                 self._failed[frontend] = None
                 self._refused(frontend, known, error)
 
+        if frontend.protocol == "SCTP":
+            bound(OSError('only nftables carries SCTP, inside the pod network "namespaces"'))
+            return
         balancer = Balancer(self._random)
         if frontend.protocol == "UDP":
             with scope:

@@ -2,17 +2,19 @@
 
 The pool is the cluster's block of loopback addresses, and nothing has to be allocated: the way to
 240.N.x.y is 127.N.x.y. Where Services have loopback addresses anyway, these are the way.
+Loopback has a single IPv6 address, so the way to IPv6 begins in IPv4 too.
 """
 
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from functools import partial
+from ipaddress import IPv4Address
 from typing import Any
 
 import anyio
 
 from kube_actors.actor import Actor, ActorError, Address
-from kube_actors.api import Object, StatusError
+from kube_actors.api import Object, StatusError, ip_family, twin, untwinned
 from kube_actors.client import Client, EventRecorder, Informer
 from kube_actors.proxy.frontends import Frontends, tell_refused
 from kube_actors.proxy.limits import Limits
@@ -24,16 +26,20 @@ _AGAIN_S = 5.0
 
 def on_loopback(address: str) -> str:
     """Return where this machine's programs find an address of the cluster."""
-    return f"127.{address.partition('.')[2]}"
+    return f"127.{untwinned(address).partition('.')[2]}"
 
 
 def _exposed(service: Object) -> Object:
     return service if service["spec"].get("type") in ("LoadBalancer", "NodePort") else {}
 
 
+def _ingress(address: str) -> str:
+    """A Service's IPv6 address is no twin of its own, so these lie where pods would."""
+    return str(IPv4Address(int(IPv4Address(on_loopback(address))) ^ (":" in address) << 13))
+
+
 def _address(spec: Object) -> str:
-    """Loopback has a single IPv6 address, and so no pool."""
-    return next((each for each in spec["clusterIPs"] if ":" not in each), "")
+    return str(min(spec["clusterIPs"], key=ip_family))
 
 
 def _is_ours(service: Object) -> bool:
@@ -42,18 +48,18 @@ def _is_ours(service: Object) -> bool:
 
 def _routes(service: Object, nodes: Sequence[str]) -> Iterator[tuple[Frontend, Route]]:
     spec, name = service["spec"], "{namespace}/{name}".format_map(service["metadata"])
-    for port in spec.get("ports", ()) if _address(spec) else ():
+    address = _address(spec)
+    nodes = list(map(twin, nodes)) if ip_family(address) == "IPv6" else nodes
+    for port in spec.get("ports", ()):
         ways = [(node, port["nodePort"]) for node in nodes if port.get("nodePort")]
-        fronts: dict[Any, Any] = {way: (way,) for way in ways}
+        fronts: dict[Any, Any] = {(on_loopback(way[0]), way[1]): (way,) for way in ways}
         if _is_ours(service):
             # By the node ports, as a cloud's: a node that must not take it refuses, and is passed.
-            own = (_address(spec), port["port"])
-            fronts[own] = tuple(ways) if ways and port["protocol"] == "TCP" else (own,)
-        for (address, number), backends in fronts.items() if port["protocol"] != "SCTP" else ():
-            yield (
-                Frontend(on_loopback(address), number, port["protocol"]),
-                Route(name, "", backends),
-            )
+            direct = not ways or port["protocol"] != "TCP"
+            own = (address, port["port"])
+            fronts[_ingress(address), port["port"]] = (own,) if direct else tuple(ways)
+        for (host, number), backends in fronts.items():
+            yield Frontend(host, number, port["protocol"]), Route(name, "", backends)
 
 
 async def run_load_balancer(
@@ -83,10 +89,8 @@ async def _announce(client: Client, events: EventRecorder, service: Object) -> N
     spec, status = service["spec"], service.get("status") or {}
     about = {key: service["metadata"][key] for key in ("namespace", "name", "uid")}
     warn = partial(events.record, about | {"apiVersion": "v1", "kind": "Service"}, "Warning")
-    if not _address(spec):
-        warn("SyncLoadBalancerFailed", "the pool is of IPv4: say ipFamilyPolicy PreferDualStack")
-    elif not (status.get("loadBalancer") or {}).get("ingress"):
-        ingress = {"ingress": [{"ip": on_loopback(_address(spec)), "ipMode": "Proxy"}]}
+    if not (status.get("loadBalancer") or {}).get("ingress"):
+        ingress = {"ingress": [{"ip": _ingress(_address(spec)), "ipMode": "Proxy"}]}
         for field in filter(spec.get, ("loadBalancerIP", "loadBalancerSourceRanges")):
             text = f"{field} is not followed: the address is for all programs of this machine"
             warn("NotEnforced", text)

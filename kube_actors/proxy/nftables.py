@@ -23,7 +23,7 @@ class Nftables:
         def script() -> list[str]:
             first = map(rules.empty, self._network.pod_cidrs) if self._routes is None else []
             changes = (rules.change(each, old.get(each), routes.get(each)) for each in frontends)
-            return list(chain(*first, *changes))
+            return list(map("\n".join, chain(first, changes)))
 
         if frontends or self._routes is None:
             await self._network.nft(await run_aside(script))

@@ -42,6 +42,7 @@ class ServiceInfo:
     affinity_s: float
     internal_local: bool
     external_local: bool
+    health_port: int = 0
 
 
 @attrs.frozen
@@ -109,6 +110,7 @@ def project_service(service: Object) -> ServiceInfo:
         affinity_s=float(config.get("timeoutSeconds", 10800)) if sticky else 0.0,
         internal_local=spec.get("internalTrafficPolicy") == "Local",
         external_local=spec.get("externalTrafficPolicy") == "Local",
+        health_port=spec.get("healthCheckNodePort") or 0,
     )
 
 
@@ -203,7 +205,7 @@ def make_routes(
             for family in families if port.node_port and node_address else ():
                 own = twin(node_address) if family == "IPv6" else node_address
                 ways.append((own, port.node_port, service.external_local))
-            for address, number, local in ways if port.protocol in ("TCP", "UDP") else ():
+            for address, number, local in ways:
                 backends = _backends(port, slices, node, zone, ip_family(address), local=local)
                 route = Route(key, port.name, backends, service.affinity_s)
                 routes.setdefault(Frontend(address, number, port.protocol), route)

@@ -7,7 +7,8 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from ipaddress import ip_address, ip_network
 
-from kube_actors.network import family_of, table, with_port
+from kube_actors.api import with_port
+from kube_actors.network import family_of, table
 from kube_actors.proxy.routing import Frontend, Route
 
 Routes = Mapping[Frontend, Route]

@@ -5,9 +5,11 @@ from typing import Any
 import anyio
 from anyio.abc import TaskGroup
 
-from kube_actors.api import Object
+from kube_actors.api import Object, untwinned
 from kube_actors.client import Client, Informer
+from kube_actors.proxy.health import Health
 from kube_actors.proxy.routing import Frontend, Route, make_routes, project_service, project_slice
+from kube_actors.proxy.rules import is_address
 
 SETTLE_S = 0.005
 OURS = "!service.kubernetes.io/service-proxy-name,!service.kubernetes.io/headless"
@@ -24,7 +26,13 @@ class RoutingTable:
 
     def __init__(self, client: Client, node: str, node_address: str) -> None:
         self._node, self._address = node, node_address
-        self._services = Informer(client, "services", project=project_service, label_selector=OURS)
+        self._services = Informer(
+            client,
+            "services",
+            project=project_service,
+            label_selector=OURS,
+            indexes={"checked": lambda s: ("",) * bool(s.health_port)},
+        )
         self._slices = Informer(
             client,
             "endpointslices",
@@ -66,6 +74,16 @@ class RoutingTable:
         for key in sorted(self._made, reverse=True):
             routes.update(self._made[key])
         return routes
+
+    def health(self) -> dict[int, Health]:
+        """Return what is to be said at each ``healthCheckNodePort``."""
+        found = {}
+        for service in self._services.indexed("checked", ""):
+            slices = self._slices.indexed("service", f"{service.namespace}/{service.name}")
+            here = (e for each in slices for e in each.endpoints if e.node == self._node)
+            ready = {untwinned(e.address) for e in here if e.ready and is_address(e.address)}
+            found[service.health_port] = Health(service.namespace, service.name, len(ready))
+        return found
 
     def _heard(self, old: Any, new: Any) -> None:
         for each in filter(None, (old, new) if old != new else ()):

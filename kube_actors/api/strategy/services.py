@@ -11,12 +11,12 @@ def with_families(new: Object) -> Object:
 
 
 def _ip_families(spec: Tree) -> Tree:
-    """Fill in the cluster's family, or both for who keeps addresses of his own."""
+    """Fill in the policy, and both families for who keeps addresses of his own."""
     addresses, given = spec.get("clusterIPs") or [], spec.get("ipFamilies") or []
     own = addresses == ["None"] and not spec.get("selector")
     spec = filled(spec, {"ipFamilyPolicy": "RequireDualStack" if own else "SingleStack"})
-    if not given and any(":" in address for address in addresses):
-        # Whoever checks the addresses says what is wrong with them.
+    if not given and not own:
+        # Whoever gives out addresses knows which families the cluster has.
         return spec
     given = given or ["IPv4"]
     if own and len(given) == 1 and spec["ipFamilyPolicy"] != "SingleStack":

@@ -6,17 +6,13 @@ Pure.
 import hashlib
 import ipaddress
 
-from kube_actors.api import Object, stacked
+from kube_actors.api import Object, ip_family, stacked
 from kube_actors.api.storage import LOCAL_PROVISIONER
 from kube_actors.apiserver.config import ApiServerConfig
 from kube_actors.apiserver.who import FRONT_PROXY, front_proxy_authority
 
 NAMESPACES = ("default", "kube-system", "kube-public", "kube-node-lease")
 _SERVING = "kubernetes.io/kube-apiserver-serving"
-_IP_LABELS = {
-    "ipaddress.kubernetes.io/ip-family": "IPv4",
-    "ipaddress.kubernetes.io/managed-by": "ipallocator.k8s.io",
-}
 
 
 def initial_objects(config: ApiServerConfig) -> list[Object]:
@@ -121,6 +117,10 @@ def first_service_ip(config: ApiServerConfig) -> str:
 def kubernetes_service(config: ApiServerConfig) -> list[Object]:
     """Return the Service that leads to the API, its endpoints and its address."""
     ip = first_service_ip(config)
+    labels = {
+        "ipaddress.kubernetes.io/ip-family": ip_family(ip),
+        "ipaddress.kubernetes.io/managed-by": "ipallocator.k8s.io",
+    }
     parent = {"group": "", "resource": "services", "namespace": "default", "name": "kubernetes"}
     return [
         {
@@ -134,7 +134,7 @@ def kubernetes_service(config: ApiServerConfig) -> list[Object]:
             "spec": {
                 "clusterIP": ip,
                 "clusterIPs": [ip],
-                "ipFamilies": ["IPv4"],
+                "ipFamilies": [ip_family(ip)],
                 "ipFamilyPolicy": "SingleStack",
                 "ports": [
                     {
@@ -150,7 +150,7 @@ def kubernetes_service(config: ApiServerConfig) -> list[Object]:
         {
             "apiVersion": "networking.k8s.io/v1",
             "kind": "IPAddress",
-            "metadata": {"name": ip, "labels": _IP_LABELS},
+            "metadata": {"name": ip, "labels": labels},
             "spec": {"parentRef": parent},
         },
         {
@@ -176,7 +176,7 @@ def kubernetes_service(config: ApiServerConfig) -> list[Object]:
                 "namespace": "default",
                 "labels": {"kubernetes.io/service-name": "kubernetes"},
             },
-            "addressType": "IPv4",
+            "addressType": ip_family(config.advertise_address),
             "endpoints": [{"addresses": [config.advertise_address], "conditions": {"ready": True}}],
             "ports": [{"name": "https", "port": config.advertise_port, "protocol": "TCP"}],
         },

@@ -5,7 +5,7 @@ from typing import Any
 
 import orjson
 
-from kube_actors.api import Kinds, discovery, errors
+from kube_actors.api import Kinds, discovery, errors, with_port
 from kube_actors.api.openapi import documents as openapi
 from kube_actors.api.openapi import swagger
 from kube_actors.apiserver import protobuf
@@ -40,7 +40,9 @@ async def core(server: Server, request: Request) -> Answer:
     """``/api``: the versions of the core group, or the aggregated document if it is asked for."""
     if _wants_aggregated(request):
         return _aggregated(server, core=True)
-    address = f"{server.config.advertise_address or '127.0.0.1'}:{server.config.advertise_port}"
+    address = with_port(
+        server.config.advertise_address or "127.0.0.1", server.config.advertise_port
+    )
     return answer_object(discovery.api_versions(address))
 
 

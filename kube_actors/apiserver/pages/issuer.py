@@ -6,7 +6,7 @@ Accounts for Pods", "Service account issuer discovery".
 
 import orjson
 
-from kube_actors.api import errors
+from kube_actors.api import errors, with_port
 from kube_actors.apiserver.request import JSON, Answer, Request
 from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.who import Signer
@@ -18,7 +18,7 @@ _CACHED = (("cache-control", "public, max-age=3600"),)
 async def configuration(server: Server, request: Request) -> Answer:
     """Answer where the keys are; raises ``StatusError`` 404 if this cluster signs no tokens."""
     config, signer = server.config, _signer(server)
-    address = f"{config.advertise_address or '127.0.0.1'}:{config.advertise_port}"
+    address = with_port(config.advertise_address or "127.0.0.1", config.advertise_port)
     document = {
         "issuer": signer.issuer,
         "jwks_uri": f"https://{address}{KEYS}",

@@ -16,7 +16,7 @@ import anyio
 import attrs
 
 from kube_actors.actor import ActorError, MetricsText, ReadMetrics
-from kube_actors.api import Kind, Object, errors
+from kube_actors.api import Kind, Object, errors, with_port
 from kube_actors.apiserver.aggregation import Away, Response, exchange
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.freshness import catch_up
@@ -109,7 +109,7 @@ def _of_pod(call: Call, pod: Object, port: str) -> _Place:
     if node is None or not _belongs(address, node.decode()):
         raise errors.bad_request("address not allowed")
     number = _number(port) if port else (ports or [80])[0]
-    return _Place(address, number, f"{address}:{number}", False)
+    return _Place(address, number, with_port(address, number), False)
 
 
 def _belongs(address: str, node: Object) -> bool:
@@ -141,7 +141,7 @@ def _of_service(call: Call, service: Object, port: str) -> _Place:
     if not found:
         raise errors.service_unavailable(f'no endpoints available for service "{name}"')
     address, number = call.server.random.choice(found)
-    return _Place(address, number, f"{address}:{number}", False)
+    return _Place(address, number, with_port(address, number), False)
 
 
 def _of_node(call: Call, node: Object, port: str) -> _Place:
@@ -149,7 +149,7 @@ def _of_node(call: Call, node: Object, port: str) -> _Place:
     if not addresses:
         raise errors.service_unavailable(f'no address is known of node "{call.name}"')
     number = _number(port)
-    return _Place(addresses[0], number, f"{addresses[0]}:{number}", False)
+    return _Place(addresses[0], number, with_port(addresses[0], number), False)
 
 
 async def _ask_kubelet(call: Call, node: str, path: str) -> Answer:

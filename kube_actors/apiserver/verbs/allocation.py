@@ -124,7 +124,8 @@ def _place_ip(call: "Call", obj: Object, spec: dict[str, Any], had: list[str]) -
 
 def _families(call: "Call", obj: Object, spec: dict[str, Any]) -> list[str]:
     """Complete what a Service asks for (``initIPFamilyFields``); raises ``StatusError`` 422."""
-    served = ["IPv4", "IPv6"] if call.server.config.dual_stack else ["IPv4"]
+    config = call.server.config
+    served = list(map(ip_family, stacked(config.service_cidr, config.dual_stack)))
     asked, policy, ips = spec.get("ipFamilies") or [], spec.get("ipFamilyPolicy"), _ips(spec)
     lacking = "not configured on this cluster"
     causes = [

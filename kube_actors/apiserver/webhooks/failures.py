@@ -4,6 +4,8 @@ import ssl
 
 import anyio
 
+from kube_actors.api import with_port
+
 _UNTRUSTED = (18, 19, 20, 21)
 _OUT_OF_DATE = (9, 10)
 _OTHER_HOST = (62, 64)
@@ -32,7 +34,7 @@ def told(error: BaseException, host: str, port: int) -> str:
         return f"remote error: tls: {(error.reason or str(error)).lower().replace('_', ' ')}"
     if isinstance(error, anyio.EndOfStream | anyio.BrokenResourceError | anyio.ClosedResourceError):
         return "EOF"
-    return f"dial tcp {host}:{port}: {_refusal(error)}"
+    return f"dial tcp {with_port(host, port)}: {_refusal(error)}"
 
 
 def _certificate(error: ssl.SSLCertVerificationError, host: str) -> str:

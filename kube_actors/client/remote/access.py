@@ -11,6 +11,7 @@ from typing import Any
 import yaml
 from attrs import frozen
 
+from kube_actors.api import with_port
 from kube_actors.boundary import write_private
 
 _ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
@@ -40,8 +41,7 @@ def find_access(path: str | Path | None = None, context: str = "") -> Access:
     file = _ACCOUNT / "token" if host else Path(path or "~/.kube/config").expanduser()
     try:
         if host:
-            host = f"[{host}]" if ":" in host else host
-            server = f"https://{host}:{os.environ['KUBERNETES_SERVICE_PORT']}"
+            server = f"https://{with_port(host, os.environ['KUBERNETES_SERVICE_PORT'])}"
             said = {"server": server, "certificate-authority": "ca.crt", "tokenFile": "token"}
         else:
             config = yaml.safe_load(file.read_bytes())

@@ -24,8 +24,13 @@ def claimed_plan(config: ClusterConfig, seed: int) -> Iterator[AddressPlan]:
 
     Raises NoFreeBlock. Nothing is claimed where every node is simulated.
     """
+    version = 6 if (ipv6 := config.ip_family == "ipv6") else 4
+    if (made := kept_number(config.data_dir, "ip-version")) is None:
+        keep_number(config.data_dir, "ip-version", version)
+    elif made != version:
+        raise InvalidConfig(f"{config.data_dir} was made with IPv{made} first: keep to that")
     if all(node.runtime == "simulated" for node in config.nodes):
-        yield SIMULATED_PLAN
+        yield SIMULATED_PLAN.in_family(ipv6=ipv6)
         return
     # Stored Services keep their addresses: so does the cluster that finds them.
     kept = kept_number(config.data_dir, "block")
@@ -41,6 +46,6 @@ def claimed_plan(config: ClusterConfig, seed: int) -> Iterator[AddressPlan]:
             keep_number(config.data_dir, "network", first)
         keep_number(config.data_dir, "block", claim.block)
     try:
-        yield real_plan(claim.block, first)
+        yield real_plan(claim.block, first).in_family(ipv6=ipv6)
     finally:
         claim.close()

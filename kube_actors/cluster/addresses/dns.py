@@ -12,7 +12,7 @@ from functools import partial
 import anyio
 
 from kube_actors.actor import Actor, ActorError, Child, Supervisor
-from kube_actors.api import Object, StatusError
+from kube_actors.api import Object, StatusError, ip_family, with_port
 from kube_actors.client import Client
 from kube_actors.cluster.addresses.plan import AddressPlan
 from kube_actors.dns import PORT, DnsConfig, DnsSockets, machine_servers, open_sockets, run_dns
@@ -52,7 +52,7 @@ def pods_dns(sockets: DnsSockets | None) -> tuple[str, ...]:
 
 def dns_place(sockets: DnsSockets | None) -> str:
     """Return address and port, "" without a server."""
-    return f"{sockets.address}:{sockets.port}" if sockets is not None else ""
+    return with_port(sockets.address, sockets.port) if sockets is not None else ""
 
 
 async def run_cluster_dns(
@@ -158,7 +158,7 @@ def dns_objects(address: str, port: int) -> list[Object]:
                 "name": NAME,
                 "labels": {**labels, "kubernetes.io/service-name": NAME},
             },
-            "addressType": "IPv4",
+            "addressType": ip_family(address),
             "endpoints": [{"addresses": [address], "conditions": {"ready": True}}],
             "ports": [
                 {"name": name, "protocol": protocol, "port": port} for name, protocol in ports

@@ -11,6 +11,8 @@ import socket
 
 import attrs
 
+from kube_actors.api import twin
+
 FIRST_BLOCK = 16
 LAST_BLOCK = 250
 CLAIM_PORT = 9
@@ -54,13 +56,20 @@ class AddressPlan:
         size = 1 << (32 - self.pods_prefix)
         first = int(ipaddress.ip_address(self.pods_from)) + (number - 1) * size
         block = ipaddress.IPv4Network((first, self.pods_prefix))
-        limit = ipaddress.IPv4Network(("10.0.0.0/8") if not self.real else self._block())
+        limit = ipaddress.IPv4Network((self.pods_from, 16 if self.real else 8), strict=False)
         if not block.subnet_of(limit):
             raise ValueError(f"no pod addresses left for node {number}: use fewer nodes")
-        return str(block)
+        return twin(str(block)) if self.ipv6 else str(block)
 
-    def _block(self) -> str:
-        return f"{ipaddress.ip_network(self.services)[0]}/16"
+    @property
+    def ipv6(self) -> bool:
+        """Whether it has nothing but twins."""
+        return ":" in self.services
+
+    def in_family(self, *, ipv6: bool) -> "AddressPlan":
+        """Return itself, or for ``ipv6`` the plan of its addresses' twins."""
+        twins = attrs.evolve(self, services=twin(self.services), nodes=twin(self.nodes))
+        return twins if ipv6 else self
 
 
 SIMULATED_PLAN = AddressPlan("10.0.0.0/16", "10.1.0.0/16", "10.64.0.0", 24, real=False)

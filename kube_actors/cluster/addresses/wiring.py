@@ -4,7 +4,7 @@ import socket
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager, closing
 from functools import partial
-from ipaddress import IPv4Address
+from ipaddress import ip_address
 from itertools import permutations
 
 import anyio
@@ -91,7 +91,7 @@ class Wiring:
         for each in objects_of(_RIGHTS):
             await insist(client, each)
         # Every policy that restricts egress lets DNS through by these.
-        dns = Peer(IPv4Address(self.plan.dns_address), "kube-system", {"k8s-app": "kube-dns"})
+        dns = Peer(ip_address(self.plan.dns_address), "kube-system", {"k8s-app": "kube-dns"})
         known = partial(run_network_policies, nodes=list(self.nodes.values()), others=(dns,))
         root.start(Child("network-policies", partial(known, apiservers=client.door.apiservers)))
 

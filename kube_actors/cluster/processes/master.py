@@ -16,6 +16,7 @@ import attrs
 from anyio.abc import SocketAttribute
 
 from kube_actors.actor import Actor, ActorSystem, Address, Child, Clock, Supervisor, TcpNetwork
+from kube_actors.api import with_port
 from kube_actors.apiserver import ApiServerConfig, StaticToken
 from kube_actors.apiserver.audit import AuditConfig
 from kube_actors.apiserver.http import serve
@@ -268,7 +269,7 @@ class MasterProcess:
         host, port = self.options.listen
         listener = await anyio.create_tcp_listener(local_host=host, local_port=port, backlog=1024)
         bound = listener.extra(SocketAttribute.local_address)
-        self.url = f"https://{_dialled(host)}:{bound[1]}"
+        self.url = f"https://{with_port(_dialled(host), bound[1])}"
         return listener
 
     async def _debug(self, what: str, asked: object) -> dict[str, Any] | AsyncIterator[bytes]:

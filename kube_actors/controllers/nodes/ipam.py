@@ -12,7 +12,7 @@ from zlib import crc32
 
 from attrs import frozen
 
-from kube_actors.api import Object, stacked
+from kube_actors.api import Object, stacked, twin, untwinned
 from kube_actors.controllers.loop import (
     Controller,
     Effect,
@@ -50,6 +50,7 @@ class Allocation:
     waiting: Sequence[NodeBlocks]
     holders: Callable[[str], int]
     dual_stack: bool
+    ipv6_alone: bool
 
 
 def _bits(block: IPv4Network) -> str:
@@ -61,7 +62,7 @@ def node_blocks(obj: Object) -> NodeBlocks:
     given, held = (obj.get("spec") or {}).get("podCIDRs") or (), []
     for text in given:
         with suppress(ValueError):
-            if (block := IPv4Network(text, strict=False)).overlaps(RANGE):
+            if (block := IPv4Network(untwinned(text), strict=False)).overlaps(RANGE):
                 held.append(_bits(block))
     return NodeBlocks(*identity(obj), tuple(held) if given else (_NONE,))
 
@@ -75,7 +76,8 @@ def reconcile(state: Allocation, _round: Round) -> tuple[Effect, ...]:
             about = Reference("v1", "Node", "", node.name, node.uid)
             told = Emit(about, "CIDRNotAvailable", f"no free /{PREFIX} is found in {RANGE}")
             return (Together(tuple(patches.values())), told, RequeueAfter(60))
-        spec = {"podCIDR": str(block), "podCIDRs": stacked(str(block), state.dual_stack)}
+        first = twin(str(block)) if state.ipv6_alone else str(block)
+        spec = {"podCIDR": first, "podCIDRs": stacked(first, state.dual_stack)}
         body = {"metadata": {"uid": node.uid}, "spec": spec}
         patches[block] = Patch("Node", "", node.name, body, gone_ok=True)
     return (Together(tuple(patches.values())),)
@@ -92,11 +94,11 @@ def _free(state: Allocation, node: NodeBlocks) -> Iterable[IPv4Network]:
             yield block
 
 
-def gather(dual_stack: bool, view: View, _key: Key) -> Allocation | None:
+def gather(dual_stack: bool, ipv6_alone: bool, view: View, _key: Key) -> Allocation | None:
     """Collect who waits."""
     waiting = view.indexed("nodes", "held", _NONE)
     return (
-        Allocation(waiting, lambda bits: view.count("nodes", "held", bits), dual_stack)
+        Allocation(waiting, lambda bits: view.count("nodes", "held", bits), dual_stack, ipv6_alone)
         if waiting
         else None
     )
@@ -107,13 +109,13 @@ def _keys(view: View, old: NodeBlocks | None, new: NodeBlocks | None) -> tuple[K
     return ("blocks",) if old != new and view.count("nodes", "held", _NONE) else ()
 
 
-def node_ipam(dual_stack: bool) -> Controller[Allocation]:
-    """Make the controller; with ``dual_stack`` a block comes with its twin."""
+def node_ipam(dual_stack: bool, ipv6_alone: bool) -> Controller[Allocation]:
+    """Make the controller; a block comes with its twin, or as that alone, if it is told so."""
     return Controller(
         name="node-ipam",
         account="node-controller",
         watches=(Watch("nodes", node_blocks, _keys, {"held": lambda node: node.held}),),
-        gather=partial(gather, dual_stack),
+        gather=partial(gather, dual_stack, ipv6_alone),
         reconcile=reconcile,
         workers=1,
     )

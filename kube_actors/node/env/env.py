@@ -13,7 +13,7 @@ from typing import Any
 
 from attrs import field, frozen
 
-from kube_actors.api import Object, containers_of, parse_quantity
+from kube_actors.api import Object, containers_of, parse_quantity, with_port
 from kube_actors.node.env.expansion import expand
 from kube_actors.node.env.fields import field_value
 
@@ -214,7 +214,7 @@ def service_variables(namespace: str, services: Iterable[Object]) -> dict[str, s
                 result[f"{prefix}_SERVICE_PORT_{name}"] = str(port["port"])
         first = ports[0]
         protocol = (first.get("protocol") or "TCP").lower()
-        result[f"{prefix}_PORT"] = f"{protocol}://{_at(address, first['port'])}"
+        result[f"{prefix}_PORT"] = f"{protocol}://{with_port(address, first['port'])}"
         for port in ports:
             result.update(_link(prefix, address, port))
     return result
@@ -224,12 +224,8 @@ def _link(prefix: str, address: str, port: dict[str, Any]) -> dict[str, str]:
     protocol = port.get("protocol") or "TCP"
     base = f"{prefix}_PORT_{port['port']}_{protocol}"
     return {
-        base: f"{protocol.lower()}://{_at(address, port['port'])}",
+        base: f"{protocol.lower()}://{with_port(address, port['port'])}",
         f"{base}_PROTO": protocol.lower(),
         f"{base}_PORT": str(port["port"]),
         f"{base}_ADDR": address,
     }
-
-
-def _at(address: str, port: int) -> str:
-    return f"[{address}]:{port}" if ":" in address else f"{address}:{port}"

@@ -68,7 +68,8 @@ class Server:
 
     def __init__(self, address: str, port: int, lameduck_s: float) -> None:
         self.lameduck_s = lameduck_s
-        self.listener: socket.socket | None = socket.socket()
+        family = socket.AF_INET6 if ":" in address else socket.AF_INET
+        self.listener: socket.socket | None = socket.socket(family)
         self.listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         self.listener.bind((address, port))
         self.listener.listen(1024)

@@ -12,6 +12,7 @@ from kube_actors.node.lifecycle.actions import (
     Finish,
     Plan,
     Pull,
+    RemoveSandbox,
     RunSandbox,
     Start,
     Stop,
@@ -33,6 +34,7 @@ from kube_actors.node.lifecycle.security import limits_of, security_of, unenforc
 from kube_actors.node.lifecycle.status import compute_status
 
 __all__ = [
+    "RemoveSandbox",
     "Action",
     "Eviction",
     "Finish",

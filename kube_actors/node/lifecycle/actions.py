@@ -69,11 +69,16 @@ class StopSandbox:
 
 
 @frozen
+class RemoveSandbox:
+    """It has died under a pod that is not over, which begins anew in another."""
+
+
+@frozen
 class Finish:
     """All is ended: report it, delete the pod from the API (grace 0) and forget it."""
 
 
-Action = RunSandbox | Pull | Start | Stop | StopSandbox | Finish
+Action = RunSandbox | Pull | Start | Stop | StopSandbox | RemoveSandbox | Finish
 
 
 @frozen
@@ -124,7 +129,9 @@ def decide(pod: Object, observed: Observed, patience: Patience, now: float) -> P
     if observed.sandbox is None:
         return Plan((RunSandbox(),), deadline)
     if observed.sandbox.state is not SandboxState.READY:
-        return Plan((), deadline)
+        ended = not any(found.alive for found in containers.every)
+        dead = ended and observed.sandbox.state is SandboxState.STOPPED
+        return Plan((RemoveSandbox(),) if dead else (), deadline)
     actions, wake_at = _advance(pod, containers, observed, now)
     return Plan(tuple(actions), min(wake_at, deadline))
 

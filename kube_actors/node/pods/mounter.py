@@ -165,8 +165,8 @@ class VolumeMounter:
                 place = _sub_path(place, part)
             # What comes from the API is written by the node alone, whatever the mount says.
             read_only = bool(mount.get("readOnly")) or has_files(volume)
-            follows = mount.get("mountPropagation", "None") != "None"
-            mounts.append(Mount(mount["mountPath"], place, read_only, volume_place, follows))
+            propagation = mount.get("mountPropagation", "None")
+            mounts.append(Mount(mount["mountPath"], place, read_only, volume_place, propagation))
         return tuple(mounts)
 
     def env_files(self, entry: PodEntry, container: dict[str, Any]) -> dict[tuple[str, str], bytes]:

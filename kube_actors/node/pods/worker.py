@@ -26,6 +26,7 @@ from kube_actors.node.lifecycle import (
     Plan,
     Problem,
     Pull,
+    RemoveSandbox,
     RunSandbox,
     Start,
     Stop,
@@ -226,6 +227,10 @@ class PodWorker:
             case StopSandbox():
                 await self._runtime.stop_sandbox(entry.uid, now)
                 self._addresses.release(entry.uid)
+            case RemoveSandbox():
+                text = "Pod sandbox changed, it will be killed and re-created."
+                self._events.record(entry, "Normal", "SandboxChanged", text)
+                await self._runtime.remove_sandbox(entry.uid)
             case Finish():
                 return await self._finish(entry)
         return True

@@ -11,6 +11,7 @@ import anyio
 import anyio.streams.tls
 from anyio.abc import ByteStream
 
+from kube_actors.api import with_port
 from kube_actors.network import connect_tcp
 from kube_actors.node.runtimes import ContainerRuntime
 
@@ -92,7 +93,7 @@ async def _tcp(host: str, port: int) -> None:
     try:
         stream = await connect_tcp(host, port)
     except OSError as error:
-        raise ProbeFailed(f"dial tcp {host}:{port}: connect: {_reason(error)}") from None
+        raise ProbeFailed(f"dial tcp {with_port(host, port)}: connect: {_reason(error)}") from None
     await stream.aclose()
 
 
@@ -100,15 +101,17 @@ async def _http(target: dict[str, Any], container: dict[str, Any], pod_ip: str) 
     host, port = target.get("host") or pod_ip, port_of(container, target["port"])
     scheme = (target.get("scheme") or "HTTP").lower()
     path = target.get("path") or "/"
-    url = f"{scheme}://{host}:{port}{path}"
-    headers = {"Host": f"{host}:{port}", "User-Agent": _USER_AGENT, "Accept": "*/*"}
+    url = f"{scheme}://{with_port(host, port)}{path}"
+    headers = {"Host": with_port(host, port), "User-Agent": _USER_AGENT, "Accept": "*/*"}
     headers |= {h["name"]: h["value"] for h in target.get("httpHeaders") or ()}
     lines = [f"GET {path} HTTP/1.1", *(f"{k}: {v}" for k, v in headers.items())]
     request = "\r\n".join([*lines, "Connection: close", "", ""]).encode()
     try:
         status = await _ask(host, port, request, secure=scheme == "https")
     except (OSError, ssl.SSLError) as error:
-        raise ProbeFailed(f'Get "{url}": dial tcp {host}:{port}: {_reason(error)}') from None
+        raise ProbeFailed(
+            f'Get "{url}": dial tcp {with_port(host, port)}: {_reason(error)}'
+        ) from None
     except (anyio.EndOfStream, anyio.BrokenResourceError):
         raise ProbeFailed(f'Get "{url}": EOF') from None
     if not 200 <= status < 400:

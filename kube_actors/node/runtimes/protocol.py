@@ -140,16 +140,16 @@ class ImageStatus:
 class Mount:
     """``host_path`` appears at ``container_path`` inside the container.
 
-    ``volume`` is the directory that it must not leave, whatever links are planted there. If it
-    ``follows``, what the machine mounts there later appears too. With an ``image``, ``host_path``
-    is a path in that one.
+    ``volume`` is the directory that it must not leave, whatever links are planted there.
+    ``propagation`` is the pod's word for who sees what is mounted there later. With an ``image``,
+    ``host_path`` is a path in that one.
     """
 
     container_path: str
     host_path: Path
     read_only: bool = False
     volume: Path | None = None
-    follows: bool = False
+    propagation: str = "None"
     image: str = ""
 
 

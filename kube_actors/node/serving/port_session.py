@@ -6,6 +6,7 @@ from contextlib import asynccontextmanager, suppress
 import anyio
 from anyio.abc import ByteStream, TaskGroup
 
+from kube_actors.api import with_port
 from kube_actors.network import connect_tcp
 from kube_actors.node.runtimes import RuntimeRefused, Session
 
@@ -58,7 +59,7 @@ async def open_port(address: str, port: int) -> AsyncGenerator[Session, None]:
             stream = await connect_tcp(address, port)
     except OSError as error:
         why = "timed out" if isinstance(error, TimeoutError) else "connection refused"
-        text = f"dial tcp {address}:{port}: {why}; does it listen on $POD_IP?"
+        text = f"dial tcp {with_port(address, port)}: {why}; does it listen on $POD_IP?"
         raise RuntimeRefused("NotListening", text) from None
     async with stream, anyio.create_task_group() as tasks:
         yield _Connection(stream, tasks)

@@ -7,14 +7,14 @@ Policies".
 
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_network
+from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
 from itertools import product
 
 from attrs import evolve, frozen
 
 from kube_actors.api import Object, containers_of, twin
 from kube_actors.api.selectors import from_label_selector
-from kube_actors.network import table
+from kube_actors.network import family_of, table
 
 _BLOCKS = {"ip": IPv4Network, "ip6": IPv6Network}
 _SIDES = {"Egress": ("saddr", "daddr", "to"), "Ingress": ("daddr", "saddr", "from")}
@@ -35,7 +35,7 @@ def peer_of(pod: Object) -> Peer:
     spec, status, address = pod["spec"], pod.get("status") or {}, None
     if not spec.get("hostNetwork") and status.get("phase") not in ("Succeeded", "Failed"):
         with suppress(ValueError):
-            address = IPv4Address(status.get("podIP", ""))
+            address = ip_address(status.get("podIP", "").replace("%", "!"))
     ports = (port for each in containers_of(spec) for port in each.get("ports") or ())
     named = tuple((p["name"], p["protocol"], p["containerPort"]) for p in ports if p.get("name"))
     return Peer(address, pod["metadata"]["namespace"], pod["metadata"].get("labels") or {}, named)
@@ -50,11 +50,17 @@ class Policies:
     namespaces: Mapping[str, Mapping[str, str]]
     family: str = "ip"
 
-    def rules(self, pod_cidr: str, twin_cidr: str = "") -> list[str]:
-        """Return the commands that give a node its table, and with a twin that of IPv6."""
-        if twin_cidr:
-            twins = [evolve(p, address=IPv6Address(twin(str(p.address)))) for p in self.peers]
-            return self.rules(pod_cidr) + evolve(self, peers=twins, family="ip6").rules(twin_cidr)
+    def rules(self, *pod_cidrs: str) -> list[str]:
+        """Return the commands that give a node its tables, one for each family."""
+        return [line for cidr in pod_cidrs for line in self._of(family_of(cidr))._table(cidr)]
+
+    def _of(self, family: str) -> "Policies":
+        if family == "ip":
+            return evolve(self, peers=[p for p in self.peers if isinstance(p.address, IPv4Address)])
+        twins = [evolve(p, address=IPv6Address(twin(str(p.address)))) for p in self.peers]
+        return evolve(self, peers=twins, family=family)
+
+    def _table(self, pod_cidr: str) -> list[str]:
         network = ip_network(pod_cidr)
         here = [each for each in self.peers if each.address in network]
         chains: dict[str, list[str]] = {}

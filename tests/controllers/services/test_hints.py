@@ -50,7 +50,7 @@ async def test_slices_follow_the_zone_of_a_node_and_the_families_of_a_service() 
         ]
 
     nodes = [NodeSpec("simulated", labels={ZONE: "a"})]
-    async with Cluster(1, nodes, listen=None, dual_stack=True) as cluster:
+    async with Cluster(1, nodes, listen=None, ip_family="dual") as cluster:
         client = cluster.client
         await run(cluster, pod("p") | {"metadata": {"name": "p", "labels": {"a": "b"}}})
         await client.apply(SERVICE)

@@ -43,7 +43,7 @@ def mode() -> str:
 def real_cluster(mode: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[BlockingCluster]:
     if refused := namespaces_refused() or (not BUSYBOX and "there is no static busybox"):
         pytest.skip(refused)
-    (runtime, network, *dual), directory = mode.split(), tmp_path_factory.mktemp("real")
+    (runtime, network, *family), directory = mode.split(), tmp_path_factory.mktemp("real")
     own = {"Entrypoint": ["sh", "-c"], "Cmd": ["echo $(id -u):$(id -g) $A $PWD"], "Env": ["A=b"]}
     archives = [
         saved(directory / "box", layout(IMAGE, busybox(), Cmd=["/bin/sleep", "9999"])),
@@ -72,7 +72,7 @@ def real_cluster(mode: str, tmp_path_factory: pytest.TempPathFactory) -> Iterato
                     pod_network=network,
                     timings=timings,
                     images=IMAGES,
-                    dual_stack=bool(dual),
+                    ip_family=family[0] if family else "ipv4",
                 )
             )
         except InvalidConfig as lacking:

@@ -6,12 +6,15 @@ import subprocess
 import sys
 from pathlib import Path
 
+import orjson
+import psutil
 import pytest
 
 from kube_actors.api import StatusError
 from kube_actors.client import ApiRequest
 from kube_actors.node.runtimes.process.cgroups import find_parents
 from tests.node.real.site import IMAGE, Site, box
+from tests.node.real.test_network import node_address
 
 CHOSEN = os.environ.get("KUBE_ACTORS_TEST_MODE")
 MODES = (
@@ -78,6 +81,43 @@ def test_its_volumes_belong_to_its_group(site: Site) -> None:
     spec = """securityContext: {runAsUser: 5, runAsGroup: 6, fsGroup: 7, supplementalGroups: [8]},
         volumes: [{name: v, secret: {secretName: s, defaultMode: 0400}}]"""
     assert site.says("id -G; stat -Lc '%a %g' /v/k; cat /v/k", VOLUME, spec) == "6 7 8 440 7 text"
+
+
+def test_a_mount_reaches_those_who_ask_from_one_that_may(site: Site) -> None:
+    site.needs_root()
+    mighty = "securityContext: {privileged: true}, " + VOLUME.replace(
+        "/v", "/v, mountPropagation: %s"
+    )
+    ways = {"d": "Bidirectional", "e": "HostToContainer", "f": "None"}
+    others = (box(name, "exec sleep 999", mighty % way) for name, way in ways.items())
+    volume = "volumes: [{name: v, emptyDir: {}}]"
+    site.running("a", "exec sleep 999", mighty % "HostToContainer", volume, *others)
+    for name in ways:
+        script = (
+            f"cd /v; mkdir {name}; mount -t tmpfs {site.namespace} {name}; echo {name} >{name}/x"
+        )
+        assert site.exec("a", script, name) == ""
+    assert [site.exec("a", "cat /v/*/x", each) for each in "cdef"] == ["d", "d", "d e", "f"]
+    assert (f"\n{site.namespace} " in Path("/proc/mounts").read_text()) == ("cri" in site.mode)
+    assert site.exec("a", "umount /v/d", "d") + site.exec("a", "ls /v/d") == ""
+
+
+def test_a_sandbox_that_dies_is_made_anew(site: Site) -> None:
+    if "cri" not in site.mode:
+        pytest.skip("only an engine has sandboxes of its own")
+    first = orjson.dumps(box("i", "echo x >> /v/runs", VOLUME)).decode()
+    spec = (
+        f"restartPolicy: Always, initContainers: [{first}], volumes: [{{name: v, emptyDir: {{}}}}]"
+    )
+    address = site.running("a", "exec sleep 999", VOLUME, spec)["status"]["podIP"]
+    site.running("once")
+    for each in psutil.process_iter(["cmdline"]):
+        if each.info["cmdline"] == ["/bin/sleep", "9999"]:
+            each.kill()
+    assert site.ended("once")["exitCode"] == 137
+    site.wait("pod/a", "jsonpath={.status.containerStatuses[0].restartCount}=1")
+    assert site.wait("pod/a", "Ready")["status"]["podIP"] != address
+    assert (site.exec("a", "cat /v/runs"), len(site.events("SandboxChanged"))) == ("x x", 1)
 
 
 def test_root_is_refused_where_it_says_so_and_what_it_does_not_get_is_said(site: Site) -> None:
@@ -190,6 +230,21 @@ def test_a_service_leads_to_it_from_this_machine(site: Site) -> None:
     site.comes(lambda: subprocess.getoutput(f"busybox wget -Y off -qO- {address}:8080"), "hello")
 
 
+def test_nodes_tell_a_load_balancer_where_it_is(site: Site) -> None:
+    site.running("a", "exec sleep 999", "", "nodeName: node-1, hostNetwork: true")
+    spec = """type: LoadBalancer, externalTrafficPolicy: Local, selector: {app: a},
+        ports: [{port: 8080, protocol: SCTP}]"""
+    port = site.make("Service", "s", f"spec: {{{spec}}}")["spec"]["healthCheckNodePort"]
+
+    def said(node: int, words: str) -> bool:
+        return words in site.exec("a", f"wget -qO- {node_address(site, node)}:{port}/healthz")
+
+    site.comes(lambda: said(1, '"localEndpoints":1') and said(2, " 503 "), True)
+    site.comes(lambda: "only nftables carries SCTP" in str(site.events("PortNotOpened")), True)
+    site.patch("services", "s", "spec: {externalTrafficPolicy: Cluster}")
+    site.comes(lambda: said(1, "refused"), True)
+
+
 def test_what_cannot_start_says_why_and_what_is_large_or_deep_does_no_harm(site: Site) -> None:
     site.pod("a", "", "command: [nope]")
     ended = site.ended("a")
@@ -238,7 +293,8 @@ def test_the_demos_application_runs(site: Site) -> None:
 
 
 APART = "unshare --net --pid --fork --kill-child --mount-proc sh -c"
-FURNISHED = 'ip link set lo up; for d in /run /var/lib; do mount -t tmpfs x $d; done; "$@"; exit $?'
+FURNISHED = """ip link set lo up; for d in /run /var/lib; do mount -t tmpfs x $d; done
+mount --make-rshared /; "$@"; exit $?"""
 NOBODY = ("unshare", "--map-user=1000", "--map-group=1000")
 
 

@@ -18,10 +18,11 @@ ENFORCED = frozenset(
     (
         *("allowPrivilegeEscalation", "capabilities", "fsGroup", "hostPID", "hostPort"),
         *("kernel sysctls", "limits", "net sysctls", "privileged", "readOnlyRootFilesystem"),
-        *("seccompProfile", "supplementalGroups"),
+        *("seccompProfile", "supplementalGroups", "Bidirectional mountPropagation"),
     )
 )
 _POD, _CONTAINER, _NODE, _TARGET = range(4)
+_PROPAGATIONS = ("None", "HostToContainer", "Bidirectional")
 _PROTOCOLS = ("TCP", "UDP", "SCTP")
 
 
@@ -80,7 +81,7 @@ def container_config(
                 container_path=path,
                 host_path=str(each.host_path),
                 readonly=each.read_only,
-                propagation=int(each.follows),
+                propagation=_PROPAGATIONS.index(each.propagation),
             )
             for path, each in mounts.items()
         ],

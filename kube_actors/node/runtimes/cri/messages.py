@@ -60,6 +60,7 @@ message SandboxStatus
 message AboutSandbox
   status 1 SandboxStatus
 message ByLabels
+  state 2 Number
   label_selector 3 Pair repeated
 message Filtered
   filter 1 ByLabels

@@ -325,6 +325,8 @@ class CriRuntime:
                 for turn in count():
                     await anyio.sleep(_RELIST_S)
                     with suppress(EngineError):
+                        if turn % _RELISTS_PER_STATS == 0:
+                            await self._relist_sandboxes()
                         await self._relist(stats=turn % _RELISTS_PER_STATS == 0)
             finally:
                 self._tasks = None
@@ -337,6 +339,18 @@ class CriRuntime:
     async def _do(self, errand: _Errand) -> None:
         await errand()
         self._errands.remove(errand)
+
+    async def _relist_sandboxes(self) -> None:
+        """Stop what is left in those that have died."""
+        believed = [p for p in self._pods.values() if p.status.state is protocol.SandboxState.READY]
+        if not believed:
+            return
+        asked = pb.Filtered(filter={**self._ours, "state": {"value": 0}})
+        listed = await self._engine.call("ListPodSandbox", asked, pb.Listed)
+        ready = {each.text for each in listed.items}
+        for pod in (each for each in believed if each.id not in ready):
+            await self.stop_sandbox(pod.config.pod_uid, self._now())
+            self._changed(pod.config.pod_uid)
 
     async def _relist(self, *, stats: bool) -> None:
         believed = [

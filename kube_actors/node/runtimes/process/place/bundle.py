@@ -20,7 +20,7 @@ from kube_actors.node.images import StoredImage
 from kube_actors.node.runtimes.process.group import ProcessGroup, Stdin
 from kube_actors.node.runtimes.process.place.namespaces import PodNamespaces
 from kube_actors.node.runtimes.process.place.volumes import Volumes, clean
-from kube_actors.node.runtimes.protocol import ContainerConfig, RuntimeRefused
+from kube_actors.node.runtimes.protocol import ContainerConfig, Mount, RuntimeRefused
 from kube_actors.node.runtimes.security import CAPABILITIES, MASKED_PATHS, READ_ONLY_PATHS
 
 _WITHOUT_CGROUPS = {"runc": "--rootless=true", "crun": "--cgroup-manager=disabled"}
@@ -39,6 +39,10 @@ def oci_program(handler: str) -> str | None:
     path = f"{os.environ.get('PATH', os.defpath)}:{_PATH}"
     found = (shutil.which(name, path=path) for name in _WITHOUT_CGROUPS if handler in (name, "oci"))
     return next(filter(None, found), None)
+
+
+def _propagation(mounts: Sequence[Mount]) -> str:
+    return "rshared" if any(each.propagation == "Bidirectional" for each in mounts) else "rslave"
 
 
 class BundlePlace:
@@ -148,7 +152,7 @@ class BundlePlace:
                 path,
                 "bind",
                 f"{self._directory}/mounts/{number}",
-                "rbind,rslave" + ",ro" * each.read_only,
+                f"rbind,{_propagation([each])}" + ",ro" * each.read_only,
             )
             for number, (path, each) in enumerate(self._volumes.mounts.items())
         )
@@ -159,7 +163,7 @@ class BundlePlace:
         )
         linux: dict[str, Any] = {
             "namespaces": [{"type": name} for name in own],
-            "rootfsPropagation": "rslave",
+            "rootfsPropagation": _propagation(self._config.mounts),
         }
         if not asked.privileged:
             linux |= {"maskedPaths": MASKED_PATHS, "readonlyPaths": READ_ONLY_PATHS}

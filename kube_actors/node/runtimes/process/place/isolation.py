@@ -12,7 +12,7 @@ _ISOLATED = (
     "kernel sysctls",
     "readOnlyRootFilesystem",
 )
-_WITH_USERS = ("fsGroup", "privileged", "supplementalGroups")
+_WITH_USERS = ("Bidirectional mountPropagation", "fsGroup", "privileged", "supplementalGroups")
 
 
 class Isolation:

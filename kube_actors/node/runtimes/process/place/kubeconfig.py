@@ -11,6 +11,7 @@ from pathlib import Path
 
 import orjson
 
+from kube_actors.api import with_port
 from kube_actors.node.confinement import write_new
 from kube_actors.node.runtimes.protocol import Mount
 
@@ -26,7 +27,7 @@ def write_kubeconfig(
         return
     port = env.get("KUBERNETES_SERVICE_PORT", "443")
     cluster = {
-        "server": f"https://{host}:{port}",
+        "server": f"https://{with_port(host, port)}",
         "certificate-authority": f"{place}/ca.crt",
         "tls-server-name": "kubernetes.default.svc",
     }

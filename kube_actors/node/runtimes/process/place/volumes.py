@@ -31,10 +31,10 @@ class Volumes:
         self.mounts = dict(sorted(found.items(), key=lambda item: item[0].count("/")))
 
     @property
-    def order(self) -> list[tuple[str, str, str, bool, bool]]:
+    def order(self) -> list[tuple[str, str, str, bool, str]]:
         """The mounts as the launcher takes them."""
         return [
-            (path, str(each.host_path), str(each.volume or ""), each.read_only, each.follows)
+            (path, str(each.host_path), str(each.volume or ""), each.read_only, each.propagation)
             for path, each in self.mounts.items()
         ]
 

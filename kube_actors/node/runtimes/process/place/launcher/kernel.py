@@ -17,7 +17,8 @@ _CLONE_PARENT = 0x8000
 SYS_CLONE = {"x86_64": 56, "aarch64": 220, "riscv64": 220, "loongarch64": 220}
 _SYS_OPEN_TREE, _SYS_MOVE_MOUNT, _SYS_MOUNT_SETATTR = 428, 429, 442
 MS_RDONLY, MS_NOSUID, MS_NODEV, MS_BIND, MS_MOVE = 1, 2, 4, 4096, 8192
-MS_REC, _MS_PRIVATE, MS_SLAVE = 16384, 1 << 18, 1 << 19
+MS_REC, _MS_PRIVATE, MS_SLAVE, _MS_SHARED = 16384, 1 << 18, 1 << 19, 1 << 20
+_PROPAGATIONS = {"None": _MS_PRIVATE, "HostToContainer": MS_SLAVE, "Bidirectional": 0}
 _MNT_DETACH, _AT_FDCWD, _AT_EMPTY_PATH, _AT_RECURSIVE = 2, -100, 0x1000, 0x8000
 _OPEN_TREE_CLONE, _FROM_DESCRIPTOR, _TO_FOLLOWED = 1, 0x4, 0x10
 
@@ -59,14 +60,23 @@ def appear_as(uid: int, gid: int) -> None:
     write("/proc/self/gid_map", f"{gid} {ours[1]} 1")
 
 
-def clone_tree(path: str, read_only: bool = False, follows: bool = True) -> int:
+def clone_tree(path: str, read_only: bool = False, propagation: str = "HostToContainer") -> int:
     """Clone a mount with all that is mounted below; it is nowhere until it is moved."""
     flags = _OPEN_TREE_CLONE | _AT_RECURSIVE | os.O_CLOEXEC
     tree = check(libc.syscall(_SYS_OPEN_TREE, _AT_FDCWD, path.encode(), flags), path)
-    wanted = (ctypes.c_uint64 * 4)(MS_RDONLY * read_only, 0, 0 if follows else _MS_PRIVATE, 0)
+    wanted = (ctypes.c_uint64 * 4)(MS_RDONLY * read_only, 0, _PROPAGATIONS[propagation], 0)
     flags = _AT_EMPTY_PATH | _AT_RECURSIVE
     check(libc.syscall(_SYS_MOUNT_SETATTR, tree, b"", flags, wanted, 32), path)
     return tree
+
+
+def share(path: str) -> None:
+    """Let clones of a place hear of what is mounted there; it becomes a mount if it is none."""
+    try:
+        mount("none", path, "", MS_REC | _MS_SHARED)
+    except OSError:
+        mount(path, path, "", MS_REC | MS_BIND)
+        mount("none", path, "", MS_REC | _MS_SHARED)
 
 
 def move_tree(tree: int, path: str) -> None:

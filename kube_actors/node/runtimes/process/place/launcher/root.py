@@ -10,6 +10,8 @@ from kube_actors.node.runtimes.process.place.launcher.kernel import (
     MS_NODEV,
     MS_NOSUID,
     MS_RDONLY,
+    MS_REC,
+    MS_SLAVE,
     Refused,
     check,
     clone_tree,
@@ -31,7 +33,7 @@ def furnish(order: dict[str, Any]) -> None:
     root: str = order["root"]
     private: tuple[str, ...] = order["private"]
     check(libc.sethostname(order["hostname"].encode(), len(order["hostname"].encode())))
-    mounts = [(path, _source(*source)) for path, *source in order["mounts"]]
+    mounts = _volumes(order)
     host = [each for each in os.scandir("/") if each.name not in (*private, "lost+found")]
     trees = [
         (f"/{e.name}", clone_tree(e.path, True)) for e in host if e.is_dir(follow_symlinks=False)
@@ -79,9 +81,10 @@ def furnish(order: dict[str, Any]) -> None:
 def lay_bundle(order: dict[str, Any]) -> None:
     """Give an OCI runtime the root and the volumes that its bundle names."""
     bundle, image = order["bundle"], order["image"]
+    mounts = _volumes(order)
     _own_processes(order)
-    for number, (_, *source) in enumerate(order["mounts"]):
-        _attach(_source(*source), f"{bundle}/mounts/{number}")
+    for number, (_, tree) in enumerate(mounts):
+        _attach(tree, f"{bundle}/mounts/{number}")
     os.chdir(bundle)
     for name in ("rootfs", "upper", "work"):
         os.mkdir(name)
@@ -97,6 +100,13 @@ def lay_bundle(order: dict[str, Any]) -> None:
     if os.path.ismount("/sys/fs/cgroup/unified"):
         mount("tmpfs", "/sys/fs/cgroup/unified", "tmpfs", MS_RDONLY)
     move_tree(clone_tree("/sys", True), "/sys")
+
+
+def _volumes(order: dict[str, Any]) -> list[tuple[str, int]]:
+    """Clone them; from then on a mount reaches the node only through a Bidirectional one."""
+    mounts = [(path, _source(*source)) for path, *source in order["mounts"]]
+    mount("none", "/", "", MS_REC | MS_SLAVE)
+    return mounts
 
 
 def _own_processes(order: dict[str, Any]) -> None:
@@ -152,7 +162,7 @@ def _add_layer(above: str, layer: str, place: str) -> None:
 _ESCAPES = {ord(each): f"\\{each}" for each in "\\:,"}
 
 
-def _source(path: str, volume: str, read_only: bool, follows: bool) -> int:
+def _source(path: str, volume: str, read_only: bool, propagation: str) -> int:
     """Clone what is to be mounted, unless a link planted in the volume leads out of it."""
     if (
         volume
@@ -167,7 +177,7 @@ def _source(path: str, volume: str, read_only: bool, follows: bool) -> int:
         real = os.readlink(f"/proc/self/fd/{found}")
         if volume and not f"{real}/".startswith(f"{os.path.realpath(volume)}/"):
             raise Refused(0, f"{os.path.relpath(path, volume)!r} leads out of its volume")
-        return clone_tree(f"/proc/self/fd/{found}", read_only, follows)
+        return clone_tree(f"/proc/self/fd/{found}", read_only, propagation)
     finally:
         os.close(found)
 

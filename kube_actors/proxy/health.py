@@ -1,0 +1,89 @@
+"""Tells load balancers whether this node has pods of a Service whose external traffic is Local.
+
+As kube-proxy does at the ``healthCheckNodePort``: 200 or 503 to any request, and how many they are.
+"""
+
+import logging
+import socket
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from typing import NamedTuple
+
+import anyio
+import orjson
+from anyio.abc import ByteStream, TaskGroup
+from anyio.streams.buffered import BufferedByteReceiveStream
+
+from kube_actors.actor.tcp import accept_stream, seldom
+
+_ASKERS_MAX, _HEAD_BYTES_MAX, _PATIENCE_S, _AGAIN_S = 16, 8192, 2.0, 5.0
+logger = logging.getLogger(__name__)
+
+
+class Health(NamedTuple):
+    """A Service, and how many of its ready endpoints are on this node."""
+
+    namespace: str
+    name: str
+    endpoints: int
+
+    def response(self) -> bytes:
+        """Return the whole answer in HTTP."""
+        service = {"namespace": self.namespace, "name": self.name}
+        said = {"service": service, "localEndpoints": self.endpoints, "serviceProxyHealthy": True}
+        status, body = "200 OK" if self.endpoints else "503 Service Unavailable", orjson.dumps(said)
+        return (
+            f"HTTP/1.1 {status}\r\nContent-Type: application/json\r\nConnection: close\r\n"
+            f"X-Load-Balancing-Endpoint-Weight: {self.endpoints}\r\n"
+            f"Content-Length: {len(body)}\r\n\r\n"
+        ).encode() + body
+
+
+class HealthPorts:
+    """Listens at ``address``, on TCP sockets that ``make`` gives; ``apply`` is level-triggered."""
+
+    def __init__(self, tasks: TaskGroup, address: str, make: Callable[[], socket.socket]) -> None:
+        self._tasks, self._address, self._make = tasks, address, make
+        self._said: Mapping[int, Health] = {}
+        self._scopes: dict[int, anyio.CancelScope] = {}
+        self._trouble = seldom(lambda text: logger.warning("a healthCheckNodePort: %s", text))
+
+    def apply(self, said: Mapping[int, Health]) -> None:
+        """Open what is new and close what is gone."""
+        self._said = said
+        for port in self._scopes.keys() - said.keys():
+            self._scopes.pop(port).cancel()
+        for port in said.keys() - self._scopes.keys():
+            self._scopes[port] = anyio.CancelScope()
+            self._tasks.start_soon(self._keep, port, self._scopes[port])
+
+    async def _keep(self, port: int, scope: anyio.CancelScope) -> None:
+        with scope:
+            while True:
+                try:
+                    await self._listen(port)
+                except OSError as error:
+                    self._trouble(f"cannot open {port}: {error}")
+                await anyio.sleep(_AGAIN_S)
+
+    async def _listen(self, port: int) -> None:
+        room = anyio.Semaphore(_ASKERS_MAX)
+        with self._make() as listener:
+            listener.setblocking(False)
+            listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            listener.bind((self._address, port))
+            listener.listen()
+            async with anyio.create_task_group() as tasks:
+                while True:
+                    await room.acquire()
+                    asker = await accept_stream(listener, self._trouble)
+                    tasks.start_soon(self._answer, asker, port, room)
+
+    async def _answer(self, asker: ByteStream, port: int, room: anyio.Semaphore) -> None:
+        faults = (anyio.IncompleteRead, anyio.DelimiterNotFound, anyio.BrokenResourceError)
+        async with asker:
+            with anyio.move_on_after(_PATIENCE_S), suppress(*faults):
+                await BufferedByteReceiveStream(asker).receive_until(b"\r\n\r\n", _HEAD_BYTES_MAX)
+                if health := self._said.get(port):
+                    await asker.send(health.response())
+        room.release()
