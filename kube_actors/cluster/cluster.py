@@ -17,6 +17,7 @@ from typing import Any
 import anyio
 
 from kube_actors.actor import Actor, ActorSystem, Address, Child, Clock, MemoryNetwork, Supervisor
+from kube_actors.actor.loop import serving
 from kube_actors.api import with_port
 from kube_actors.apiserver import ApiServerConfig
 from kube_actors.apiserver.audit import AuditConfig
@@ -233,7 +234,7 @@ class Cluster(Life):
 
     @asynccontextmanager
     async def _live(self) -> AsyncIterator["Cluster"]:
-        with cluster_directory(self.config.data_dir) as self._files:
+        with cluster_directory(self.config.data_dir) as self._files, serving():
             if self._keeps_store:
                 keep_masters(self.config.data_dir, self.config.masters)
             listener, host, port = await listen(self.config.listen)

@@ -168,13 +168,15 @@ class Kubelet:
         if new is None:
             return
         entry = self._pods.get(new.uid)
+        news = True
         if entry is None:
             self._accept(new)
         else:
-            entry.seen(new)
+            news = entry.seen(new)
             if self._runtime.uses_files and old is not None and _told(old) != _told(new):
                 self._worker.files_changed(new.uid)
-        self._queue.look(new.uid)
+        if news:
+            self._queue.look(new.uid)
 
     def _accept(self, record: Record) -> None:
         pod = record.object()

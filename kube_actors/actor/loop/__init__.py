@@ -8,7 +8,7 @@ or a message is.
 """
 
 from kube_actors.actor.loop.clock import Clock, loop_time
-from kube_actors.actor.loop.collector import growing, short_collections
+from kube_actors.actor.loop.collector import growing, serving, short_collections
 from kube_actors.actor.loop.exception_groups import only
 from kube_actors.actor.loop.parking import Library, Parking, Slot
 from kube_actors.actor.loop.running import running_library
@@ -23,6 +23,7 @@ from kube_actors.actor.loop.shortage import (
 from kube_actors.actor.loop.timers import Timer, Timers
 
 __all__ = [
+    "serving",
     "growing",
     "loop_time",
     "Slot",

@@ -8,10 +8,11 @@ is there as when all was looked at last; all the rest goes at once, as ever.
 
 import gc
 import sys
-from collections.abc import Iterator
-from contextlib import contextmanager
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager
 
-_GROWING = 200_000
+_SERVING, _GROWING = 5_000, 200_000
 BLOCKS_MIN = 1_000_000
 """Blocks of memory, about two to an object, below which it is not worth looking at all again."""
 
@@ -28,21 +29,47 @@ def short_collections() -> Iterator[None]:
         gc.unfreeze()
 
 
-@contextmanager
-def growing() -> Iterator[None]:
-    """Collect seldom while the block lasts: for one in which much is made that will stay.
+def growing() -> AbstractContextManager[None]:
+    """Collect seldom while the block lasts: for one in which much is made that will stay."""
+    return _THRESHOLD.at_least(_GROWING)
 
-    Of blocks that overlap the first one counts; a higher threshold of the process stays.
+
+def serving() -> AbstractContextManager[None]:
+    """Let a batch of requests end before it is looked at, unless collections are kept short.
+
+    Else it grows old in a moment, and brings on full collections: a fifth of a busy cluster's time.
     """
-    threshold = gc.get_threshold()[0]
-    raised = 0 < threshold < _GROWING
-    if raised:
-        gc.set_threshold(_GROWING)
-    try:
-        yield
-    finally:
-        if raised and gc.get_threshold()[0] == _GROWING:
-            gc.set_threshold(threshold)
+    short = any(isinstance(getattr(each, "__self__", None), _Collector) for each in gc.callbacks)
+    return _THRESHOLD.at_least(0 if short else _SERVING)
+
+
+class _Threshold:
+    """The highest that a block of any thread wants; the process's own stays if it is higher, or
+    0."""
+
+    def __init__(self) -> None:
+        self._wanted: list[int] = []
+        self._own = self._set = -1
+        self._lock = threading.RLock()
+
+    @contextmanager
+    def at_least(self, threshold: int) -> Iterator[None]:
+        self._change(self._wanted.append, threshold)
+        try:
+            yield
+        finally:
+            self._change(self._wanted.remove, threshold)
+
+    def _change(self, change: Callable[[int], None], threshold: int) -> None:
+        with self._lock:
+            if (found := gc.get_threshold()[0]) != self._set:
+                self._own = found
+            change(threshold)
+            self._set = self._own and max((self._own, *self._wanted))
+            gc.set_threshold(self._set)
+
+
+_THRESHOLD = _Threshold()
 
 
 class _Collector:

@@ -2,6 +2,7 @@
 
 import sys
 from collections.abc import Mapping
+from functools import lru_cache
 from typing import Any
 
 import orjson
@@ -9,6 +10,8 @@ import orjson
 from kube_actors.api import errors, shared_labels
 from kube_actors.api.selectors import fields_of
 from kube_actors.apiserver.objects import splice
+
+_REMEMBERED_BYTES_MAX = 8192
 
 
 class Entry:
@@ -63,7 +66,7 @@ class Entry:
     def fields(self) -> Mapping[str, str]:
         """What field selectors of its kind may ask for, decoded when one first asks."""
         if self._fields is None:
-            self._fields = fields_of(self.kind, self._project())
+            self._fields = fields_of(self.kind, self.decode())
         return self._fields
 
     @property
@@ -95,12 +98,18 @@ class Entry:
         obj: dict[str, Any] = orjson.loads(self.value)
         return obj
 
-    def _project(self) -> dict[str, Any]:
-        obj = self.decode()
-        self._labels = shared_labels(obj["metadata"].get("labels"))
-        self._node = _text(obj.get("spec"), "nodeName")
-        self._phase = _text(obj.get("status"), "phase")
-        return obj
+    def _project(self) -> None:
+        small = len(self.value) <= _REMEMBERED_BYTES_MAX
+        project = _projection if small else _projection.__wrapped__
+        self._labels, self._node, self._phase = project(self.value)
+
+
+@lru_cache(maxsize=256)
+def _projection(value: bytes) -> tuple[Mapping[str, str], str, str]:
+    """Return labels, node and phase; the masters of one process ask one after the other."""
+    obj = orjson.loads(value)
+    labels = shared_labels(obj["metadata"].get("labels"))
+    return labels, _text(obj.get("spec"), "nodeName"), _text(obj.get("status"), "phase")
 
 
 def _text(part: Any, name: str) -> str:

@@ -50,10 +50,12 @@ class View(Generic[T]):
         old = self._objects.get(key)
         self._objects[key] = new
         for name, function in self._functions.items():
-            after = dict.fromkeys(function(new))
+            after = tuple(function(new))
             if old is not None:
-                before = dict.fromkeys(function(old))
-                self._remove(name, key, (each for each in before if each not in after))
+                if (before := tuple(function(old))) == after:
+                    continue
+                kept = set(after)
+                self._remove(name, key, (each for each in before if each not in kept))
             places = self._indexes[name]
             for value in after:
                 places.setdefault(value, {})[key] = None

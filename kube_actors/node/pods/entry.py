@@ -75,12 +75,13 @@ class PodEntry:
     hooking: dict[str, None] | None = None
     resolved: dict[Reference, Object] | None = None
 
-    def seen(self, record: Record) -> None:
-        """The view has a newer pod."""
+    def seen(self, record: Record) -> bool:
+        """The view has a newer pod; say whether an answer of the API has not told of it before."""
         self.record = record
         reported = self.reported
         if reported is not None and reported.resource_version <= record.resource_version:
             self.reported = None
+        return reported is None or reported.resource_version < record.resource_version
 
     def object(self) -> Object:
         """Decode the newest pod that is known."""

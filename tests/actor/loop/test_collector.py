@@ -3,6 +3,7 @@
 import gc
 import sys
 import weakref
+from contextlib import ExitStack
 
 import pytest
 
@@ -42,3 +43,15 @@ def test_garbage_that_was_set_aside_goes_when_as_much_again_is_alive(
         gc.collect()
         assert gone() is None
         assert kept
+
+
+def test_the_process_has_its_threshold_back_in_whatever_order_blocks_end() -> None:
+    own, first, second = gc.get_threshold(), ExitStack(), ExitStack()
+    with first, second:
+        first.enter_context(collector.serving())
+        assert gc.get_threshold()[0] == 5_000
+        second.enter_context(collector.growing())
+        first.close()
+        assert gc.get_threshold()[0] == 200_000
+    with short_collections(), collector.serving():
+        assert gc.get_threshold() == own
