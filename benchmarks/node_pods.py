@@ -21,6 +21,8 @@ from kube_actors.network import NodeNetwork, connect_tcp
 from kube_actors.proxy import Frontend, Nftables, Route
 
 REQUEST = b"GET / HTTP/1.1\r\nhost: x\r\n\r\n"
+REST_S = 0.08
+"""Between two pods, so that one does not pay for the events of the other."""
 WEB = """
 apiVersion: v1
 kind: Pod
@@ -34,13 +36,13 @@ spec:
 """
 
 
-async def start(cluster: Cluster, name: str, image: str) -> float:
+async def start(cluster: Cluster, name: str, image: str, **spec: bool) -> float:
     began, container = (
         time.perf_counter(),
         {"name": "c", "image": image, "command": ["sleep", "999"]},
     )
     pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}}
-    await cluster.client.create(pod | {"spec": {"containers": [container]}})
+    await cluster.client.create(pod | {"spec": {"containers": [container], **spec}})
     await cluster.wait_for(f"pod/{name}", "Ready", timeout_s=300)
     return time.perf_counter() - began
 
@@ -118,8 +120,14 @@ async def measure(
 ) -> list[Row]:
     async with Cluster(1, 2, listen=None, **options) as cluster:
         await cluster.wait_for("configmap/kube-root-ca.crt", "create")
-        taken = [await start(cluster, f"a{number}", image) for number in range(count)]
-        rows = [Row(f"{name}: to Ready", median(taken) * 1000, "ms", goal)]
+        rows = []
+        for token, what in ((True, f"{name}: to Ready"), (False, "  without a token's volume")):
+            taken = []
+            for number in range(count):
+                await anyio.sleep(REST_S)
+                pod = f"a{token:d}-{number}"
+                taken.append(await start(cluster, pod, image, automountServiceAccountToken=token))
+            rows.append(Row(what, median(taken) * 1000, "ms", goal))
         if name.startswith("isolated"):
             began = time.perf_counter()
             async with anyio.create_task_group() as tasks:
@@ -154,7 +162,7 @@ def main() -> None:
             print(f"{name}: {lacking}", file=sys.stderr)
     publish(
         "node_pods",
-        f"sleep on two nodes, one after the other, median of {count}",
+        f"sleep on two nodes, each in a cluster at rest, median of {count}",
         rows,
         as_json=asked.json,
     )

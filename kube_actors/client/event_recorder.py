@@ -19,6 +19,8 @@ QUEUE_MAX = 1000
 REMEMBERED_MAX = 4096
 BURST = 25
 REFILL_S = 300.0
+LINGER_S = 0.05
+"""What an event tells of is usually still under way, and in one process would wait for it."""
 _TRIES_MAX = 5
 _RETRY_S = 1.0
 _NAME_MAX = 253 - 17
@@ -105,6 +107,7 @@ class EventRecorder:
             while self._queue:
                 await self._write(self._queue.pop(0))
             await wake.wait()
+            await anyio.sleep(LINGER_S)
 
     async def _write(self, said: _Said) -> None:
         for _ in range(_TRIES_MAX):

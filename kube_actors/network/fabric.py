@@ -7,6 +7,7 @@ import shutil
 import socket
 import subprocess
 import sys
+import threading
 from collections.abc import Iterable, Iterator, Mapping
 from functools import partial
 from ipaddress import IPv4Network, IPv6Network, ip_network
@@ -48,6 +49,7 @@ class Fabric:
             raise NoNetwork(f"a network of pods needs the packages {', '.join(missing)}")
         self.address, self.dual_stack = address, dual_stack
         self.has_ipv6 = dual_stack or ":" in address
+        self._asking, self._making = threading.Lock(), anyio.CapacityLimiter(1)
         self._routed: list[IPv4Network | IPv6Network] = []
         self._orders, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         self._orders.settimeout(_ANSWER_S_MAX)
@@ -80,6 +82,10 @@ class Fabric:
     def namespace(self, *, routes: bool = False) -> int:
         """Make an empty one. Raises OSError."""
         return self._ask(f"new {routes:d} {self.has_ipv6:d}")
+
+    async def namespace_aside(self) -> int:
+        """Make an empty one, off the loop: it takes milliseconds, and pods come by the hundred."""
+        return await anyio.to_thread.run_sync(self.namespace, limiter=self._making)
 
     def drop(self, number: int) -> None:
         """Let it end with its last process, and its links with it. Raises OSError."""
@@ -134,8 +140,9 @@ class Fabric:
             await self.run(number, "nft -f -", batch)
 
     def _ask(self, order: str) -> int:
-        self._orders.send(order.encode())
-        answer, descriptors, flags, _ = socket.recv_fds(self._orders, 1024, 1)
+        with self._asking:
+            self._orders.send(order.encode())
+            answer, descriptors, flags, _ = socket.recv_fds(self._orders, 1024, 1)
         if flags & socket.MSG_CTRUNC:
             raise OSError(errno.EMFILE, os.strerror(errno.EMFILE))
         if not answer.isdigit():

@@ -88,7 +88,7 @@ class NodeNetwork:
     async def attach(self, uid: str, address: str, ports: Sequence[HostPort] = ()) -> str:
         """Give a pod a namespace with that address; return its path."""
         await self.detach(uid)
-        pod = self._pods[uid] = _Pod(self.fabric.namespace(), address, ports)
+        pod = self._pods[uid] = _Pod(await self.fabric.namespace_aside(), address, ports)
         try:
             await self._wire((self.number, self.address), f"pod{next(self._links)}", pod[:2])
             # Flows of an earlier pod would pass this one's policies.
