@@ -51,6 +51,7 @@ from kube_actors.api.node_labels import restricted_labels
 from kube_actors.api.quantities import MalformedQuantity, is_quantity, parse_quantity
 from kube_actors.api.shared_labels import shared_condition, shared_labels
 from kube_actors.api.taints import (
+    HEALTHY_CONDITIONS,
     NOT_READY,
     UNREACHABLE,
     UNSCHEDULABLE,
@@ -62,6 +63,7 @@ from kube_actors.api.taints import (
 )
 
 __all__ = [
+    "HEALTHY_CONDITIONS",
     "untwinned",
     "with_port",
     "ip_family",

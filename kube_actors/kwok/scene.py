@@ -10,7 +10,7 @@ from typing import Any
 import orjson
 from gotpl.funcs import sprig
 
-from kube_actors.api import Object
+from kube_actors.api import HEALTHY_CONDITIONS, Object
 from kube_actors.api.manifest import dump_yaml
 
 FAKE = ("kwok.x-k8s.io/node", "fake")
@@ -19,15 +19,7 @@ _NODE_IP, _NODE_PORT = "192.0.2.1", 10250
 _CONDITIONS = [
     dict(zip(("type", "status", "reason", "message"), row, strict=True))
     for row in (
-        ("Ready", "True", "KubeletReady", "kubelet is posting ready status"),
-        (
-            "MemoryPressure",
-            "False",
-            "KubeletHasSufficientMemory",
-            "kubelet has sufficient memory available",
-        ),
-        ("DiskPressure", "False", "KubeletHasNoDiskPressure", "kubelet has no disk pressure"),
-        ("PIDPressure", "False", "KubeletHasSufficientPID", "kubelet has sufficient PID available"),
+        *sorted(HEALTHY_CONDITIONS, key=lambda row: row[0] != "Ready"),
         ("NetworkUnavailable", "False", "RouteCreated", "RouteController created a route"),
     )
 ]

@@ -7,23 +7,12 @@ put on the node are left alone.
 from collections.abc import Container, Mapping
 from typing import Any
 
-from kube_actors.api import Object, stacked
+from kube_actors.api import HEALTHY_CONDITIONS, Object, stacked
 from kube_actors.node.config import KUBELET_VERSION, KubeletConfig
 from kube_actors.node.images import ARCHITECTURE
 from kube_actors.node.timestamps import format_micro_timestamp, format_timestamp
 
 LEASE_NAMESPACE = "kube-node-lease"
-_CONDITIONS = (
-    (
-        "MemoryPressure",
-        "False",
-        "KubeletHasSufficientMemory",
-        "kubelet has sufficient memory available",
-    ),
-    ("DiskPressure", "False", "KubeletHasNoDiskPressure", "kubelet has no disk pressure"),
-    ("PIDPressure", "False", "KubeletHasSufficientPID", "kubelet has sufficient PID available"),
-    ("Ready", "True", "KubeletReady", "kubelet is posting ready status"),
-)
 _TROUBLES = {
     "MemoryPressure": (
         "True",
@@ -89,7 +78,7 @@ def node_status(
     before = {entry["type"]: entry for entry in old.get("conditions") or ()}
     stamp = format_timestamp(now)
     conditions = []
-    for kind, *well in _CONDITIONS:
+    for kind, *well in HEALTHY_CONDITIONS:
         status, reason, message = _TROUBLES[kind] if kind in troubles else well
         known = before.get(kind) or {}
         since = known.get("lastTransitionTime") if known.get("status") == status else None
@@ -103,7 +92,9 @@ def node_status(
                 "message": message,
             }
         )
-    others = [entry for kind, entry in before.items() if kind not in {c[0] for c in _CONDITIONS}]
+    others = [
+        entry for kind, entry in before.items() if kind not in {c[0] for c in HEALTHY_CONDITIONS}
+    ]
     runtime = config.runtime
     capacity = {**(old.get("capacity") or {}), **config.capacity}
     return {

@@ -114,7 +114,7 @@ def test_an_operator_has_the_rights_of_its_account() -> None:
 
 def test_a_crash_of_the_cluster_is_called_ours(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("kube_actors.apiserver.pipeline.apply", apply_badly)
-    verdict = search(trial("unseen_generation", settle_s=5))
+    verdict = search(trial("stuck_finalizer", settle_s=5))
     assert "our promise, not your operator's" in str(verdict)
 
 

@@ -5,7 +5,7 @@ marks its own not ready; ``zones`` has them leave, a node at a time; ``taint_evi
 when their tolerations end. ``pod_garbage`` takes away what is left when the node itself is gone.
 """
 
-from kube_actors.controllers.nodes.ipam import node_ipam
+from kube_actors.controllers.nodes.ipam import first_block, node_ipam
 from kube_actors.controllers.nodes.lifecycle import node_lifecycle
 from kube_actors.controllers.nodes.liveness import Grace
 from kube_actors.controllers.nodes.pod_garbage import pod_garbage_collector
@@ -13,6 +13,7 @@ from kube_actors.controllers.nodes.taint_eviction import TAINT_EVICTION
 from kube_actors.controllers.nodes.zones import NODE_EVICTION
 
 __all__ = [
+    "first_block",
     "node_ipam",
     "Grace",
     "NODE_EVICTION",

@@ -4,7 +4,7 @@ Our kubelets bring theirs, from the cluster's plan; these are from a range besid
 begins at a hash of the node's name, so it costs the same however many blocks are given.
 """
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from ipaddress import IPv4Network
@@ -21,6 +21,7 @@ from kube_actors.controllers.loop import (
     Patch,
     Record,
     Reference,
+    Remember,
     RequeueAfter,
     Round,
     Together,
@@ -67,30 +68,48 @@ def node_blocks(obj: Object) -> NodeBlocks:
     return NodeBlocks(*identity(obj), tuple(held) if given else (_NONE,))
 
 
-def reconcile(state: Allocation, _round: Round) -> tuple[Effect, ...]:
-    """Give some of those that wait a block each; what that changes brings on the next."""
-    patches: dict[IPv4Network, Patch] = {}
+def reconcile(state: Allocation, round_: Round) -> tuple[Effect, ...]:
+    """Give some of those that wait a block each; what that changes brings on the next.
+
+    One that was tried stays that node's while it waits: a write without an answer may yet show.
+    """
+    tried: Mapping[str, IPv4Network] = round_.memory or {}
+    given = {n.uid: b for n in state.waiting if (b := tried.get(n.uid)) and _is_free(state, b)}
+    taken, patches = set(given.values()), []
+    lacking: tuple[Effect, ...] = ()
     for node in state.waiting[:_AT_ONCE]:
-        block = next((each for each in _free(state, node) if each not in patches), None)
+        block = given.get(node.uid) or next((b for b in _free(state, node) if b not in taken), None)
         if block is None:
             about = Reference("v1", "Node", "", node.name, node.uid)
             told = Emit(about, "CIDRNotAvailable", f"no free /{PREFIX} is found in {RANGE}")
-            return (Together(tuple(patches.values())), told, RequeueAfter(60))
+            lacking = (told, RequeueAfter(60))
+            break
+        given[node.uid] = block
+        taken.add(block)
         first = twin(str(block)) if state.ipv6_alone else str(block)
         spec = {"podCIDR": first, "podCIDRs": stacked(first, state.dual_stack)}
         body = {"metadata": {"uid": node.uid}, "spec": spec}
-        patches[block] = Patch("Node", "", node.name, body, gone_ok=True)
-    return (Together(tuple(patches.values())),)
+        patches.append(Patch("Node", "", node.name, body, gone_ok=True))
+    return (Remember(given), Together(tuple(patches)), *lacking)
+
+
+def _is_free(state: Allocation, block: IPv4Network) -> bool:
+    bits = _bits(block)
+    return not any(state.holders(bits[:length]) for length in range(len(bits), 0, -1))
+
+
+def first_block(name: str) -> int:
+    """Give the number of the block that a node of this name gets, if it is free."""
+    return crc32(name.encode()) % _BLOCKS
 
 
 def _free(state: Allocation, node: NodeBlocks) -> Iterable[IPv4Network]:
-    first = crc32(node.name.encode())
+    first = first_block(node.name)
     for probe in range(_PROBES_MAX):
         # An odd stride meets no block twice, and a wide one leaves a large foreign block at once.
         number = (first + probe * 20251) % _BLOCKS
         block = IPv4Network((int(RANGE.network_address) + (number << 32 - PREFIX), PREFIX))
-        bits = _bits(block)
-        if not any(state.holders(bits[:length]) for length in range(len(bits), 0, -1)):
+        if _is_free(state, block):
             yield block
 
 

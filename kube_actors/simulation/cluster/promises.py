@@ -50,6 +50,7 @@ PROMISES: Final[dict[str, str]] = {
     ),
     "dependents-go": "When an owner is gone, its dependents go.",
     "kinds-go-empty": "A custom kind goes after its last object, and none is made without it.",
+    "blocks-exclusive": "A block of pods' addresses is one node's at a time.",
     "devices-exclusive": "A device is one claim's at a time, and stays a pod's while that runs.",
     "claims-stay": "A claim that is deleted stays until the pods that used it are gone.",
     "dependents-stay": "The garbage collector takes nothing whose owner lives.",

@@ -13,6 +13,7 @@ from kube_actors.simulation.cluster.users import (
     compete_for_devices,
     devices_are_free,
     hoard,
+    join_and_leave,
     keep_apart,
     offer_devices,
 )
@@ -72,6 +73,7 @@ APPLY = Plan(shape=Shape(nodes=1), users=0, registers=False, parts=(apply_by_tur
 APART = Plan(shape=Shape(nodes=3, faults_s=20.0), registers=False, parts=(keep_apart,))
 QUOTA = Plan(shape=Shape(nodes=1), users=0, registers=False, parts=(hoard,))
 CLAIMS = Plan(shape=Shape(nodes=1), users=0, registers=False, parts=(claim_and_release,))
+NODES = Plan(shape=Shape(nodes=1), users=0, registers=False, parts=(join_and_leave,))
 DEVICES = Plan(
     shape=Shape(nodes=2, faults_s=20.0),
     users=0,
@@ -96,6 +98,7 @@ for _scenario in (
     ClusterScenario("cluster-quota", "three fill a namespace to its quota, every fault", QUOTA),
     ClusterScenario("cluster-claims", "what is in use is deleted, every fault", CLAIMS),
     ClusterScenario("cluster-devices", "more pods than devices, every fault", DEVICES),
+    ClusterScenario("cluster-nodes", "nodes want the same addresses, every fault", NODES),
     ClusterScenario("cluster-large", "one request touches very many keys, every fault", LARGE),
     ClusterScenario("cluster-kinds", "custom kinds come and go, every fault", KINDS),
     ClusterScenario("cluster-network", "links alone are at fault", NETWORK),

@@ -1,8 +1,10 @@
 """The judges that need nothing but what the store has held."""
 
 from collections.abc import Callable
+from functools import partial
 
 from kube_actors.simulation.cluster.history import Change, History
+from kube_actors.simulation.cluster.judges.blocks import blocks_exclusive
 from kube_actors.simulation.cluster.judges.claims import ClaimsStay
 from kube_actors.simulation.cluster.judges.devices import DevicesExclusive
 from kube_actors.simulation.cluster.judges.fields import AppliedFieldsKept
@@ -34,4 +36,5 @@ def history_judges(history: History, breaches: Breaches) -> list[Callable[[Chang
         KindsGoEmpty(history, breaches),
         AppliedFieldsKept(breaches),
         DevicesExclusive(history, breaches),
+        partial(blocks_exclusive, history, breaches),
     ]

@@ -12,6 +12,7 @@ from kube_actors.simulation.cluster.scenarios import (
     APPLY,
     CLAIMS,
     DEVICES,
+    NODES,
     QUOTA,
     READ_ONLY,
     ClusterScenario,
@@ -28,6 +29,7 @@ APPLYING = evolve(APPLY, shape=Shape(nodes=1, faults_s=5.0, verbs=("pause",)), s
 LONERS = evolve(APART, shape=Shape(nodes=2, faults_s=5.0, verbs=("pause",)), settle_s=5.0)
 HOARDING = evolve(QUOTA, shape=Shape(nodes=1, faults_s=8.0, verbs=("pause",)), settle_s=10.0)
 COMPETING = evolve(DEVICES, shape=Shape(nodes=2, faults_s=4.0, verbs=("pause",)), settle_s=10.0)
+JOINING = evolve(NODES, shape=Shape(nodes=1, faults_s=8.0, verbs=("delay",)), settle_s=10.0)
 CLAIMING = evolve(CLAIMS, shape=Shape(nodes=1, faults_s=8.0, verbs=("pause",)), settle_s=10.0)
 BRIEF = evolve(BUSY, settle_s=6.0)
 CROWDED = evolve(BUSY, pods_fit=8)
@@ -179,6 +181,14 @@ MUTANTS: Final = (
         ("devices-exclusive",),
         1,
         COMPETING,
+    ),
+    _bug(
+        "forgets which blocks nodes have",
+        bugs.blocks_forgotten,
+        "node IPAM: every podCIDR that is there is occupied before another is given",
+        ("blocks-exclusive",),
+        1,
+        JOINING,
     ),
     _bug(
         "lets dependents lie",

@@ -18,6 +18,7 @@ from kube_actors.store import MemberConfig, StoreClient, TxnDone, Watch
 
 apply_ownership = inside("kube_actors.api.apply.ownership")
 allocation = inside("kube_actors.apiserver.verbs.allocation")
+ipam = inside("kube_actors.controllers.nodes.ipam")
 binding = inside("kube_actors.apiserver.subresources.binding")
 charging = inside("kube_actors.apiserver.verbs.charging")
 cleanup = inside("kube_actors.controllers.definitions.cleanup")
@@ -211,6 +212,11 @@ def rebuilt_under_its_number(patch: Patch) -> None:
 
     patch.setattr(rebuild, "_replace", replace)
     patch.setattr(upkeep.Upkeep, "_introduce", lambda self: None)
+
+
+def blocks_forgotten(patch: Patch) -> None:
+    """Nodes' blocks are kept apart only while they are being given."""
+    patch.setattr(ipam, "_is_free", lambda *_: True)
 
 
 def devices_unpromised(patch: Patch) -> None:

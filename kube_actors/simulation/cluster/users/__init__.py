@@ -14,8 +14,10 @@ from kube_actors.simulation.cluster.users.devices import (
     offer_devices,
 )
 from kube_actors.simulation.cluster.users.hoarding import hoard
+from kube_actors.simulation.cluster.users.joining import join_and_leave
 
 __all__ = [
+    "join_and_leave",
     "apply_by_turns",
     "claim_and_release",
     "come_and_go",

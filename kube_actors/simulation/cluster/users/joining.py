@@ -1,0 +1,37 @@
+"""Nodes without a kubelet come and go, all of whose names lead to the same block of addresses."""
+
+from contextlib import suppress
+from itertools import count, islice
+from random import Random
+
+import anyio
+
+from kube_actors.actor import ActorError
+from kube_actors.api import StatusError
+from kube_actors.controllers.nodes import first_block
+from kube_actors.simulation.cluster.world import ClusterWorld
+
+NODES = 3
+
+
+async def join_and_leave(world: ClusterWorld) -> None:
+    """Be each node's owner while there are faults."""
+    rivals = (name for number in count() if not first_block(name := f"guest-{number}"))
+    with anyio.move_on_after(world.plan.shape.faults_s):
+        async with anyio.create_task_group() as users:
+            for number, name in enumerate(islice(rivals, NODES), 1):
+                users.start_soon(_own, world, name, number)
+
+
+async def _own(world: ClusterWorld, name: str, number: int) -> None:
+    draw = Random(f"{world.seed}/{name}")
+    async with world.client(f"client/{name}", number) as client:
+        while True:
+            await anyio.sleep(draw.uniform(0.05, 1.0))
+            with suppress(StatusError, ActorError):
+                if draw.random() < 0.4:
+                    await client.delete("nodes", name)
+                else:
+                    await client.create(
+                        {"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}}
+                    )
