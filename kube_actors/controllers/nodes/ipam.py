@@ -4,7 +4,7 @@ Our kubelets bring theirs, from the cluster's plan; these are from a range besid
 begins at a hash of the node's name, so it costs the same however many blocks are given.
 """
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from functools import partial
 from ipaddress import IPv4Network
@@ -73,7 +73,7 @@ def reconcile(state: Allocation, round_: Round) -> tuple[Effect, ...]:
 
     One that was tried stays that node's while it waits: a write without an answer may yet show.
     """
-    tried: Mapping[str, IPv4Network] = round_.memory or {}
+    tried: dict[str, IPv4Network] = dict(round_.memory or ())
     given = {n.uid: b for n in state.waiting if (b := tried.get(n.uid)) and _is_free(state, b)}
     taken, patches = set(given.values()), []
     lacking: tuple[Effect, ...] = ()
@@ -90,7 +90,7 @@ def reconcile(state: Allocation, round_: Round) -> tuple[Effect, ...]:
         spec = {"podCIDR": first, "podCIDRs": stacked(first, state.dual_stack)}
         body = {"metadata": {"uid": node.uid}, "spec": spec}
         patches.append(Patch("Node", "", node.name, body, gone_ok=True))
-    return (Remember(given), Together(tuple(patches)), *lacking)
+    return (Remember(tuple(given.items())), Together(tuple(patches)), *lacking)
 
 
 def _is_free(state: Allocation, block: IPv4Network) -> bool:
