@@ -6,13 +6,16 @@ who starts the process: here the mode is an argument of the call that creates.
 
 import errno
 import os
+import re
 import shutil
+import stat
 import subprocess
 from contextlib import suppress
 from pathlib import Path
 
 DIRECTORY_MODE = 0o700
 FILE_MODE = 0o600
+_ESCAPE = re.compile(rb"\\([0-7]{3})")
 
 
 def make_private_directory(path: Path) -> None:
@@ -58,7 +61,36 @@ def private_opener(path: "str | os.PathLike[str]", flags: int) -> int:
 
 
 def remove_tree(path: str | Path) -> None:
-    """Remove it, however deep it is and whatever its owner has closed to himself."""
+    """Remove it, however deep it is and whatever its owner has closed to himself.
+
+    What is mounted in there is somebody else's: it stays, with the way to it.
+    """
+    with suppress(OSError):
+        mounted = _mount_points()
+        todo = [os.path.realpath(path)] * stat.S_ISDIR(os.lstat(path).st_mode)
+        while todo:
+            if (place := todo.pop()) in mounted:
+                continue
+            with suppress(OSError):
+                if any(each.startswith(f"{place}/") for each in mounted):
+                    todo += (f"{place}/{name}" for name in os.listdir(place))
+                elif stat.S_ISDIR(os.lstat(place).st_mode):
+                    _remove_all(place)
+                else:
+                    os.unlink(place)
+
+
+def _mount_points() -> set[str]:
+    """A directory of the same file system may be mounted too, and only this list tells."""
+    try:
+        lines = Path("/proc/self/mounts").read_bytes().split(b"\n")[:-1]
+    except FileNotFoundError:
+        return set()
+    places = (line.split(b" ")[1] for line in lines)
+    return {os.fsdecode(_ESCAPE.sub(lambda m: bytes([int(m[1], 8)]), each)) for each in places}
+
+
+def _remove_all(path: str) -> None:
     with suppress(RecursionError):
         shutil.rmtree(path, ignore_errors=True)
     if os.path.isdir(path) and not os.path.islink(path):

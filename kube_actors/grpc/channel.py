@@ -36,8 +36,13 @@ class Endpoint:
     port: int
     tls: ssl.SSLContext | None = None
 
+    @property
+    def authority(self) -> str:
+        """Host and port as a URL has them."""
+        return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
+
     def __str__(self) -> str:
-        return f"{'https' if self.tls else 'http'}://{self.host}:{self.port}"
+        return f"{'https' if self.tls else 'http'}://{self.authority}"
 
 
 Dial = Callable[[Endpoint], Awaitable[ByteStream]]
@@ -165,7 +170,7 @@ class Channel:
             (b":method", b"POST"),
             (b":scheme", b"https" if endpoint.tls else b"http"),
             (b":path", path.encode()),
-            (b":authority", f"{endpoint.host}:{endpoint.port}".encode()),
+            (b":authority", endpoint.authority.encode()),
             (b"te", b"trailers"),
             (b"content-type", b"application/grpc"),
         ]

@@ -91,7 +91,7 @@ class Frontends:
                 self._refused(frontend, known, error)
 
         if frontend.protocol == "SCTP":
-            bound(OSError('only nftables carries SCTP, inside the pod network "namespaces"'))
+            bound(OSError('SCTP is carried only among the pods of the network "namespaces"'))
             return
         balancer = Balancer(self._random)
         if frontend.protocol == "UDP":

@@ -13,6 +13,8 @@ pytestmark = [
 ]
 
 
+# kr8s leaves the files of its certificates to the collector, which Python 3.14 warns of.
+@pytest.mark.filterwarnings("ignore:Implicitly cleaning up <_TemporaryFile:ResourceWarning")
 def test_objects_live(kubectl: Kubectl, widgets: None) -> None:
     api = kr8s.api(kubeconfig=str(kubectl.kubeconfig), namespace=kubectl.namespace)
     kind = new_class("Widget", "clients.example.com/v1", namespaced=True, plural="widgets")

@@ -15,10 +15,9 @@ def _ip_families(spec: Tree) -> Tree:
     addresses, given = spec.get("clusterIPs") or [], spec.get("ipFamilies") or []
     own = addresses == ["None"] and not spec.get("selector")
     spec = filled(spec, {"ipFamilyPolicy": "RequireDualStack" if own else "SingleStack"})
-    if not given and not own:
+    if not given:
         # Whoever gives out addresses knows which families the cluster has.
         return spec
-    given = given or ["IPv4"]
     if own and len(given) == 1 and spec["ipFamilyPolicy"] != "SingleStack":
         given = [*given, "IPv6" if given == ["IPv4"] else "IPv4"]
     return spec if given == spec.get("ipFamilies") else {**spec, "ipFamilies": given}

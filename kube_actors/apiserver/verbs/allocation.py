@@ -111,6 +111,9 @@ def _place_ip(call: "Call", obj: Object, spec: dict[str, Any], had: list[str]) -
     # One without address and selector leads wherever its owner wants.
     if not headless or spec.get("selector"):
         spec["ipFamilies"] = _families(call, obj, spec)
+    elif not spec.get("ipFamilies"):
+        both = list(dict.fromkeys((ip_family(call.server.config.service_cidr), "IPv4", "IPv6")))
+        spec["ipFamilies"] = both[:1] if spec["ipFamilyPolicy"] == "SingleStack" else both
     ips = ["None"] if headless else []
     for family in () if headless else spec["ipFamilies"]:
         ip = next((each for each in (*given, *had) if ip_family(each) == family), "")

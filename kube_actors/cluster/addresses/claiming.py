@@ -25,9 +25,9 @@ def claimed_plan(config: ClusterConfig, seed: int) -> Iterator[AddressPlan]:
     Raises NoFreeBlock. Nothing is claimed where every node is simulated.
     """
     version = 6 if (ipv6 := config.ip_family == "ipv6") else 4
-    if (made := kept_number(config.data_dir, "ip-version")) is None:
+    if config.data_dir is None or not (config.data_dir / "store").exists():
         keep_number(config.data_dir, "ip-version", version)
-    elif made != version:
+    elif (made := kept_number(config.data_dir, "ip-version") or 4) != version:
         raise InvalidConfig(f"{config.data_dir} was made with IPv{made} first: keep to that")
     if all(node.runtime == "simulated" for node in config.nodes):
         yield SIMULATED_PLAN.in_family(ipv6=ipv6)

@@ -23,6 +23,7 @@ from kube_actors.node.confinement import parts_below, segment
 _WHITEOUT, _OPAQUE = ".wh.", ".wh..wh..opq"
 _LINKS_MAX, _HEADER_BYTES_MAX = 40, 1 << 20
 _ENTRIES, _KEPT = "entries", ("name", "linkname", "mode", "uid", "gid", "mtime")
+_ENTRY_BYTES_MAX = 1 << 14
 _TOO_MUCH = "it unpacks to more than an image may"
 _LONG_HEADERS = (b"x", b"X", b"g", b"L", b"K")
 
@@ -71,11 +72,12 @@ def unpack(archived: IO[bytes], layer: Path, left: Allowance) -> None:
         (layer / _ENTRIES).open("w", encoding="ascii") as entries,
     ):
         for number, member in enumerate(archive):
-            left.bytes -= abs(member.size)
-            if left.bytes < 0 or number >= left.files:
-                raise BadImage(f"{member.name}: {_TOO_MUCH}")
-            said = [member.type[0], *(getattr(member, name) for name in _KEPT)]
-            print(json.dumps(said), file=entries)
+            # One long header may count for every entry behind it.
+            said = json.dumps([member.type[0], *(getattr(member, name) for name in _KEPT)])
+            left.bytes -= abs(member.size) + len(said)
+            if left.bytes < 0 or number >= left.files or len(said) > _ENTRY_BYTES_MAX:
+                raise BadImage(f"{member.name[:200]}: {_TOO_MUCH}")
+            print(said, file=entries)
             if not (member.islnk() or member.issym()) and (content := archive.extractfile(member)):
                 with (place := layer / str(number)).open("xb") as file:
                     shutil.copyfileobj(content, file)

@@ -4,6 +4,7 @@
 holds a lock on it, and one that has neither a name nor a user is collected.
 """
 
+import errno
 import fcntl
 import gzip
 import hashlib
@@ -32,6 +33,9 @@ from kube_actors.node.images.layers import Allowance, BadImage, lay, unpack, wit
 
 Layer = Callable[[], AbstractContextManager[IO[bytes]]]
 _PIECE = 1 << 20
+_LINKS_MAX = 16_000
+# A frame, or one that is to be skipped (RFC 8878); a peek may give less than all of it.
+_ZSTD = (b"\x28\xb5\x2f\xfd", *(b"%c\x2a\x4d\x18" % first for first in range(0x50, 0x60)))
 
 
 @contextmanager
@@ -219,16 +223,22 @@ def _borrowed(images: Path, layer: Path) -> bool:
     """Link the files of a layer if another image has it; that one is not collected meanwhile."""
     for found in images.glob(f"*/layers/{layer.name}"):
         with suppress(OSError), closing(StoredImage(found.parents[1])):
-            shutil.copytree(found, layer, copy_function=os.link)
+            shutil.copytree(found, layer, copy_function=_link)
             return True
         remove_tree(layer)
     return False
 
 
+def _link(source: str, target: str) -> None:
+    """An image can use up a file's links; then the next one unpacks its own."""
+    if os.stat(source).st_nlink > _LINKS_MAX:
+        raise OSError(errno.EMLINK, source)
+    os.link(source, target)
+
+
 @contextmanager
 def _inflating(packed: Any) -> Iterator[Any]:
-    # A peek may give a single byte.
-    if (magic := packed.peek(4)[:4]) and b"\x28\xb5\x2f\xfd".startswith(magic):
+    if (magic := packed.peek(4)[:4]) and any(each.startswith(magic) for each in _ZSTD):
         try:
             zstd = import_module(
                 "compression.zstd" if sys.version_info >= (3, 14) else "backports.zstd"

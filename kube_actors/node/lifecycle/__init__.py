@@ -12,7 +12,6 @@ from kube_actors.node.lifecycle.actions import (
     Finish,
     Plan,
     Pull,
-    RemoveSandbox,
     RunSandbox,
     Start,
     Stop,
@@ -34,7 +33,6 @@ from kube_actors.node.lifecycle.security import limits_of, security_of, unenforc
 from kube_actors.node.lifecycle.status import compute_status
 
 __all__ = [
-    "RemoveSandbox",
     "Action",
     "Eviction",
     "Finish",

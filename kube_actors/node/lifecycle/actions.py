@@ -69,16 +69,11 @@ class StopSandbox:
 
 
 @frozen
-class RemoveSandbox:
-    """It has died under a pod that is not over, which begins anew in another."""
-
-
-@frozen
 class Finish:
     """All is ended: report it, delete the pod from the API (grace 0) and forget it."""
 
 
-Action = RunSandbox | Pull | Start | Stop | StopSandbox | RemoveSandbox | Finish
+Action = RunSandbox | Pull | Start | Stop | StopSandbox | Finish
 
 
 @frozen
@@ -124,16 +119,22 @@ def decide(pod: Object, observed: Observed, patience: Patience, now: float) -> P
     if is_over(containers):
         return _end(pod, containers, observed, now, deleted=False, overdue=False)
     problem = observed.sandbox_problem
-    if observed.sandbox is None and problem is not None and problem.retry_at > now:
-        return Plan((), min(problem.retry_at, deadline))
-    if observed.sandbox is None:
+    if _needs_sandbox(pod, containers, observed):
+        if problem is not None and problem.retry_at > now:
+            return Plan((), min(problem.retry_at, deadline))
         return Plan((RunSandbox(),), deadline)
-    if observed.sandbox.state is not SandboxState.READY:
-        ended = not any(found.alive for found in containers.every)
-        dead = ended and observed.sandbox.state is SandboxState.STOPPED
-        return Plan((RemoveSandbox(),) if dead else (), deadline)
+    if observed.sandbox is None or observed.sandbox.state is not SandboxState.READY:
+        return Plan((), deadline)
     actions, wake_at = _advance(pod, containers, observed, now)
     return Plan(tuple(actions), min(wake_at, deadline))
+
+
+def _needs_sandbox(pod: Object, containers: Containers, observed: Observed) -> bool:
+    """In a second one all begins anew, which a pod that never restarts must not."""
+    if observed.sandbox is None or observed.sandbox.state is not SandboxState.DEAD:
+        return observed.sandbox is None
+    once = pod["spec"].get("restartPolicy") == "Never" and observed.runs
+    return not once and not any(found.alive for found in containers.every)
 
 
 def is_over(containers: Containers) -> bool:

@@ -97,10 +97,13 @@ def unenforced(spec: Object, config: SandboxConfig, enforced: Container[str]) ->
         *(mount for each in every for mount in each.get("volumeMounts") or ()),
         *(each.get("emptyDir") or {} for each in spec.get("volumes") or ()),
     )
+    own = {each["name"] for each in spec.get("volumes") or () if "emptyDir" in each}
+    both_ways = {each["name"] for each in places if each.get("mountPropagation") == "Bidirectional"}
     asked = {
         **{key: any(each.get(key) for each in places) for key in _SAID_PLAINLY},
         **{name: any(e.get(key) == value for e in places) for key, value, name in _SAID_BY_VALUE},
         **{f"{name.partition('.')[0]} sysctls": True for name, _ in config.sysctls},
+        "mountPropagation out of the pod": bool(both_ways - own),
         "hostPort": bool(config.ports),
         "limits": any(_limits(each) != Limits() for each in every),
         "the pod's own limits": _limits(spec) != Limits(),

@@ -26,7 +26,6 @@ from kube_actors.node.lifecycle import (
     Plan,
     Problem,
     Pull,
-    RemoveSandbox,
     RunSandbox,
     Start,
     Stop,
@@ -148,6 +147,8 @@ class PodWorker:
         for run in self._runtime.containers(entry.uid):
             known.setdefault(run.name, []).append(run)
         runs, stale = recover_runs(pod, known, now)
+        if (sandbox := self._runtime.sandbox(entry.uid)) and sandbox.former:
+            stale |= {name for name, several in known.items() if several[-1].id in sandbox.former}
         running = {
             name: several[-1]
             for name, several in known.items()
@@ -160,7 +161,7 @@ class PodWorker:
             host_ip=self._config.node_ip,
             dual_stack=self._config.dual_stack,
             ip=entry.ip,
-            sandbox=self._runtime.sandbox(entry.uid),
+            sandbox=sandbox,
             runs=runs,
             stale=stale,
             images={
@@ -216,6 +217,9 @@ class PodWorker:
         now = self._clock.now()
         match action:
             case RunSandbox():
+                if observed.sandbox is not None:
+                    text = "Pod sandbox changed, it will be killed and re-created."
+                    self._events.record(entry, "Normal", "SandboxChanged", text)
                 await self._run_sandbox(entry, pod)
             case Pull():
                 await self._starter.pull(entry, pod, action)
@@ -227,10 +231,6 @@ class PodWorker:
             case StopSandbox():
                 await self._runtime.stop_sandbox(entry.uid, now)
                 self._addresses.release(entry.uid)
-            case RemoveSandbox():
-                text = "Pod sandbox changed, it will be killed and re-created."
-                self._events.record(entry, "Normal", "SandboxChanged", text)
-                await self._runtime.remove_sandbox(entry.uid)
             case Finish():
                 return await self._finish(entry)
         return True

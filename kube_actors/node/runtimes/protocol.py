@@ -22,11 +22,15 @@ Listener = Callable[[str], None]
 
 
 class SandboxState(StrEnum):
-    """STOPPED: its containers are dead and its address may be given away."""
+    """STOPPED: its containers are dead and its address may be given away.
+
+    DEAD: it has ended by itself; ``run_sandbox`` puts another in its place.
+    """
 
     STARTING = "starting"
     READY = "ready"
     STOPPED = "stopped"
+    DEAD = "dead"
 
 
 class ContainerState(StrEnum):
@@ -102,6 +106,7 @@ class SandboxStatus:
     """A pod's place as the runtime knows it; ``created_at`` is in unix seconds.
 
     ``enforces`` names the fields of a pod that not every runtime follows, and this one does here.
+    ``former`` are the ids of runs in a sandbox before this one.
     """
 
     pod_uid: str
@@ -111,6 +116,7 @@ class SandboxStatus:
     state: SandboxState
     created_at: float
     enforces: frozenset[str] = frozenset()
+    former: tuple[str, ...] = ()
 
 
 @frozen

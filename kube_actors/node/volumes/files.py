@@ -6,7 +6,6 @@ it, each top-level name is a link through ``..data``, and an update swaps that o
 
 import os
 import re
-import shutil
 import stat
 from collections.abc import Mapping
 from contextlib import suppress
@@ -47,7 +46,7 @@ def write_volume(directory: Path, files: Mapping[str, File]) -> bool:
     if target.is_symlink():
         target.unlink()
     elif target.exists():
-        shutil.rmtree(target)
+        remove_tree(target)
     make_directory(directory, (target.name,))
     for path, file in files.items():
         write_new(target, parts_below(path), file.data, file.mode)

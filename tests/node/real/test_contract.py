@@ -102,6 +102,26 @@ def test_a_mount_reaches_those_who_ask_from_one_that_may(site: Site) -> None:
     assert site.exec("a", "umount /v/d", "d") + site.exec("a", "ls /v/d") == ""
 
 
+def test_a_mount_that_is_left_behind_loses_nothing(site: Site, tmp_path: Path) -> None:
+    site.needs_root()
+    (kept := tmp_path / "kept").touch()
+    mounts = """securityContext: {privileged: true}, volumeMounts: [
+        {name: v, mountPath: /v, mountPropagation: Bidirectional},
+        {name: h, mountPath: /h, mountPropagation: Bidirectional}]"""
+    spec = f"volumes: [{{name: v, emptyDir: {{}}}}, {{name: h, hostPath: {{path: {tmp_path}}}}}]"
+    pod = site.running("a", "exec sleep 999", mounts, spec)
+    assert site.exec("a", "mkdir '/v/a b'; mount --bind /h '/v/a b'; ls /v/*") == "kept"
+    site.cluster.delete("pods", "a", site.namespace)
+    site.wait("pod/a", "delete")
+    assert kept.exists()
+    if "cri" in site.mode:
+        (left,) = site.cluster.cluster._files.glob(f"nodes/*/pods/{pod['metadata']['uid']}")
+        subprocess.run(["umount", left / "volumes/v/a b"], check=True)
+        shutil.rmtree(left)
+    else:
+        site.comes(lambda: "out of the pod" in str(site.events("NotEnforced")), True)
+
+
 def test_a_sandbox_that_dies_is_made_anew(site: Site) -> None:
     if "cri" not in site.mode:
         pytest.skip("only an engine has sandboxes of its own")
@@ -116,7 +136,9 @@ def test_a_sandbox_that_dies_is_made_anew(site: Site) -> None:
             each.kill()
     assert site.ended("once")["exitCode"] == 137
     site.wait("pod/a", "jsonpath={.status.containerStatuses[0].restartCount}=1")
-    assert site.wait("pod/a", "Ready")["status"]["podIP"] != address
+    status = site.wait("pod/a", "Ready")["status"]
+    assert status["podIP"] != address
+    assert status["containerStatuses"][0]["lastState"]["terminated"]["exitCode"] == 137
     assert (site.exec("a", "cat /v/runs"), len(site.events("SandboxChanged"))) == ("x x", 1)
 
 
@@ -240,7 +262,7 @@ def test_nodes_tell_a_load_balancer_where_it_is(site: Site) -> None:
         return words in site.exec("a", f"wget -qO- {node_address(site, node)}:{port}/healthz")
 
     site.comes(lambda: said(1, '"localEndpoints":1') and said(2, " 503 "), True)
-    site.comes(lambda: "only nftables carries SCTP" in str(site.events("PortNotOpened")), True)
+    site.comes(lambda: "SCTP is carried only" in str(site.events("PortNotOpened")), True)
     site.patch("services", "s", "spec: {externalTrafficPolicy: Cluster}")
     site.comes(lambda: said(1, "refused"), True)
 

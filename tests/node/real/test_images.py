@@ -67,6 +67,16 @@ def test_images_have_a_common_layer_once_and_neither_changes_the_other(
         assert (x.root.exists(), y.find("kept").read_text()) == (False, "1")
 
 
+def test_an_image_that_uses_up_links_keeps_its_layer_to_itself(
+    store: ImageStore, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("kube_actors.node.images.store._LINKS_MAX", 3)
+    files_of(store, LAYER, tar(*((n, {"type": tarfile.LNKTYPE, "linkname": "a"}) for n in "bcd")))
+    load(store, saved(tmp_path / "y", layout("y:1", LAYER)))
+    with closing(store.open("y:1")) as image:
+        assert image.find("a").stat().st_nlink == 2
+
+
 def test_layers_may_be_packed_by_zstd(store: ImageStore, tmp_path: Path) -> None:
     zstd = import_module("compression.zstd" if sys.version_info >= (3, 14) else "backports.zstd")
     files, packed = layout("x:1", LAYER), zstd.compress(LAYER)
@@ -74,7 +84,7 @@ def test_layers_may_be_packed_by_zstd(store: ImageStore, tmp_path: Path) -> None
     for damaged in (packed[:-9], packed[:4] + b"\xff" * 99):
         with pytest.raises(BadImage):
             load(store, saved(tmp_path / "x", files | {name: damaged}))
-    load(store, saved(tmp_path / "x", files | {name: packed}))
+    load(store, saved(tmp_path / "x", files | {name: b"\x50\x2a\x4d\x18" + bytes(4) + packed}))
     with closing(store.open("x:1")) as image:
         assert image.find("a").read_text() == "1"
 
@@ -100,6 +110,7 @@ def test_no_link_leads_out_and_no_device_comes_in(store: ImageStore, tmp_path: P
         ([("a/" * 1100 + "f", b""), ("..", b"")], "must not contain '..'"),
         ([("a", bytes(4 << 20))], "unpacks to more"),
         ([(str(number), b"") for number in range(11)], "unpacks to more"),
+        ([("a", {"linkname": "x" * 20_000})], "unpacks to more"),
         ([("a" * (2 << 20), b"")], "a header of"),
     ],
 )

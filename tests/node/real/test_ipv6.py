@@ -27,6 +27,8 @@ def test_pods_reach_each_other_services_names_and_the_api(site: Site) -> None:
     assert site.exec("client", "ip -4 address show eth0") == ""
     spec = site.make("Service", "web", f"spec: {{{WEB}, type: NodePort}}")["spec"]
     assert spec["ipFamilies"] == ["IPv6"]
+    own = site.make("Service", "own", "spec: {clusterIP: None}")["spec"]
+    assert own["ipFamilies"] == ["IPv6", "IPv4"]
     for where in (
         *(f"[{far}]", "web", f"[{node_address(site, 2)}]:81"),
         f"[{node_address(site, 3)}]:{spec['ports'][0]['nodePort']}",

@@ -191,11 +191,16 @@ class CriRuntime:
         config = evolve(config, ip=about.status.network.text or config.ip)
         who = (config.pod_uid, config.namespace, config.name, config.ip)
         status = protocol.SandboxStatus(*who, protocol.SandboxState.READY, now, configs.ENFORCED)
+        if dead := self._pods.get(config.pod_uid):
+            self._begin(partial(self._end, "Remove", dead.id))
+            status = evolve(status, former=tuple(run.id for run in self.containers(config.pod_uid)))
         self._pods[config.pod_uid] = _Pod(made, config, status)
 
     async def stop_sandbox(self, pod_uid: str, now: float) -> None:
         """Have all of it killed."""
-        if (pod := self._pods.get(pod_uid)) and pod.status.state is protocol.SandboxState.READY:
+        if (
+            pod := self._pods.get(pod_uid)
+        ) and pod.status.state is not protocol.SandboxState.STOPPED:
             await self._end("Stop", pod.id)
             pod.status = evolve(pod.status, state=protocol.SandboxState.STOPPED)
 
@@ -349,7 +354,9 @@ class CriRuntime:
         listed = await self._engine.call("ListPodSandbox", asked, pb.Listed)
         ready = {each.text for each in listed.items}
         for pod in (each for each in believed if each.id not in ready):
-            await self.stop_sandbox(pod.config.pod_uid, self._now())
+            await self._end("Stop", pod.id)
+            if pod.status.state is protocol.SandboxState.READY:
+                pod.status = evolve(pod.status, state=protocol.SandboxState.DEAD)
             self._changed(pod.config.pod_uid)
 
     async def _relist(self, *, stats: bool) -> None:

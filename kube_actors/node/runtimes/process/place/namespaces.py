@@ -62,6 +62,14 @@ class PodNamespaces:
         """Return what a new run joins; it is made if it is not there. Raises as a start does."""
         if self._remembered != self.launcher.lives:
             self._remember()
+        # Only the pod's own volumes: others would show a mount to every pod, and outlive this one.
+        for each in config.mounts:
+            if (
+                each.propagation != "None"
+                and each.volume
+                and self._config.directory in each.volume.parents
+            ):
+                self.launcher.ask({"share": str(each.volume)})
         pod = self._living("") or self._hold("", self._pod_order())
         first = pod
         if self.has_pids and not self._config.shares_processes:

@@ -93,10 +93,9 @@ def _carry_out(order: dict[str, Any], received: list[int]) -> list[int]:
     if "forget" in order:
         unmount(order["forget"])
         return []
-    # This namespace is the node, as containers' mounts go: none of them reaches the machine.
-    for _, _, volume, _, propagation in order.get("mounts", ()):
-        if propagation != "None":
-            share(volume)
+    if "share" in order:
+        share(order["share"])
+        return []
     heard, told = os.pipe()
     with open(heard, "rb") as heirs, open(told, "wb") as ours:
         if (child := fork_sibling(*order.get("new", ()))) == 0:

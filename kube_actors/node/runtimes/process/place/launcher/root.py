@@ -103,7 +103,7 @@ def lay_bundle(order: dict[str, Any]) -> None:
 
 
 def _volumes(order: dict[str, Any]) -> list[tuple[str, int]]:
-    """Clone them; from then on a mount reaches the node only through a Bidirectional one."""
+    """Clone them; from then on a mount gets out only through a Bidirectional one."""
     mounts = [(path, _source(*source)) for path, *source in order["mounts"]]
     mount("none", "/", "", MS_REC | MS_SLAVE)
     return mounts
