@@ -2,10 +2,35 @@
 
 Every function returns its argument itself when there is nothing to do, so a caller can tell by
 identity, and defaulting an object that is already complete allocates nothing.
+
+``readonly`` is ``attrs.frozen`` for the type checker alone, for what is made with every request or
+change and stays within one actor: frozen at run time too it takes three times as long to make.
 """
 
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+import attrs
+
+if TYPE_CHECKING:
+    from attrs import frozen as readonly
+else:
+    readonly = partial(attrs.define, unsafe_hash=True)
+
+__all__ = [
+    "Edit",
+    "Tree",
+    "dropped",
+    "edited",
+    "edited_at",
+    "edited_each",
+    "filled",
+    "nonzero",
+    "only",
+    "readonly",
+    "replaced",
+]
 
 Tree = dict[str, Any]
 Edit = Callable[[Tree], Tree]

@@ -135,7 +135,7 @@ class Kind:
     )
     custom: Custom | None = attrs.field(default=None, eq=False, repr=False)
 
-    @property
+    @cached_property
     def api_version(self) -> str:
         """``group/version`` as objects spell it, ``v1`` for the core group."""
         return f"{self.group}/{self.version}" if self.group else self.version
@@ -152,17 +152,17 @@ class Kind:
             return kinds_builtin.TERMINATING_VERBS
         return self.verbs
 
-    @property
+    @cached_property
     def group_resource(self) -> str:
         """``plural.group``, as errors and commands name it."""
         return f"{self.plural}.{self.group}" if self.group else self.plural
 
-    @property
+    @cached_property
     def storage_api_version(self) -> str:
         """The api version that objects are stored as, if not this one."""
         return self.storage or self.api_version
 
-    @property
+    @cached_property
     def has_status(self) -> bool:
         """Whether the status is written through a subresource of its own."""
         return "status" in self.subresources
@@ -174,8 +174,13 @@ class Kind:
 
     def subresource(self, name: str) -> Subresource | None:
         """Return what ``name`` takes and answers, None if this kind has no such subresource."""
-        if name not in self.subresources:
-            return None
+        return self._subresources.get(name)
+
+    @cached_property
+    def _subresources(self) -> dict[str, Subresource]:
+        return {name: self._subresource(name) for name in self.subresources}
+
+    def _subresource(self, name: str) -> Subresource:
         given = kinds_builtin.SUBRESOURCES.get(name)
         if name == "proxy" and self.plural != "pods":
             given = (

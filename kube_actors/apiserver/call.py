@@ -57,11 +57,11 @@ class Call:
     annotate: Callable[[str, str], None] = unheard
     shown: Callable[[Object], Object] | None = None
     taken: Kind | None = None
+    namespace: str = attrs.field(init=False)
+    """The namespace of the request; "" for a kind that lives in none."""
 
-    @property
-    def namespace(self) -> str:
-        """The namespace of the request; "" for a kind that lives in none."""
-        return self.target.namespace if self.kind.namespaced else ""
+    def __attrs_post_init__(self) -> None:
+        self.namespace = self.target.namespace if self.kind.namespaced else ""
 
     @property
     def name(self) -> str:
@@ -135,7 +135,7 @@ class Call:
         Whether expressions take long shows as they run: then it is done anew there, so it leaves no
         trace before them. Raises what it raises.
         """
-        if self.heavy or is_heavy(stored):
+        if self.heavy or (stored and is_heavy(stored)):
             return await self.server.side_thread.run(work)
         try:
             return in_one_piece(work, PIECE_COST_MAX)

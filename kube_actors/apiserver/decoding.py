@@ -175,11 +175,8 @@ def typed(obj: Any, kind: Kind) -> Object:
             f"the API version in the data ({version}) does not match "
             f"the expected API version ({kind.api_version})"
         )
-    return {"apiVersion": version, "kind": name, **_without_type(obj)}
-
-
-def _without_type(obj: Object) -> Object:
-    return {key: value for key, value in obj.items() if key not in ("apiVersion", "kind")}
+    said = {"apiVersion": version, "kind": name}
+    return {**said, **obj, **said}
 
 
 def _go_type(value: Any) -> str:

@@ -190,7 +190,7 @@ async def _serve(
     asked = attributes(target, request.query)
     await _authorize(server, user, asked, audit)
     if bring is not None:
-        with waited.meanwhile():
+        with waited:
             request = await bring(request, user, target)
         if audit is not None and request.body:
             audit.brought(request)

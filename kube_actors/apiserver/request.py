@@ -9,7 +9,7 @@ import anyio
 import attrs
 import orjson
 
-from kube_actors.api import Object, errors, quote
+from kube_actors.api import Object, errors, quote, readonly
 from kube_actors.apiserver.cache import Refusal, Watcher
 
 JSON = "application/json"
@@ -25,7 +25,7 @@ Extra = tuple[tuple[str, tuple[str, ...]], ...]
 _NODE_PREFIX, _NODES = "system:node:", "system:nodes"
 
 
-@attrs.frozen
+@readonly
 class User:
     """Who asks, as far as authentication has established it."""
 
@@ -47,7 +47,7 @@ class User:
 ANONYMOUS = User("system:anonymous", ("system:unauthenticated",))
 
 
-@attrs.frozen
+@readonly
 class Credentials:
     """What a request shows: a user vouched for by its channel or certificate, or a token.
 
@@ -75,6 +75,8 @@ class Query:
 
         Raises ``StatusError`` 400 for more than ``PARAMETERS_MAX`` parameters.
         """
+        if not text:
+            return cls()
         if text.count("&") >= PARAMETERS_MAX:
             raise errors.bad_request(f"a query may have at most {PARAMETERS_MAX} parameters")
         parts = (part.partition("=") for part in text.split("&") if part)
@@ -127,9 +129,9 @@ def _plain(text: str) -> str:
     return unquote_to_bytes(text).decode("utf-8", "replace") if "%" in text else text
 
 
-@attrs.frozen(kw_only=True)
+@attrs.define(kw_only=True)
 class Request:
-    """``path`` has no query; ``body`` is whole.
+    """``path`` has no query; ``body`` is whole, once the door has brought it.
 
     ``headers`` are as they came, names in lower case.
     ``source_ips`` are the client's and its proxies', as far as they say; ``audit_id`` is what the
@@ -151,7 +153,7 @@ class Request:
     headers: Sequence[tuple[bytes, bytes]] = attrs.field(default=(), repr=False)
 
 
-@attrs.frozen
+@readonly
 class Answer:
     """A whole response."""
 

@@ -1,8 +1,6 @@
 """What a method and a path mean: which kind, which object, which verb. Pure."""
 
-import attrs
-
-from kube_actors.api import Kind, Kinds, errors
+from kube_actors.api import Kind, Kinds, errors, readonly
 
 _VERBS_ONE = {"GET": "get", "PUT": "update", "PATCH": "patch", "DELETE": "delete", "POST": "create"}
 _VERBS_MANY = {"GET": "list", "POST": "create", "DELETE": "deletecollection"}
@@ -21,7 +19,7 @@ VERBS = frozenset(
 """What a method that is known can mean."""
 
 
-@attrs.frozen
+@readonly
 class Target:
     """``kind`` is None for a path that is no resource; then ``verb`` is the lower-case method.
 

@@ -13,7 +13,7 @@ import anyio
 import attrs
 
 from kube_actors.actor import Blob
-from kube_actors.api import Kind, Object, errors
+from kube_actors.api import Kind, Object, errors, readonly
 from kube_actors.apiserver.objects import decode_value, object_key
 from kube_actors.apiserver.server import Server
 from kube_actors.store.messages import (
@@ -33,7 +33,7 @@ _ATTEMPTS, _ATTEMPTS_IN_TURN = 3, 256
 """The first are out of turn: a webhook that is asked by one writer may write the same object."""
 
 
-@attrs.frozen
+@readonly
 class Stored:
     """An object's bytes as stored, and the revision that wrote them."""
 
@@ -56,7 +56,7 @@ class KindChanged(Exception):
         self.revision = revision
 
 
-@attrs.frozen(kw_only=True)
+@readonly(kw_only=True)
 class Plan:
     """What to do: put ``value``, or delete, with other operations and guards of the same txn.
 

@@ -54,6 +54,7 @@ class FrontDoor:
             raise ValueError("the administrator's token is empty: an empty token is no token")
         self._masters: dict[int, _Master] = {}
         self._health: dict[int, MemberStatus | None] = {}
+        self._best_first: list[int] = []
         self._administrators = administrators
         self._token = token
         self._debug = debug
@@ -73,10 +74,12 @@ class FrontDoor:
     def opened(self, master: int, app: AsgiApp) -> None:
         """Send requests to a master from now on."""
         self._masters[master] = _Master(app)
+        self._rank_all()
 
     def closed(self, master: int) -> None:
         """Forget a dead master and end what it was answering."""
         dead = self._masters.pop(master, None)
+        self._rank_all()
         if dead is not None:
             for scope in list(dead.scopes.values()):
                 scope.cancel()
@@ -84,10 +87,14 @@ class FrontDoor:
     def set_health(self, health: Mapping[int, MemberStatus | None]) -> None:
         """Take each master's store status; None when it did not answer in time."""
         self._health = dict(health)
+        self._rank_all()
 
     def masters(self) -> list[int]:
         """Return the living masters, the best first."""
-        return sorted(self._masters, key=self._rank)
+        return self._best_first
+
+    def _rank_all(self) -> None:
+        self._best_first = sorted(self._masters, key=self._rank)
 
     def _rank(self, master: int) -> tuple[bool, bool, bool, int]:
         status = self._health.get(master)

@@ -14,7 +14,7 @@ from typing import Any
 
 from attrs import frozen
 
-from kube_actors.api import BUILTIN, Kind, Kinds, Object
+from kube_actors.api import BUILTIN, Kind, Kinds, Object, readonly
 from kube_actors.controllers.loop import (
     Controller,
     Delete,
@@ -39,7 +39,7 @@ UNKNOWN_KIND_RECHECK_S = 30.0
 _NEEDED_VERBS = ("list", "watch", "delete", "patch")
 
 
-@frozen
+@readonly
 class GraphNode(Record):
     """An object's place in the graph; ``kind`` is its group resource."""
 

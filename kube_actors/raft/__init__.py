@@ -88,6 +88,7 @@ from kube_actors.raft.errors import (
     TransferRefused,
     UnknownMessage,
 )
+from kube_actors.raft.frozen_quickly import quickly
 from kube_actors.raft.handover import has_ready
 from kube_actors.raft.log import LogStorage, MemoryLog
 from kube_actors.raft.membership import (
@@ -221,4 +222,5 @@ __all__ = [
     "changed",
     "decode_config",
     "has_ready",
+    "quickly",
 ]

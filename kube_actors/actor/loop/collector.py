@@ -22,9 +22,14 @@ def short_collections() -> Iterator[None]:
     """Collect so for as long as the block lasts: for a process that is ours alone."""
     collector = _Collector()
     gc.callbacks.append(collector.collected)
+    young, middle, _ = gc.get_threshold()
+    # The young are many: every second collection of them is the one that sets aside.
+    gc.set_threshold(young, 0)
     try:
-        yield
+        with serving():
+            yield
     finally:
+        gc.set_threshold(gc.get_threshold()[0], middle)
         gc.callbacks.remove(collector.collected)
         gc.unfreeze()
 
@@ -35,12 +40,11 @@ def growing() -> AbstractContextManager[None]:
 
 
 def serving() -> AbstractContextManager[None]:
-    """Let a batch of requests end before it is looked at, unless collections are kept short.
+    """Let a batch of requests end before it is looked at.
 
     Else it grows old in a moment, and brings on full collections: a fifth of a busy cluster's time.
     """
-    short = any(isinstance(getattr(each, "__self__", None), _Collector) for each in gc.callbacks)
-    return _THRESHOLD.at_least(0 if short else _SERVING)
+    return _THRESHOLD.at_least(_SERVING)
 
 
 class _Threshold:

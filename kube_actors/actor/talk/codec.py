@@ -7,7 +7,6 @@ much. Types that cannot cross (lists, ``Any``, unions that look alike) are refus
 when the class is first used.
 """
 
-import enum
 import threading
 import types
 import typing
@@ -18,6 +17,13 @@ import attrs
 
 from kube_actors.actor.errors import MalformedMessage
 from kube_actors.actor.message import Blob, class_of, tag_of
+from kube_actors.actor.talk.hints import (
+    check_distinct,
+    is_enumeration,
+    only_stores,
+    underlying,
+    wire_type,
+)
 
 Encoder = Callable[[Any, list[bytes]], tuple[Any, ...]]
 """(message, list that receives its blobs) to a tuple of plain values."""
@@ -169,15 +175,17 @@ class _Source:
     def _construct(
         self, index: int, fields: tuple["attrs.Attribute[Any]", ...], values: list[str]
     ) -> None:
-        """Write how an instance is made: through its slots when its constructor adds nothing.
+        """Write how an instance is made: without its constructor when that adds nothing.
 
-        A frozen attrs constructor costs half as much again as the slots themselves.
+        While its fields are stored it is of a twin class that is not frozen, which halves the cost.
         """
-        if _is_plain(self._cls, fields):
-            self._put(f"message = new(class_{index})")
+        if only_stores(self._cls, fields):
+            unguarded = {"__setattr__": object.__setattr__, "__delattr__": object.__delattr__}
+            twin = type(self._cls.__name__, (self._cls,), {"__slots__": (), **unguarded})
+            self._put(f"message = new({self._codec.constant(twin)})")
             for field, value in zip(fields, values, strict=True):
-                setter = self._codec.constant(self._cls.__dict__[field.name].__set__)
-                self._put(f"{setter}(message, {value})")
+                self._put(f"message.{field.name} = {value}")
+            self._put(f"message.__class__ = class_{index}")
             self._put("return message")
             return
         arguments = [f"{field.alias}={value}" for field, value in zip(fields, values, strict=True)]
@@ -201,7 +209,7 @@ class _Source:
             self._put(f"blobs.append({value})")
             self._put(f"{result} = len({value})")
             return result
-        hint = _plain(hint)
+        hint = underlying(hint)
         if hint is str or hint is float:
             convert = "as_text" if hint is str else "as_float"
             self._put(f"{result} = {value}")
@@ -211,7 +219,7 @@ class _Source:
         if hint in SCALARS:
             self._check(f"type({value}) is not {hint.__name__}", hint.__name__, value)
             return value
-        if _is_enumeration(hint):
+        if is_enumeration(hint):
             kind = self._codec.constant(hint)
             self._check(f"type({value}) is not {kind}", hint.__name__, value)
             # ``value`` is a property in Python: two calls for what is an attribute.
@@ -235,11 +243,11 @@ class _Source:
                 value,
             )
             return result
-        hint = _plain(hint)
+        hint = underlying(hint)
         if hint in SCALARS:
             self._check(f"type({value}) is not {hint.__name__}", hint.__name__, value)
             return value
-        if _is_enumeration(hint):
+        if is_enumeration(hint):
             members = self._codec.constant({member.value: member for member in hint})
             wire = self._codec.constant(type(next(iter(hint)).value))
             self._put(f"{result} = {members}.get({value}) if type({value}) is {wire} else None")
@@ -290,7 +298,7 @@ class _Source:
     def _mapping(
         self, parts: tuple[Any, ...], value: str, result: str, convert: Callable[[Any, str], str]
     ) -> None:
-        if _plain(parts[0]) not in (str, bytes):
+        if underlying(parts[0]) not in (str, bytes):
             raise TypeError(f"{self._where}: the keys of a dict must be str or bytes")
         each, item = self._name(), self._name()
         self._put(f"{result} = {{}}")
@@ -309,7 +317,7 @@ class _Source:
         encoding = convert == self._encode
         messages = tuple(member for member in members if tag_of(member) is not None)
         others = [member for member in members if tag_of(member) is None]
-        _check_distinct(self._where, others, bool(messages))
+        check_distinct(self._where, others, bool(messages))
         keyword = "if"
         for member in others:
             self._put(f"{keyword} {self._looks_like(member, value, encoding)}:")
@@ -338,58 +346,11 @@ class _Source:
     def _looks_like(self, member: Any, value: str, encoding: bool) -> str:
         if member is type(None):
             return f"{value} is None"
-        if encoding and _is_enumeration(_plain(member)):
-            return f"type({value}) is {self._codec.constant(_plain(member))}"
+        if encoding and is_enumeration(underlying(member)):
+            return f"type({value}) is {self._codec.constant(underlying(member))}"
         if encoding and member is Blob:
             return f"type({value}) is bytes"
-        return f"type({value}) is {_wire_type(member).__name__}"
-
-
-def _is_plain(cls: type, fields: tuple["attrs.Attribute[Any]", ...]) -> bool:
-    """Say whether a constructor only stores its arguments."""
-    hooks = ("__attrs_pre_init__", "__attrs_post_init__")
-    return (
-        not issubclass(cls, BaseException)
-        and not any(hasattr(cls, hook) for hook in hooks)
-        and all(field.validator is None and field.converter is None for field in fields)
-        and all(field.name in cls.__dict__ for field in fields)
-    )
-
-
-def _plain(hint: Any) -> Any:
-    """See through NewType and Annotated, but not through Blob."""
-    while hint is not Blob:
-        if isinstance(hint, typing.NewType):
-            hint = hint.__supertype__
-        elif typing.get_origin(hint) is typing.Annotated:
-            hint = typing.get_args(hint)[0]
-        else:
-            break
-    return hint
-
-
-def _is_enumeration(hint: Any) -> bool:
-    return isinstance(hint, type) and issubclass(hint, enum.Enum)
-
-
-def _wire_type(hint: Any) -> type:
-    """What a value of this annotation is after msgpack."""
-    if hint is Blob:
-        return int
-    hint = _plain(hint)
-    if _is_enumeration(hint):
-        return type(next(iter(hint)).value)
-    origin = typing.get_origin(hint) or hint
-    return origin if isinstance(origin, type) else object
-
-
-def _check_distinct(where: str, members: Iterable[Any], messages: bool) -> None:
-    seen: list[type] = [tuple] if messages else []
-    for member in members:
-        wire = _wire_type(member)
-        if wire in seen:
-            raise TypeError(f"{where}: two members of the union look alike on the wire")
-        seen.append(wire)
+        return f"type({value}) is {wire_type(member).__name__}"
 
 
 def taker(blobs: Iterable[bytes]) -> tuple[Callable[[], bytes], Iterator[bytes]]:

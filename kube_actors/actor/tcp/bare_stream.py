@@ -14,6 +14,8 @@ import anyio
 from anyio.abc import ByteStream, SocketAttribute
 from anyio.streams.tls import TLSAttribute
 
+from kube_actors.actor.tcp.events import Inlet, inlet_of
+
 SENDS_AT_ONCE = 8
 """Sends that may succeed without waiting before others have a turn."""
 _RECORD_BYTES = 16 * 1024
@@ -25,29 +27,27 @@ class BareStream(ByteStream):
     Raises OSError when it is made of a connection that has ended.
     """
 
-    def __init__(self, sock: socket.socket) -> None:
+    def __init__(self, sock: socket.socket, inlet: Inlet | None = None) -> None:
         sock.setblocking(False)
         if sock.family != socket.AF_UNIX:
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self._peer = sock.getpeername()
         self._sock = sock
+        self._inlet = inlet or inlet_of(sock)
         self._sends = 0
         self._unsent: bytes | memoryview = b""
 
     async def receive(self, max_bytes: int = 65536) -> bytes:
         """Wait for bytes; raises EndOfStream and BrokenResourceError."""
         self._sends = 0
-        while True:
-            await anyio.wait_readable(self._open())
-            try:
-                data = self._open().recv(max_bytes)
-            except BlockingIOError:
-                continue
-            except OSError as error:
-                raise anyio.BrokenResourceError(str(error)) from error
-            if not data:
-                raise anyio.EndOfStream
-            return data
+        self._open()
+        try:
+            data = await self._inlet.receive(max_bytes)
+        except OSError as error:
+            raise anyio.BrokenResourceError(str(error)) from error
+        if not data:
+            raise anyio.EndOfStream
+        return data
 
     async def send(self, item: bytes) -> None:
         """Return when the kernel has all of it; raises BrokenResourceError."""
@@ -90,7 +90,7 @@ class BareStream(ByteStream):
     async def aclose(self) -> None:
         """Close at once; who waits for it gets ClosedResourceError."""
         if self._sock.fileno() >= 0:
-            anyio.notify_closing(self._sock)
+            self._inlet.close()
             self._sock.close()
 
     @property
@@ -111,8 +111,9 @@ class SecureStream(BareStream):
     from that for as long as a peer sends records without data, such as KeyUpdates.
     """
 
-    def __init__(self, sock: socket.socket, context: ssl.SSLContext) -> None:
-        super().__init__(sock)
+    def __init__(self, raw: BareStream, context: ssl.SSLContext) -> None:
+        # Either of the two may be closed in the place of the other.
+        super().__init__(raw._sock, raw._inlet)
         self._in, self._out = ssl.MemoryBIO(), ssl.MemoryBIO()
         self._tls = context.wrap_bio(self._in, self._out, server_side=True)
 

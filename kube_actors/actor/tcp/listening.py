@@ -169,7 +169,7 @@ async def secure(
     try:
         with anyio.move_on_after(timeout_s):
             if isinstance(raw, BareStream):
-                secured = SecureStream(raw.extra(SocketAttribute.raw_socket), context)
+                secured = SecureStream(raw, context)
                 await secured.handshake()
                 stream = secured
             else:

@@ -10,13 +10,14 @@ from typing import Any
 import attrs
 
 from kube_actors.api.apply.fields import Fields, MalformedFields, read, union
+from kube_actors.api.copy_on_write import readonly
 
 APPLY, UPDATE = "Apply", "Update"
 UPDATERS_MAX = 10
 _ANCIENT = "ancient-changes"
 
 
-@attrs.frozen(kw_only=True)
+@readonly(kw_only=True)
 class Entry:
     """One manager's fields. ``time`` is when it last changed something, "" if never."""
 

@@ -18,6 +18,7 @@ Schema = Mapping[str, Any]
 _META = "io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"
 _REFERENCE = "io.k8s.api.core.v1.LocalObjectReference"
 _OUTLINES_MAX = 64
+_SHORT = 128
 _SORTS: dict[str, tuple[type, ...]] = {
     "map": (dict,),
     "list": (list,),
@@ -91,7 +92,9 @@ class Shape:
         """Return what the names of a map's fields alone say, and keep it in ``outlines``."""
         found = self._outline(names)
         # Names that nobody declared are their writer's: they may be many and long.
-        if len(self.outlines) < _OUTLINES_MAX and self.fields.keys() >= set(names):
+        if len(self.outlines) < _OUTLINES_MAX and (
+            sum(map(len, names)) + len(names) < _SHORT or self.fields.keys() >= set(names)
+        ):
             self.outlines[names] = found
         return found
 

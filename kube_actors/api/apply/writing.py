@@ -154,17 +154,16 @@ def is_same(kind: Kind, old: Object, new: Object) -> bool:
 
 def _bare(obj: Object) -> Object:
     """Return the object without its entries and its revision."""
-    metadata = {
-        key: value
-        for key, value in (obj.get("metadata") or {}).items()
-        if key not in (MANAGED, "resourceVersion")
-    }
+    metadata = dict(obj.get("metadata") or ())
+    metadata.pop(MANAGED, None)
+    metadata.pop("resourceVersion", None)
     return {**obj, "metadata": metadata}
 
 
 def _managed(obj: Object, entries: list[dict[str, Any]]) -> Object:
     """Return the object with these entries and no others."""
-    metadata = {key: value for key, value in obj["metadata"].items() if key != MANAGED}
+    metadata = dict(obj["metadata"])
+    metadata.pop(MANAGED, None)
     if entries:
         metadata[MANAGED] = entries
     return {**obj, "metadata": metadata}

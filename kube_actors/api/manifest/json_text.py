@@ -13,6 +13,7 @@ import orjson
 from attrs import frozen
 
 from kube_actors.api.causes import shortened
+from kube_actors.api.copy_on_write import readonly
 from kube_actors.api.errors import STRICT_ERRORS_MAX, StatusError
 from kube_actors.api.manifest.nodes import check_nodes
 
@@ -33,7 +34,7 @@ def malformed(message: str, line: int = 0, column: int = 0) -> MalformedManifest
     return MalformedManifest(400, "BadRequest", message, line=line, column=column)
 
 
-@frozen
+@readonly
 class Decoded:
     """A value and the paths of duplicate fields, such as ``spec.containers[0].name``.
 

@@ -40,6 +40,7 @@ class Meter:
     plain: bool = False
 
 
+@lru_cache(maxsize=4096)
 def is_counted(kind: Kind) -> bool:
     """Say whether quotas know a kind: its objects lie in namespaces and are no events."""
     listed = all(verb in kind.verbs for verb in _NEEDED_VERBS)

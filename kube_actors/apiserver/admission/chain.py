@@ -10,7 +10,7 @@ from random import Random
 
 import attrs
 
-from kube_actors.api import Kind, Object
+from kube_actors.api import Kind, Object, readonly
 from kube_actors.apiserver.admission import (
     admin_access,
     certificates,
@@ -32,7 +32,7 @@ from kube_actors.apiserver.config import ApiServerConfig
 from kube_actors.apiserver.request import User
 
 
-@attrs.frozen
+@readonly
 class Admission:
     """What rules may look at: who writes an object of which kind, and what the cache holds now.
 

@@ -12,7 +12,6 @@ from functools import lru_cache, partial
 from typing import Any
 
 import anyio
-import attrs
 
 from kube_actors.api import errors
 from kube_actors.apiserver.cache import Rota
@@ -91,8 +90,7 @@ def create_app(
             route = _route(routes, request.path)
             if route is not None:
                 if request.method not in ("GET", "HEAD"):
-                    body = await visit.read(server.config.body_bytes_max)
-                    request = attrs.evolve(request, body=body)
+                    request.body = await visit.read(server.config.body_bytes_max)
                 answer: AnyAnswer = await route(request)
             elif rules.standing or rules.listeners:
                 injector = Injector(rules, server, visit.bring)
@@ -172,16 +170,17 @@ def _read(scope: Scope, headers: Mapping[bytes, bytes]) -> Request:
 def _source_ips(scope: Scope, headers: Mapping[bytes, bytes]) -> tuple[str, ...]:
     """Return the client's address behind those that proxies name; the last alone is certain."""
     client = scope.get("client")
-    found = [client[0]] if client else []
-    if b"x-real-ip" in headers:
-        found.insert(0, headers[b"x-real-ip"].decode("latin-1").strip())
-    if b"x-forwarded-for" in headers:
-        said = headers[b"x-forwarded-for"].decode("latin-1").split(",")
-        found[:0] = [each.strip() for each in said]
-    return tuple(dict.fromkeys(each for each in found if len(each) < 64 and _is_address(each)))
+    said = b"%b,%b" % (headers.get(b"x-forwarded-for", b""), headers.get(b"x-real-ip", b""))
+    read = _addresses if len(said) < 256 else _addresses.__wrapped__
+    return read(said, client[0] if client else "")
 
 
 @lru_cache(maxsize=256)
+def _addresses(said: bytes, peer: str) -> tuple[str, ...]:
+    found = dict.fromkeys([*map(str.strip, said.decode("latin-1").split(",")), peer])
+    return tuple(each for each in found if 0 < len(each) < 64 and _is_address(each))
+
+
 def _is_address(text: str) -> bool:
     try:
         ipaddress.ip_address(text)

@@ -22,7 +22,7 @@ _HEADERS = (("content-encoding", "gzip"), ("vary", "Accept-Encoding"))
 
 def takes_gzip(accept_encoding: bytes) -> bool:
     """Whether a client's Accept-Encoding names gzip, without a weight."""
-    return any(each.strip() == b"gzip" for each in accept_encoding.split(b","))
+    return b"gzip" in map(bytes.strip, accept_encoding.split(b","))
 
 
 def compressed(answer: AnyAnswer) -> AnyAnswer:

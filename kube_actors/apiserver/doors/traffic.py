@@ -8,8 +8,6 @@ again.
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any
 
-import attrs
-
 from kube_actors.api import errors
 from kube_actors.apiserver.doors.reception import Reception
 from kube_actors.apiserver.doors.shares import Shares
@@ -68,7 +66,7 @@ class Visit:
         """Return the request with its body once it is its turn; raises ``StatusError`` 400, 413 or
         429.
         """
-        traffic, body = self._traffic, b""
+        traffic = self._traffic
         self.who = user.name
         flow = traffic.reception.flow(user, target)
         self.headers = flow.headers
@@ -76,11 +74,11 @@ class Visit:
             limit = traffic.config.body_bytes_max
             if user.name == ANONYMOUS.name:
                 limit = min(limit, traffic.config.anonymous_body_bytes_max)
-            body = await self.read(limit)
+            request.body = await self.read(limit)
             # Its level may be gone by now.
             flow = traffic.reception.flow(user, target)
         self._turn = await traffic.reception.enter(flow, target)
-        return attrs.evolve(request, body=body) if body else request
+        return request
 
     async def read(self, limit: int) -> bytes:
         """Return the whole body; raises ``StatusError`` 400, 413 or 429."""

@@ -148,7 +148,7 @@ class Exchange:
             # announced would meet the peer's next request on its way.
             self.keep_alive = False
         self._bodiless = self._status in _BODILESS or request.method == "HEAD"
-        sized = any(name.lower() == b"content-length" for name, _ in self._headers)
+        sized = b"content-length" in [name.lower() for name, _ in self._headers]
         framing = b""
         if sized or self._status in _BODILESS:
             pass

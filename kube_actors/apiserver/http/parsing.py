@@ -8,6 +8,7 @@ are counted and dropped. Nothing here waits.
 """
 
 import re
+from itertools import chain
 
 import httptools
 
@@ -71,7 +72,7 @@ class Incoming:
 
     def unread_bytes(self) -> float:
         """How much of the body nobody has taken yet; infinite while its length is unknown."""
-        queued = sum(len(chunk) for chunk in self.chunks)
+        queued = sum(map(len, self.chunks))
         if self.complete:
             return queued
         return float("inf") if self.length is None else self.length - self.received + queued
@@ -177,7 +178,7 @@ class RequestReader:
         kept.
         """
         current, parser = self._current, self._parser
-        size = len(current.target) + sum(len(n) + len(v) for n, v in current.headers)
+        size = len(current.target) + sum(map(len, chain.from_iterable(current.headers)))
         if size > self._limits.head_bytes_max:
             self._refuse(431, "request header fields too large")
         current.method = parser.get_method().decode("ascii")

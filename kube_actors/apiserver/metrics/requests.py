@@ -1,8 +1,5 @@
 """Requests to an apiserver, counted by what they ask for, and the names of all that it counts."""
 
-from collections.abc import Iterator
-from contextlib import contextmanager
-
 import attrs
 
 from kube_actors.actor import Histogram, Metrics, read_meanings
@@ -49,18 +46,15 @@ _READING = frozenset(("get", "list", "watch", "head"))
 
 @attrs.define(eq=False)
 class Waited:
-    """How many seconds of one request were not this server's own."""
+    """How many seconds of one request were not this server's own: those within ``with``."""
 
     seconds: float = 0.0
 
-    @contextmanager
-    def meanwhile(self) -> Iterator[None]:
-        """Count what passes inside."""
-        began_s = loop_time()
-        try:
-            yield
-        finally:
-            self.seconds += loop_time() - began_s
+    def __enter__(self) -> None:
+        self.seconds -= loop_time()
+
+    def __exit__(self, *_: object) -> None:
+        self.seconds += loop_time()
 
 
 @attrs.define(eq=False)

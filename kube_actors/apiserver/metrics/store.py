@@ -3,10 +3,10 @@
 from collections.abc import Awaitable
 from typing import TypeVar
 
-from kube_actors.actor import ActorError, Metrics
+from kube_actors.actor import ActorError, Histogram, Metrics
 from kube_actors.actor.loop import loop_time
 from kube_actors.apiserver.metrics.requests import SECONDS
-from kube_actors.apiserver.objects import split_key
+from kube_actors.apiserver.objects import PREFIX, split_key
 from kube_actors.store import Store
 from kube_actors.store.messages import (
     CompareTarget,
@@ -19,6 +19,7 @@ from kube_actors.store.messages import (
 )
 
 T = TypeVar("T")
+_Labels = tuple[tuple[str, str], ...]
 _BORN = (CompareTarget.CREATE, CompareTarget.MOD)
 
 
@@ -28,6 +29,8 @@ class MeasuredStore:
     def __init__(self, store: Store, metrics: Metrics) -> None:
         self._store = store
         self._metrics = metrics
+        self._series: dict[tuple[object, ...], tuple[_Labels, Histogram]] = {}
+        metrics.before["store"] = self._collect
         self.watch = store.watch
         self.current_revision = store.current_revision
         self.compact = store.compact
@@ -44,8 +47,14 @@ class MeasuredStore:
         return await self._timed(*operation_of(request), self._store.txn(request))
 
     async def _timed(self, operation: str, key: bytes, answer: Awaitable[T]) -> T:
-        group, plural, *_ = split_key(key) or ("", "")
-        labels = (("group", group), ("operation", operation), ("resource", plural))
+        # Of "/registry/<group>/<plural>/<namespace>/<name>" the kind alone.
+        place = (operation, *(key.split(b"/", 4)[2:4] if key.startswith(PREFIX) else ()))
+        if place not in self._series:
+            group, plural, *_ = split_key(key) or ("", "")
+            labels: _Labels = (("group", group), ("operation", operation), ("resource", plural))
+            name = "etcd_request_duration_seconds"
+            self._series[place] = labels, self._metrics.histogram(name, labels, SECONDS)
+        labels, durations = self._series[place]
         began_s = loop_time()
         try:
             return await answer
@@ -53,10 +62,11 @@ class MeasuredStore:
             self._metrics.count("etcd_request_errors_total", labels)
             raise
         finally:
-            self._metrics.count("etcd_requests_total", labels)
-            took_s = loop_time() - began_s
-            name = "etcd_request_duration_seconds"
-            self._metrics.histogram(name, labels, SECONDS).observe(took_s)
+            durations.observe(loop_time() - began_s)
+
+    def _collect(self) -> None:
+        for labels, durations in self._series.values():
+            self._metrics.counted("etcd_requests_total", sum(durations.counts), labels)
 
 
 def operation_of(request: Txn) -> tuple[str, bytes]:
@@ -65,9 +75,8 @@ def operation_of(request: Txn) -> tuple[str, bytes]:
         if isinstance(each, DeleteRange):
             return "delete", each.key
         if isinstance(each, Put):
-            new = any(
-                guard.key == each.key and guard.target in _BORN and not guard.number
-                for guard in request.compare
-            )
-            return "create" if new else "update", each.key
+            for guard in request.compare:
+                if not guard.number and guard.key == each.key and guard.target in _BORN:
+                    return "create", each.key
+            return "update", each.key
     return "get", b""

@@ -18,7 +18,6 @@ from kube_actors.api.manifest import kept_json
 PREFIX = b"/registry/"
 _MARK = b'"metadata":{'
 _MARK_LENGTH = len(_MARK)
-_APART = ("managedFields", "resourceVersion")
 
 
 def resource_prefix(group: str, plural: str) -> bytes:
@@ -60,17 +59,14 @@ def prefix_end(prefix: bytes) -> bytes:
 
 def encode_value(obj: Object) -> bytes:
     """Return the bytes to store; ``obj`` keeps its resourceVersion, the bytes do not."""
-    metadata: dict[str, Any] = obj["metadata"]
-    managed = metadata.get("managedFields")
-    if managed or "resourceVersion" in metadata:
-        metadata = {k: v for k, v in metadata.items() if k not in _APART}
+    metadata: dict[str, Any] = dict(obj["metadata"])
+    metadata.pop("resourceVersion", None)
+    managed = metadata.pop("managedFields", None)
     short = packed(managed) if managed else None
     if managed:
         metadata["managedFields"] = short or managed
-    ordered = {"apiVersion": obj["apiVersion"], "kind": obj["kind"], "metadata": metadata}
-    for key, value in obj.items():
-        if key not in ordered:
-            ordered[key] = value
+    ordered = {"apiVersion": obj["apiVersion"], "kind": obj["kind"], "metadata": None, **obj}
+    ordered["metadata"] = metadata
     option = orjson.OPT_APPEND_NEWLINE if short else 0
     return kept_json(ordered, option=option)
 

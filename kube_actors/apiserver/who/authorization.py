@@ -9,7 +9,7 @@ from typing import Any
 
 import attrs
 
-from kube_actors.api import Object, errors
+from kube_actors.api import Object, errors, readonly
 from kube_actors.api.selectors import FieldSelector
 from kube_actors.apiserver.cache import WatchCache
 from kube_actors.apiserver.request import User
@@ -20,7 +20,7 @@ _USERS_MAX = 4096
 _NO_FIELDS = FieldSelector()
 
 
-@attrs.frozen
+@readonly
 class Attributes:
     """What is to be done. ``path`` is set for a request that is about no resource, ``fields`` for
     one that is about some objects of many.

@@ -11,7 +11,7 @@ from typing import Any, Generic, Protocol, TypeVar
 
 from attrs import field, frozen
 
-from kube_actors.api import Kind, Kinds, Object
+from kube_actors.api import Kind, Kinds, Object, readonly
 from kube_actors.controllers.loop.effects import Effect, Question
 
 S = TypeVar("S")
@@ -64,7 +64,7 @@ class Failure:
     attempts: int = 1
 
 
-@frozen
+@readonly
 class Round:
     """What a decision may depend on besides the state: time, the last failure, live answers.
 

@@ -10,7 +10,7 @@ from collections.abc import Iterable
 
 from attrs import frozen
 
-from kube_actors.api import Object, Taint, Toleration, taints_of, tolerations_of
+from kube_actors.api import Object, Taint, Toleration, readonly, taints_of, tolerations_of
 from kube_actors.controllers.loop import (
     Controller,
     Delete,
@@ -47,7 +47,7 @@ class TaintedNode(Record):
     taints: tuple[NoExecuteTaint, ...]
 
 
-@frozen
+@readonly
 class TolerantPod(Record):
     """Where a pod is, "" while it is nowhere, and what it tolerates there."""
 

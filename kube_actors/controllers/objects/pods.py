@@ -8,9 +8,7 @@ import sys
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from attrs import frozen
-
-from kube_actors.api import Object
+from kube_actors.api import Object, readonly
 from kube_actors.controllers.loop import (
     Patch,
     Record,
@@ -27,7 +25,7 @@ DELETION_COST = "controller.kubernetes.io/pod-deletion-cost"
 FINISHED_PHASES = ("Succeeded", "Failed")
 
 
-@frozen
+@readonly
 class PodRecord(Record):
     """``ready_since_s`` is None unless ready; ``owner_uid`` is the controlling owner's or ""."""
 

@@ -12,7 +12,7 @@ from typing import Any
 
 from attrs import frozen
 
-from kube_actors.api import Object
+from kube_actors.api import Object, readonly
 from kube_actors.controllers.loop import (
     Record,
     View,
@@ -38,7 +38,7 @@ ContainerPort = tuple[str, str, int]
 """(name, protocol, number)"""
 
 
-@frozen
+@readonly
 class BackendPod(Record):
     """A pod as a Service sees it; ``ports`` are the named ports of its containers."""
 

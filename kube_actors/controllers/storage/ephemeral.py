@@ -10,7 +10,7 @@ from typing import Any
 import orjson
 from attrs import frozen
 
-from kube_actors.api import Object
+from kube_actors.api import Object, readonly
 from kube_actors.api.manifest import kept_json
 from kube_actors.controllers.loop import (
     Controller,
@@ -31,7 +31,7 @@ from kube_actors.controllers.loop import (
 from kube_actors.controllers.objects import controlled_by
 
 
-@frozen
+@readonly
 class EphemeralPod(Record):
     """A pod; ``templates`` are its claims to be made, as JSON, by name."""
 

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 
 from attrs import frozen
 
-from kube_actors.api import Object
+from kube_actors.api import Object, readonly
 from kube_actors.node.lifecycle.assessment import (
     Assessment,
     Containers,
@@ -76,7 +76,7 @@ class Finish:
 Action = RunSandbox | Pull | Start | Stop | StopSandbox | Finish
 
 
-@frozen
+@readonly
 class Plan:
     """``wake_at``: when to decide again though nothing happened (unix seconds, inf: never).
 

@@ -9,7 +9,7 @@ from enum import StrEnum
 
 from attrs import evolve, frozen
 
-from kube_actors.api import Object, names
+from kube_actors.api import Object, names, readonly
 from kube_actors.node.backoff import BackoffPolicy, retry_at
 from kube_actors.node.lifecycle.observation import Observed
 from kube_actors.node.lifecycle.restarts import (
@@ -43,7 +43,7 @@ class Need(StrEnum):
     DONE = "done"
 
 
-@frozen
+@readonly
 class Assessment:
     """``reason``, ``message``, ``until`` explain a WAIT; DONE is an end without a restart.
 
@@ -83,7 +83,7 @@ class Assessment:
         return self.need is Need.DONE and self.run is not None and self.run.exit_code == 0
 
 
-@frozen
+@readonly
 class Containers:
     """What each container of a pod needs, in the order of the spec; ``round`` as in ``Origin``."""
 

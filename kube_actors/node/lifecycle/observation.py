@@ -10,7 +10,7 @@ from typing import Any
 
 from attrs import field, frozen
 
-from kube_actors.api import Object, container_statuses
+from kube_actors.api import Object, container_statuses, readonly
 from kube_actors.node.backoff import Backoff
 from kube_actors.node.probes import ProbeView
 from kube_actors.node.runtimes import ContainerState, ContainerStatus, ImageStatus, SandboxStatus
@@ -45,7 +45,7 @@ class Eviction:
     grace_s: float
 
 
-@frozen
+@readonly
 class Observed:
     """``runs`` are by container name, oldest first; ``stale`` names those older than the sandbox.
 

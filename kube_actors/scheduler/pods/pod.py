@@ -5,9 +5,7 @@ What pods of one template have in common is shared between them: ``needs`` and `
 
 import sys
 
-import attrs
-
-from kube_actors.api import Object, allocated_spec, device_claims_of
+from kube_actors.api import Object, allocated_spec, device_claims_of, readonly
 from kube_actors.scheduler.pods.company import Company, company_of
 from kube_actors.scheduler.pods.needs import Needs, needs_of
 from kube_actors.scheduler.pods.volumes import NO_VOLUMES, PodVolumes, volumes_of
@@ -15,7 +13,7 @@ from kube_actors.scheduler.pods.volumes import NO_VOLUMES, PodVolumes, volumes_o
 TERMINAL = ("Succeeded", "Failed")
 
 
-@attrs.frozen
+@readonly
 class PodInfo:
     """A pod as far as scheduling reads it.
 

@@ -54,7 +54,7 @@ class FileDisk:
         self._pace = SyncPace(loop_s)
         self._segment_bytes = segment_bytes
         self._log: LogFiles | None = None
-        self._writing = anyio.Lock()
+        self._writing = anyio.Lock(fast_acquire=True)
         self._bytes = 0
         self._failed: str | None = None
         self.sync_seconds = Histogram(SYNC_SECONDS)

@@ -11,7 +11,7 @@ from attrs import field, frozen
 
 from kube_actors import raft
 from kube_actors.actor import Blob, message, register
-from kube_actors.raft import ConfigState, Entry, EntryType, SnapshotMetadata
+from kube_actors.raft import ConfigState, Entry, EntryType, SnapshotMetadata, quickly
 from kube_actors.store.messages import EntryData, parts_of
 from kube_actors.store.state import FrozenState, State
 
@@ -48,6 +48,7 @@ PlainMessage = (
 _PLAIN = frozenset(get_args(PlainMessage))
 
 
+@quickly
 @message("raft.entry")
 class CarriedEntry:
     """``values`` are the blobs of a batch; a configuration change has only a ``header``.
@@ -62,6 +63,7 @@ class CarriedEntry:
     values: tuple[Blob, ...] = ()
 
 
+@quickly
 @message("raft.append")
 class CarriedAppend:
     """``raft.Append`` on the wire, its entries in parts."""

@@ -7,11 +7,13 @@ them without gathering.
 """
 
 import struct
+from functools import lru_cache
 from typing import cast
 
 from attrs import field, frozen
 
 from kube_actors.actor import Frame, MalformedMessage, decode, encode, message
+from kube_actors.raft import quickly
 from kube_actors.store.messages.access import AccessChange, AccessQuestion
 from kube_actors.store.messages.cluster import (
     MemberStarted,
@@ -67,10 +69,12 @@ class ByUser:
 
 
 _COUNT = struct.Struct("<I")
+_SHARED_BYTES_MAX = 1 << 18
 
 Proposal = Request | ByUser | LeaseCheckpoint | MemberStarted | MemberStartedBefore
 
 
+@quickly
 @message("store.command")
 class Command:
     """(member, incarnation, sequence) names it; that member awaits nothing below ``floor``."""
@@ -127,6 +131,12 @@ def encode_batch(batch: Batch) -> bytes:
 def decode_batch(data: bytes) -> Batch:
     """Decode what ``encode_batch`` made, or its flat form. Raises MalformedMessage."""
     parts = parts_of(data)
+    return (_decoded if len(parts) <= _SHARED_BYTES_MAX else _decoded.__wrapped__)(parts)
+
+
+# The followers of one process apply an entry at about one time.
+@lru_cache(maxsize=4)
+def _decoded(parts: EntryData) -> Batch:
     batch = decode(Frame(parts.header, parts.values))
     if type(batch) is not Batch:
         raise MalformedMessage(f"a log entry holds a {type(batch).__name__}, not a batch")

@@ -10,6 +10,7 @@ from enum import StrEnum
 from typing import NewType
 
 from kube_actors.actor import ActorError, Blob, message
+from kube_actors.raft import quickly
 
 Revision = NewType("Revision", int)
 
@@ -58,6 +59,7 @@ class EventType(StrEnum):
     DELETE = "delete"
 
 
+@quickly
 @message("store.key_value")
 class KeyValue:
     """One key at one revision; ``version`` counts puts since creation, 1 at creation."""
@@ -70,6 +72,7 @@ class KeyValue:
     lease: int = 0
 
 
+@quickly
 @message("store.range")
 class Range:
     """Read keys at ``revision`` (0: the newest). Linearizable unless ``serializable``."""
@@ -104,6 +107,7 @@ class Ranged:
     next_key: bytes = b""
 
 
+@quickly
 @message("store.compare")
 class Compare:
     """One guard; ``value`` is bytes for VALUE and an integer for every other target."""
@@ -116,6 +120,7 @@ class Compare:
     range_end: bytes = b""
 
 
+@quickly
 @message("store.put")
 class Put:
     """Write a key. ``ignore_value`` and ``ignore_lease`` keep what an existing key has."""

@@ -206,10 +206,11 @@ class Feeds:
                     self._fall_behind(watcher, first)
             first = keyspace.first_change
         events: list[Event] = []
+        previous = any(interest.prev_kv for interest in self._feeds)
         for revision in range(first, last + 1) if self._feeds else ():
             if self.is_large(revision):
                 return (first, revision - 1, events) if revision > first else (first, first, [])
-            events += keyspace.changes(revision)
+            events += keyspace.changes(revision, previous=previous)
             if len(events) >= STEP_EVENTS:
                 return first, revision, events
         return first, last, events

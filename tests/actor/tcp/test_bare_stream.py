@@ -9,7 +9,7 @@ from random import Random
 import anyio
 import pytest
 
-from kube_actors.actor.tcp.bare_stream import SecureStream
+from kube_actors.actor.tcp.bare_stream import BareStream, SecureStream
 from kube_actors.apiserver.who import create_authority, issue_server, server_context
 
 
@@ -47,7 +47,7 @@ async def test_records_without_data_are_taken_in_many_turns() -> None:
     pair = issue_server(create_authority("a", **made), "a", ["a"], **made)
     (ours, theirs), turns = socket.socketpair(), []
     with theirs, anyio.fail_after(60):
-        async with SecureStream(ours, server_context(pair, None)) as stream:
+        async with SecureStream(BareStream(ours), server_context(pair, None)) as stream:
             async with anyio.create_task_group() as tasks:
                 tasks.start_soon(stream.handshake)
                 records = await anyio.to_thread.run_sync(flood, library, theirs)

@@ -182,7 +182,7 @@ async def judged(call: Call, operation: str, obj: Object | None, old: Object | N
 
 @contextmanager
 def _in_time(call: Call) -> Iterator[None]:
-    with anyio.move_on_after(REQUEST_S) as scope, call.waited.meanwhile():
+    with anyio.move_on_after(REQUEST_S) as scope, call.waited:
         yield
     if scope.cancelled_caught:
         raise errors.timeout("request did not complete within requested timeout")

@@ -1,0 +1,59 @@
+"""What the annotations of a message class mean on the wire: all that the codec asks of them."""
+
+import enum
+import typing
+from collections.abc import Iterable
+from typing import Any
+
+import attrs
+
+from kube_actors.actor.message import Blob
+
+
+def only_stores(cls: type, fields: tuple["attrs.Attribute[Any]", ...]) -> bool:
+    """Say whether a constructor only stores its arguments."""
+    hooks = ("__attrs_pre_init__", "__attrs_post_init__")
+    return (
+        not issubclass(cls, BaseException)
+        and not any(hasattr(cls, hook) for hook in hooks)
+        and all(field.validator is None and field.converter is None for field in fields)
+        and all(field.name in cls.__dict__ for field in fields)
+    )
+
+
+def underlying(hint: Any) -> Any:
+    """See through NewType and Annotated, but not through Blob."""
+    while hint is not Blob:
+        if isinstance(hint, typing.NewType):
+            hint = hint.__supertype__
+        elif typing.get_origin(hint) is typing.Annotated:
+            hint = typing.get_args(hint)[0]
+        else:
+            break
+    return hint
+
+
+def is_enumeration(hint: Any) -> bool:
+    """Say whether it is an ``Enum``, whose members cross as their values."""
+    return isinstance(hint, type) and issubclass(hint, enum.Enum)
+
+
+def wire_type(hint: Any) -> type:
+    """What a value of this annotation is after msgpack."""
+    if hint is Blob:
+        return int
+    hint = underlying(hint)
+    if is_enumeration(hint):
+        return type(next(iter(hint)).value)
+    origin = typing.get_origin(hint) or hint
+    return origin if isinstance(origin, type) else object
+
+
+def check_distinct(where: str, members: Iterable[Any], messages: bool) -> None:
+    """Raise TypeError if two members of a union cannot be told apart on the wire."""
+    seen: list[type] = [tuple] if messages else []
+    for member in members:
+        wire = wire_type(member)
+        if wire in seen:
+            raise TypeError(f"{where}: two members of the union look alike on the wire")
+        seen.append(wire)

@@ -1,0 +1,101 @@
+"""Waiting for the bytes of one socket, again and again.
+
+anyio tells the kernel of a socket before each wait and takes that back after it: on asyncio that
+cost a twentieth of a request. There the socket stays known until something comes that nobody waits
+for, and is read at once when it is ready, or the loop would find it ready a second time.
+"""
+
+import asyncio
+import socket
+
+import anyio
+import sniffio
+
+
+class Inlet:
+    """One task at a time may ``receive``; ``close`` comes before the socket's."""
+
+    __slots__ = ("_sock",)
+
+    def __init__(self, sock: socket.socket) -> None:
+        self._sock = sock
+
+    async def receive(self, max_bytes: int) -> bytes:
+        """Wait for bytes, b"" at their end; raises OSError and ClosedResourceError."""
+        while True:
+            await anyio.wait_readable(self._sock)
+            if self._sock.fileno() < 0:
+                raise anyio.ClosedResourceError
+            try:
+                return self._sock.recv(max_bytes)
+            except BlockingIOError:
+                continue
+
+    def close(self) -> None:
+        """Let who waits for the socket, either way, get ClosedResourceError."""
+        anyio.notify_closing(self._sock)
+
+
+class _AsyncioInlet(Inlet):
+    __slots__ = ("_came", "_known", "_loop", "_max_bytes", "_waiting")
+
+    def __init__(self, sock: socket.socket) -> None:
+        super().__init__(sock)
+        self._loop = asyncio.get_running_loop()
+        self._known = False
+        self._max_bytes = 0
+        self._waiting: asyncio.Future[None] | None = None
+        # Not the future's result: who is cancelled in the same turn would take it along.
+        self._came: bytes | Exception | None = None
+
+    async def receive(self, max_bytes: int) -> bytes:
+        if self._waiting is not None:
+            raise anyio.BusyResourceError("reading from")
+        self._max_bytes = max_bytes
+        self._waiting = self._loop.create_future()
+        try:
+            if self._came is not None:
+                await anyio.lowlevel.checkpoint()
+            else:
+                if not self._known:
+                    self._loop.add_reader(self._sock.fileno(), self._read)
+                    self._known = True
+                await self._waiting
+        finally:
+            self._waiting = None
+        came, self._came = self._came, None
+        if isinstance(came, Exception):
+            raise came
+        assert came is not None
+        if len(came) > max_bytes:
+            came, self._came = came[:max_bytes], came[max_bytes:]
+        return came
+
+    def _read(self) -> None:
+        if self._waiting is None or self._waiting.done() or self._came is not None:
+            self._forget()
+            return
+        try:
+            self._came = self._sock.recv(self._max_bytes)
+        except BlockingIOError:
+            return
+        except (OSError, MemoryError) as error:
+            self._came = error
+        self._waiting.set_result(None)
+
+    def _forget(self) -> None:
+        if self._known:
+            self._known = False
+            self._loop.remove_reader(self._sock.fileno())
+
+    def close(self) -> None:
+        self._forget()
+        super().close()
+        self._came = anyio.ClosedResourceError()
+        if self._waiting is not None and not self._waiting.done():
+            self._waiting.set_result(None)
+
+
+def inlet_of(sock: socket.socket) -> Inlet:
+    """Make the inlet of a socket that does not block, for the running loop."""
+    return Inlet(sock) if sniffio.current_async_library() == "trio" else _AsyncioInlet(sock)
