@@ -63,13 +63,14 @@ async def _caller(
 
 
 async def _load(
-    port: int, directory: Path, seconds: float, connections: int, methods: Sequence[str]
+    ports: Sequence[int], directory: Path, seconds: float, connections: int, methods: Sequence[str]
 ) -> dict[str, float]:
     context = ssl.create_default_context(cafile=str(directory / "ca.pem"))
     context.load_cert_chain(directory / "client.pem")
     figures: dict[str, float] = {"requests": 0}
     links = [
-        await asyncio.open_connection("127.0.0.1", port, ssl=context) for _ in range(connections)
+        await asyncio.open_connection("127.0.0.1", ports[number % len(ports)], ssl=context)
+        for number in range(connections)
     ]
     for method in methods:
         latencies: list[float] = []
@@ -89,10 +90,10 @@ async def _load(
 
 
 async def load(
-    port: int, directory: Path, seconds: float, connections: int, methods: Sequence[str]
+    ports: Sequence[int], directory: Path, seconds: float, connections: int, methods: Sequence[str]
 ) -> dict[str, float]:
-    """Have another process ask, with ``ca.pem`` and ``client.pem`` of the directory."""
-    given = map(str, (port, directory, seconds, connections, *methods))
+    """Have another process ask all ports alike, with the directory's ca.pem and client.pem."""
+    given = map(str, (json.dumps(ports), directory, seconds, connections, *methods))
     command = [sys.executable, __file__, "--load", *given]
     done = await anyio.run_process(command, stderr=subprocess.STDOUT, check=False)
     if done.returncode:
@@ -130,7 +131,7 @@ async def measure(
 
             tasks.start_soon(served)
             used_s = time.process_time()
-            found = await load(port, directory, seconds, CONNECTIONS, methods)
+            found = await load([port], directory, seconds, CONNECTIONS, methods)
             used_s = time.process_time() - used_s
             tasks.cancel_scope.cancel()
     found["server_us"] = used_s / found["requests"] * 1e6
@@ -139,9 +140,9 @@ async def measure(
 
 def main(arguments: list[str]) -> None:
     if arguments[:1] == ["--load"]:
-        _, port, directory, seconds, connections, *methods = arguments
+        _, ports, directory, seconds, connections, *methods = arguments
         figures = asyncio.run(
-            _load(int(port), Path(directory), float(seconds), int(connections), methods)
+            _load(json.loads(ports), Path(directory), float(seconds), int(connections), methods)
         )
         print(json.dumps(figures))
         return
