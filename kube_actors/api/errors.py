@@ -229,6 +229,11 @@ def unauthorized(message: str = "Unauthorized") -> StatusError:
     return StatusError(401, "Unauthorized", message)
 
 
+def name_of(obj: Mapping[str, Any]) -> str:
+    """Say what admission calls an object: its name, or how the one that it will get begins."""
+    return str(obj["metadata"].get("name") or obj["metadata"].get("generateName", ""))
+
+
 def forbidden(kind: Named | None, name: str, detail: str) -> StatusError:
     """``kind`` is None for a path that is no resource."""
     subject = "forbidden"

@@ -91,6 +91,7 @@ class PodWriter:
             condition = {
                 "type": "DisruptionTarget",
                 "status": "True",
+                "observedGeneration": victim.generation,
                 "reason": "PreemptionByScheduler",
                 "message": f"{self._name}: preempting to accommodate a higher priority pod",
                 "lastTransitionTime": self._actor.clock.timestamp(),
@@ -115,6 +116,7 @@ class PodWriter:
         condition = {
             "type": "PodScheduled",
             "status": "False",
+            "observedGeneration": pod.generation,
             "reason": "Unschedulable",
             "message": message,
         }

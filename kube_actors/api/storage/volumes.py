@@ -38,20 +38,31 @@ class Volume:
     def suits(self, claim: Claim) -> bool:
         """Say whether a claim could have it, wherever it is.
 
-        What is kept for a claim suits it and nobody else.
+        What is kept for a claim suits nobody else, and needs neither its class nor its labels.
         """
         if self.claimed is not None:
-            namespace, name, uid = self.claimed
-            return (namespace, name) == (claim.namespace, claim.name) and uid in ("", claim.uid)
+            return self.is_kept_for(claim) and not self.mismatch(claim, of_any_class=True)
         return (
             self.available
-            and self.storage_class == claim.storage_class
-            and self.attributes_class == claim.attributes_class
-            and self.size >= claim.size
-            and self.block == claim.block
-            and set(claim.modes) <= set(self.modes)
+            and not self.mismatch(claim)
             and (claim.selector is None or claim.selector.matches(self.labels))
         )
+
+    def is_kept_for(self, claim: Claim) -> bool:
+        """Say whether it names a claim as its own."""
+        return self.claimed in [(claim.namespace, claim.name, uid) for uid in ("", claim.uid)]
+
+    def mismatch(self, claim: Claim, *, of_any_class: bool = False) -> str:
+        """Say in Kubernetes' words how it is not what a claim asks for; "" if it is."""
+        if self.size < claim.size:
+            return "requested PV is too small"
+        if self.storage_class != claim.storage_class and not of_any_class:
+            return "storageClassName does not match"
+        if self.attributes_class != claim.attributes_class:
+            return "volumeAttributesClassName does not match"
+        if self.block != claim.block:
+            return "incompatible volumeMode"
+        return "" if set(claim.modes) <= set(self.modes) else "incompatible accessMode"
 
     def reaches(self, labels: Mapping[str, str], node_name: str) -> bool:
         """Say whether a node can mount it."""

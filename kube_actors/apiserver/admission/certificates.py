@@ -39,7 +39,7 @@ def admit(user: User, kind: Kind, obj: Object) -> None:
         spec["extra"] = {key: list(values) for key, values in user.extra}
     if spec.get("signerName") == _CLIENT_SIGNER and _ALMIGHTY in _organizations(kind, obj):
         detail = f"use of {_CLIENT_SIGNER} signer with {_ALMIGHTY} group is not allowed"
-        raise errors.forbidden(kind, obj["metadata"].get("name", ""), detail)
+        raise errors.forbidden(kind, errors.name_of(obj), detail)
 
 
 def _organizations(kind: Kind, obj: Object) -> list[str]:
@@ -47,7 +47,7 @@ def _organizations(kind: Kind, obj: Object) -> list[str]:
         subject = subject_asked(obj)
     except ValueError as error:
         detail = f"failed to parse CSR: {error}"
-        raise errors.forbidden(kind, obj["metadata"].get("name", ""), detail) from None
+        raise errors.forbidden(kind, errors.name_of(obj), detail) from None
     return [str(one.value) for one in subject.get_attributes_for_oid(NameOID.ORGANIZATION_NAME)]
 
 
@@ -88,7 +88,7 @@ def restrict_attesting(
         return
     if not _may(allows, "attest", signer):
         detail = f'user not permitted to attest for signerName "{signer}"'
-        raise errors.forbidden(kind, new["metadata"].get("name", ""), detail)
+        raise errors.forbidden(kind, errors.name_of(new), detail)
 
 
 def _attested(bundle: Object) -> tuple[object, ...]:

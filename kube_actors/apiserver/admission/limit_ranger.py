@@ -82,7 +82,7 @@ def judge(
     for limits in _ranges(cache, namespace):
         wrong = [text for limit in limits for text in check(limit, obj)]
         if wrong:
-            raise errors.forbidden(kind, obj["metadata"].get("name", ""), aggregate(wrong))
+            raise errors.forbidden(kind, errors.name_of(obj), aggregate(wrong))
 
 
 def _of_pod(limit: dict[str, Any], pod: Object) -> Iterator[str]:

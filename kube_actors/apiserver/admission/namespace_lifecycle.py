@@ -14,7 +14,7 @@ def admit(cache: WatchCache, kind: Kind, namespace: str, obj: Object) -> None:
         raise errors.not_found(_NAMESPACES, namespace)
     if entry.fields["status.phase"] != "Terminating":
         return
-    name = obj["metadata"].get("name") or obj["metadata"].get("generateName", "")
+    name = errors.name_of(obj)
     detail = f"unable to create new content in namespace {namespace} because it is being terminated"
     error = errors.forbidden(kind, name, detail)
     cause = {

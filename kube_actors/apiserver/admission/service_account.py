@@ -69,7 +69,7 @@ def _account(cache: WatchCache, namespace: str, name: str, pod: Object) -> Objec
 
 
 def _refused(pod: Object, text: str) -> errors.StatusError:
-    return errors.forbidden(_PODS, pod["metadata"].get("name", ""), text)
+    return errors.forbidden(_PODS, errors.name_of(pod), text)
 
 
 def _mounts_token(account: Object, spec: Object) -> bool:

@@ -44,6 +44,7 @@ from kube_actors.controllers.loop import (
     Remember,
     RequeueAfter,
     Round,
+    Unanswered,
     View,
     Watch,
     Whole,
@@ -52,7 +53,7 @@ from kube_actors.controllers.loop import (
     split_key,
     whole,
 )
-from kube_actors.controllers.objects import set_condition, write_status
+from kube_actors.controllers.objects import scale_path, set_condition, write_status
 
 PERIOD_S = 15.0
 
@@ -73,25 +74,12 @@ class Scaling:
 
 
 class Stopped(Exception):
-    """This round ends here, with ``condition`` False and an event, or with questions to ask."""
+    """This round ends here, with ``condition`` False and ``events``."""
 
-    def __init__(
-        self, condition: str = "", reason: str = "", message: str = "", *, event: str = ""
-    ) -> None:
+    def __init__(self, condition: str, reason: str, message: str, *, event: str = "") -> None:
         super().__init__(message)
         self.condition, self.reason, self.message = condition, reason, message
-        self.event = event or message
-        self.open: tuple[Question, ...] = ()
-
-
-def _ask(round_: Round, *wanted: Question) -> list[Any]:
-    """Give the answers; raises Stopped while there are open questions."""
-    unknown = tuple(each for each in dict.fromkeys(wanted) if not round_.asked(each))
-    if unknown:
-        stopped = Stopped()
-        stopped.open = unknown
-        raise stopped
-    return [round_.answers[each] for each in wanted]
+        self.events = [(reason, event or message)]
 
 
 class _Judgement:
@@ -128,7 +116,7 @@ class _Judgement:
         try:
             return self.kinds.of(about)
         except UnknownKind:
-            (self.kinds,) = _ask(self.round, Discover())
+            (self.kinds,) = self.round.need(Discover())
         try:
             return self.kinds.of(about)
         except UnknownKind:
@@ -141,7 +129,7 @@ class _Judgement:
 
     def scale(self, path: str) -> Object:
         """Read the workload's Scale; raises Stopped."""
-        (found,) = _ask(self.round, Fetch(path))
+        (found,) = self.round.need(Fetch(path))
         if isinstance(found, StatusError):
             raise self._no_scale(found.message)
         text = "the HPA controller was able to get the target's current scale"
@@ -173,40 +161,48 @@ class _Judgement:
             text = f"pods by selector {scale.selector} are controlled by multiple HPAs: [{who}]"
             raise Stopped("ScalingActive", "AmbiguousSelector", text)
         metrics: Sequence[Mapping[str, Any]] = self.spec.get("metrics") or ()
-        proposals, failures = self._proposals(metrics, scale)
+        judged = self._judged(metrics, scale)
+        proposals = [one for one in judged if isinstance(one, Proposal)]
+        failures = [one for one in judged if isinstance(one, NoProposal)]
         events: list[Effect] = [
             Emit(self.owner, failure.reason, str(failure), "Warning") for failure in failures
         ]
-        self.status["currentMetrics"] = [one.status for one in proposals]
+        # Clients find a metric's status by its place.
+        self.status["currentMetrics"] = [
+            one.status if isinstance(one, Proposal) else {"type": ""} for one in judged
+        ]
         best = max(proposals, key=lambda one: one.replicas, default=None)
         if best is None or (failures and best.replicas < scale.wanted):
             first = failures[0] if failures else NoProposal("FailedGetMetrics", "there are none")
             said = f"the HPA was unable to compute the replica count: {first}"
             stopped = Stopped("ScalingActive", first.reason, said)
             counted = f"{len(failures)} invalid out of {len(metrics)}"
-            stopped.event = f"invalid metrics ({counted}), first error is: {first}"
+            text = f"invalid metrics ({counted}), first error is: {first.within}{first}"
+            stopped.events = [(one.reason, str(one)) for one in failures]
+            stopped.events.append(("FailedComputeMetricsReplicas", text))
             raise stopped
         text = f"the HPA was able to successfully calculate a replica count from {best.name}"
         self.say("ScalingActive", "True", "ValidMetricFound", text)
         return best.replicas, best.name, events
 
-    def _proposals(
+    def _judged(
         self, metrics: Sequence[Mapping[str, Any]], scale: Scale
-    ) -> tuple[list[Proposal], list[NoProposal]]:
-        proposals, failures, tolerance = [], [], self.tolerance()
+    ) -> list[Proposal | NoProposal]:
+        judged: list[Proposal | NoProposal] = []
+        tolerance = self.tolerance()
         wanted: list[Question] = []
         for metric in metrics:
             try:
                 wanted += questions(metric, scale, self.kinds)
             except NoProposal:
                 continue
-        _ask(self.round, *wanted)
+        self.round.need(*wanted)
         for metric in metrics:
             try:
-                proposals.append(propose(metric, scale, self.kinds, tolerance, self.round))
+                judged.append(propose(metric, scale, self.kinds, tolerance, self.round))
             except NoProposal as failure:
-                failures.append(failure)
-        return proposals, failures
+                judged.append(failure)
+        return judged
 
     def paced(self, current: int, wanted: int, bounds: tuple[int, int]) -> int:
         """Slow a change down, and remember what was recommended."""
@@ -231,11 +227,11 @@ def reconcile(scaling: Scaling, round_: Round) -> tuple[Effect, ...]:
     judged = _Judgement(scaling, round_)
     try:
         effects = _judge(judged)
+    except Unanswered as open_:
+        return open_.questions
     except Stopped as stopped:
-        if stopped.open:
-            return stopped.open
         judged.say(stopped.condition, "False", stopped.reason, stopped.message)
-        effects = [Emit(judged.owner, stopped.reason, stopped.event, "Warning")]
+        effects = [Emit(judged.owner, *event, "Warning") for event in stopped.events]
     written = write_status(autoscaler, judged.status)
     if judged.refusal:
         # The status must tell of it even if resizing fails for ever.
@@ -245,9 +241,7 @@ def reconcile(scaling: Scaling, round_: Round) -> tuple[Effect, ...]:
 
 def _judge(judged: _Judgement) -> list[Effect]:
     spec, namespace = judged.spec, judged.owner.namespace
-    kind, name = judged.target(), spec["scaleTargetRef"]["name"]
-    group = f"/apis/{kind.group}" if kind.group else "/api"
-    path = f"{group}/{kind.version}/namespaces/{namespace}/{kind.plural}/{name}/scale"
+    path = scale_path(judged.target(), namespace, spec["scaleTargetRef"]["name"])
     found = judged.scale(path)
     current = int((found.get("spec") or {}).get("replicas", 0))
     there = found.get("status") or {}
@@ -287,7 +281,9 @@ def _resize(judged: _Judgement, path: str, scale: Object, wanted: int, why: str)
     told = Announce(
         judged.owner, "SuccessfulRescale", said, "FailedRescale", said + "; error: {error}"
     )
-    new = {**scale, "spec": {**(scale.get("spec") or {}), "replicas": wanted}}
+    # Every write of the workload's status would be a conflict, which Kubernetes overrides too.
+    meta = {key: value for key, value in scale["metadata"].items() if key != "resourceVersion"}
+    new = {**scale, "metadata": meta, "spec": {**(scale.get("spec") or {}), "replicas": wanted}}
     return [Put(path, new, told)]
 
 
@@ -324,6 +320,7 @@ def _keys(view: View, old: Autoscaler | None, new: Autoscaler | None) -> tuple[s
 
 AUTOSCALER: Controller[Scaling] = Controller(
     name="horizontal-pod-autoscaler",
+    source="horizontal-pod-autoscaler",
     account="horizontal-pod-autoscaler",
     watches=(
         Watch(

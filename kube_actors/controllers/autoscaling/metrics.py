@@ -44,11 +44,14 @@ _WINDOW_S = 60.0
 
 
 class NoProposal(ValueError):
-    """A metric cannot be counted with; ``reason`` is its event's and its condition's."""
+    """A metric cannot be counted with; ``reason`` is its event's and its condition's.
 
-    def __init__(self, reason: str, message: str) -> None:
+    ``within`` goes before the message where the metric must be named.
+    """
+
+    def __init__(self, reason: str, message: str, within: str = "") -> None:
         super().__init__(message)
-        self.reason = reason
+        self.reason, self.within = reason, within
 
 
 @frozen
@@ -106,8 +109,14 @@ def propose(
             return _of_pods(metric, scale, pods, items, tolerance, round_.now_s)
         return _of_total(metric, scale, pods, items, tolerance)
     except NoReading as error:
-        what = _described(metric)
-        raise NoProposal(_FAILED[type_], f"failed to get {what}: {error}") from None
+        text = f"failed to get {_described(metric)}: {error}"
+        raise NoProposal(_FAILED[type_], text, _within(metric)) from None
+
+
+def _within(metric: Mapping[str, Any]) -> str:
+    sort = {"Resource": "resource", "ContainerResource": "container"}.get(metric["type"])
+    name = metric[SOURCES[metric["type"]]].get("name")
+    return f"failed to get {name} {sort} metric value: " if sort else ""
 
 
 def _described(metric: Mapping[str, Any]) -> str:

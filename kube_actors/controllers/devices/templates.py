@@ -97,8 +97,10 @@ def _claim(pod: Reference, own_name: str, template: Object) -> Object:
         template["metadata"],
         hashlib.sha256(f"{pod.uid}/{own_name}".encode()).hexdigest(),
     )
+    prefix = f"{pod.name}-{own_name}"[:54].rstrip(".") + "-"
     metadata = {
-        "name": f"{pod.name}-{own_name}"[:54].rstrip(".") + f"-{suffix[:8]}",
+        "name": prefix + suffix[:8],
+        "generateName": prefix,
         "namespace": pod.namespace,
         "labels": given.get("labels"),
         "annotations": {**given.get("annotations", {}), POD_CLAIM_NAME: own_name},
@@ -123,6 +125,7 @@ def _waiting(view: View, old: Whole | None, new: Whole | None) -> Iterable[str]:
 
 DEVICE_CLAIMS: Controller[Wants] = Controller(
     name="resourceclaim",
+    source="resource_claim",
     account="resource-claim-controller",
     watches=(
         Watch(_TEMPLATES, whole, _waiting),

@@ -64,12 +64,20 @@ class Failure:
     attempts: int = 1
 
 
+class Unanswered(Exception):
+    """A decision cannot go on without ``questions``: it returns them, and is asked again."""
+
+    def __init__(self, questions: tuple[Question, ...]) -> None:
+        super().__init__(questions)
+        self.questions = questions
+
+
 @readonly
 class Round:
     """What a decision may depend on besides the state: time, the last failure, live answers.
 
-    ``gone`` counts the objects that this controller saw go and that concerned the key: names that
-    depend on it are not given again at once. ``memory`` is what the last ``Remember`` gave.
+    ``gone`` counts the objects of the key that this controller saw go or lose their owner: names
+    that depend on it are not given again at once. ``memory`` is what the last ``Remember`` gave.
     """
 
     now_s: float
@@ -82,6 +90,12 @@ class Round:
     def asked(self, question: Question) -> bool:
         """Tell whether a live question has its answer, which may be None."""
         return question in self.answers
+
+    def need(self, *questions: Question) -> list[Any]:
+        """Give the answers to live questions; raises Unanswered while some are open."""
+        if unknown := tuple(each for each in dict.fromkeys(questions) if not self.asked(each)):
+            raise Unanswered(unknown)
+        return [self.answers[each] for each in questions]
 
 
 @frozen
@@ -117,7 +131,8 @@ class Controller(Generic[S]):
     ``interval_s``: a key is decided at most once in this time, so that a burst of events becomes
     one status write; the first event after quiet is served at once. ``idle_without`` names a
     watched kind: until the first such object is there, nothing else is watched. ``custom`` gives
-    the watch of a custom kind, for who wants to see them all.
+    the watch of a custom kind, for who wants to see them all. ``source`` is who its events are
+    from, where in Kubernetes that is not ``<name>-controller``.
     """
 
     name: str
@@ -129,6 +144,7 @@ class Controller(Generic[S]):
     interval_s: float = 0.0
     idle_without: str = ""
     custom: Callable[[Kind], Watch] | None = None
+    source: str = ""
 
 
 def own_key(_view: View, old: Any, new: Any) -> tuple[Key, ...]:

@@ -230,6 +230,9 @@ class Executor:
             return
         if written is not None:
             outcome.written.append(written)
+        elif isinstance(effect, Create):
+            # It was there already.
+            return
         self._announce_done(announce, written.name if written is not None else name)
 
     def _announce_done(self, announce: Announce | None, name: str) -> None:

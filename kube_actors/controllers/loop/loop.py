@@ -68,8 +68,11 @@ class Loop:
             self._view.note_changed(watch.kind, record.namespace, record.name, now_s)
         for key in self._fences.saw(kind, record.resource_version, now_s):
             self.enqueue(key)
+        # One that was let go keeps its name, as one that is deleted does for a while.
+        owner = getattr(old, "owner_uid", "")
+        gone = new is None or (owner and owner != new.owner_uid)
         for key in watch.keys(self._view, old, new):
-            if new is None:
+            if gone:
                 self._gone[key] = self._gone.get(key, 0) + 1
             self.enqueue(key)
 
@@ -177,7 +180,8 @@ async def run_controller(
     client = watcher
     if controller.account:
         client = watcher.acting_as(ACCOUNT_PREFIX + controller.account, ACCOUNT_GROUPS)
-    recorder = EventRecorder(client, f"{controller.name}-controller", actor.clock)
+    source = controller.source or f"{controller.name}-controller"
+    recorder = EventRecorder(client, source, actor.clock)
 
     def record(about: Reference, type_: str, reason: str, message: str) -> None:
         involved = {

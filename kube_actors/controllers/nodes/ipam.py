@@ -132,6 +132,7 @@ def node_ipam(dual_stack: bool, ipv6_alone: bool) -> Controller[Allocation]:
     """Make the controller; a block comes with its twin, or as that alone, if it is told so."""
     return Controller(
         name="node-ipam",
+        source="cidrAllocator",
         account="node-controller",
         watches=(Watch("nodes", node_blocks, _keys, {"held": lambda node: node.held}),),
         gather=partial(gather, dual_stack, ipv6_alone),

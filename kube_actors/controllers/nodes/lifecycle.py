@@ -142,6 +142,7 @@ def node_lifecycle(grace: Grace) -> Controller[NodeState]:
 
     return Controller(
         name="node-lifecycle",
+        source="node-controller",
         account="node-controller",
         watches=(
             Watch("nodes", node_record, _node_keys, timed=True),

@@ -54,6 +54,7 @@ class TolerantPod(Record):
     node: str
     tolerations: tuple[Toleration, ...]
     deleting: bool
+    generation: int = 1
 
     @property
     def reference(self) -> Reference:
@@ -77,6 +78,7 @@ def tolerant_pod(obj: Object) -> TolerantPod:
         node=sys.intern(spec.get("nodeName", "")),
         tolerations=tolerations_of(spec),
         deleting=bool(obj["metadata"].get("deletionTimestamp")),
+        generation=obj["metadata"].get("generation", 1),
     )
 
 
@@ -122,6 +124,7 @@ def reconcile(state: Exposure, round_: Round) -> tuple[Effect, ...]:
     condition = {
         "type": "DisruptionTarget",
         "status": "True",
+        "observedGeneration": pod.generation,
         "lastTransitionTime": round_.timestamp,
         "reason": "DeletionByTaintManager",
         "message": "Taint manager: deleting due to NoExecute taint",

@@ -22,6 +22,7 @@ from kube_actors.controllers.objects.owners import (
     claimant_keys,
     orphan_in,
     owner_keys,
+    scale_path,
     workload,
     workload_selector,
 )
@@ -75,6 +76,7 @@ __all__ = [
     "pod_record",
     "ready_since_s",
     "safe_suffix",
+    "scale_path",
     "scaled_value",
     "selecting",
     "selectors_for",

@@ -10,7 +10,7 @@ from typing import Any
 
 from attrs import frozen
 
-from kube_actors.api import Object, StatusError
+from kube_actors.api import Kind, Object, StatusError
 from kube_actors.api.selectors import LabelSelector, from_label_selector
 from kube_actors.controllers.loop import (
     Key,
@@ -104,3 +104,9 @@ def workload_selector(selector: Any) -> LabelSelector | None:
     except StatusError:
         return None
     return None if read.empty else read
+
+
+def scale_path(kind: Kind, namespace: str, name: str) -> str:
+    """Give the path of a workload's Scale."""
+    group = f"/apis/{kind.group}" if kind.group else "/api"
+    return f"{group}/{kind.version}/namespaces/{namespace}/{kind.plural}/{name}/scale"

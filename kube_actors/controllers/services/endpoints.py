@@ -126,6 +126,8 @@ def subsets(service: ServiceRecord, pods: Sequence[BackendPod]) -> tuple[list[An
     groups: dict[str, dict[str, Any]] = {}
     for not_ready, address, pod in placed[:ADDRESSES_MAX]:
         ports = [_endpoint_port(port) for port in backends.ports_for(service, pod)]
+        if service.ports and not ports:
+            continue
         key = orjson.dumps(ports).decode()
         subset = groups.setdefault(key, {"addresses": [], "notReadyAddresses": [], "ports": ports})
         member = "notReadyAddresses" if not_ready else "addresses"

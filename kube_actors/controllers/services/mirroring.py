@@ -39,6 +39,10 @@ from kube_actors.controllers.services.slices import (
 MANAGER = "endpointslicemirroring-controller.k8s.io"
 SKIP = "endpointslice.kubernetes.io/skip-mirror"
 LEADER = "control-plane.alpha.kubernetes.io/leader"
+NOT_MIRRORED = (
+    "endpoints.kubernetes.io/last-change-trigger-time",
+    "kubectl.kubernetes.io/last-applied-configuration",
+)
 ADDRESSES_MAX = 1000
 
 
@@ -48,6 +52,7 @@ class HandWritten(Record):
 
     labels: Mapping[str, str]
     subsets: bytes
+    annotations: Mapping[str, str]
 
 
 @frozen
@@ -68,10 +73,11 @@ class Mirror:
 def hand_written(obj: Object) -> HandWritten:
     """Keep what is mirrored of an Endpoints object."""
     meta = obj["metadata"]
-    labels = meta.get("labels") or {}
-    left_alone = labels.get(SKIP) == "true" or LEADER in (meta.get("annotations") or {})
+    labels, notes = meta.get("labels") or {}, meta.get("annotations") or {}
+    left_alone = labels.get(SKIP) == "true" or LEADER in notes
     subsets = [] if left_alone else obj.get("subsets") or []
-    return HandWritten(*identity(obj), labels, kept_json(subsets))
+    mirrored = {key: text for key, text in notes.items() if key not in NOT_MIRRORED}
+    return HandWritten(*identity(obj), labels, kept_json(subsets), mirrored)
 
 
 def unselecting(obj: Object) -> Unselecting:
@@ -99,7 +105,7 @@ def reconcile(mirror: Mirror, _round: Round) -> tuple[Effect, ...]:
         return publish(Publisher(nobody, {}), (), mirror.slices)
     owner = Reference("v1", "Endpoints", endpoints.namespace, endpoints.name, endpoints.uid)
     ours = {SERVICE_NAME: endpoints.name, MANAGED_BY: MANAGER}
-    publisher = Publisher(owner, {**endpoints.labels, **ours})
+    publisher = Publisher(owner, {**endpoints.labels, **ours}, endpoints.annotations)
     subsets = orjson.loads(endpoints.subsets)
     written = publish(publisher, _groups(subsets), mirror.slices)
     return (*written, *(_skipped(owner, subsets) if written else ()))
@@ -141,6 +147,7 @@ def _changed(view: View, old: Any, new: Any) -> tuple[str, ...]:
 
 ENDPOINTSLICE_MIRRORING: Controller[Mirror] = Controller(
     name="endpointslicemirroring",
+    source="endpoint-slice-mirroring-controller",
     account="endpointslicemirroring-controller",
     watches=(
         Watch("endpoints", hand_written, _changed),

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 import orjson
-from attrs import frozen
+from attrs import field, frozen
 
 from kube_actors.api import Object
 from kube_actors.api.manifest import kept_json
@@ -39,6 +39,7 @@ class SliceRecord(Record):
     labels: Mapping[str, str]
     group: str
     endpoints: bytes
+    annotations: Mapping[str, str] = field(factory=dict)
 
 
 @frozen
@@ -57,10 +58,11 @@ class Group:
 
 @frozen
 class Publisher:
-    """Whose the slices are, and the labels that they have."""
+    """Whose the slices are, and the labels that they have; None leaves their annotations alone."""
 
     owner: Reference
     labels: Mapping[str, str]
+    annotations: Mapping[str, str] | None = None
 
 
 def group_key(family: str, ports: Any) -> str:
@@ -84,6 +86,7 @@ def slice_watch(manager: str) -> Watch:
             labels=labels if ours else {},
             group=group_key(obj.get("addressType", ""), obj.get("ports")),
             endpoints=kept_json(obj.get("endpoints") or []) if ours else b"[]",
+            annotations=obj["metadata"].get("annotations") or {} if ours else {},
         )
 
     return Watch("endpointslices", record, _keys, {"service": _service}, updated=True)
@@ -138,19 +141,26 @@ def _group_effects(
     for place, (slice_, before, kept) in enumerate(contents):
         if not kept and (needed or place > 0):
             yield _remove(slice_)
-        elif kept != before or dict(slice_.labels) != publisher.labels:
-            yield _replace(slice_, kept, publisher.labels)
+        elif (relabelled := _relabelled(slice_, publisher)) or kept != before:
+            body = {"metadata": {**slice_.guard, **relabelled}, "endpoints": kept}
+            yield Patch("EndpointSlice", slice_.namespace, slice_.name, body, gone_ok=True)
     fresh = list(left.values())
     empty = not needed and not slices
     for start in range(0, max(len(fresh), 1 if empty else 0), ENDPOINTS_MAX):
         yield Create(_new(publisher, group, fresh[start : start + ENDPOINTS_MAX], taken))
 
 
-def _replace(slice_: SliceRecord, endpoints: list[Any], labels: Mapping[str, str]) -> Patch:
-    gone = dict.fromkeys(key for key in slice_.labels if key not in labels)
-    meta = {**slice_.guard, "labels": {**gone, **labels}}
-    body = {"metadata": meta, "endpoints": endpoints}
-    return Patch("EndpointSlice", slice_.namespace, slice_.name, body, gone_ok=True)
+def _relabelled(slice_: SliceRecord, publisher: Publisher) -> Object:
+    """Give the patch of a slice's metadata that makes them what the publisher wants."""
+    both = {
+        "labels": (slice_.labels, publisher.labels),
+        "annotations": (slice_.annotations, publisher.annotations),
+    }
+    return {
+        member: {**dict.fromkeys(there), **wanted}
+        for member, (there, wanted) in both.items()
+        if wanted is not None and wanted != there
+    }
 
 
 def _remove(slice_: SliceRecord) -> Delete:
@@ -174,6 +184,7 @@ def _new(publisher: Publisher, group: Group, endpoints: list[Any], taken: set[st
             "generateName": f"{owner.name}-",
             "namespace": owner.namespace,
             "labels": publisher.labels,
+            **({"annotations": publisher.annotations} if publisher.annotations else {}),
             "ownerReferences": [controlled_by(owner)],
         },
         "addressType": group.family,

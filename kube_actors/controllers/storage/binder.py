@@ -22,7 +22,6 @@ from kube_actors.api.storage import (
 from kube_actors.controllers.loop import (
     Controller,
     Create,
-    Delete,
     Effect,
     Emit,
     Look,
@@ -35,7 +34,10 @@ from kube_actors.controllers.loop import (
     own_key,
     split_key,
 )
+from kube_actors.controllers.storage.reclaiming import Offered, look_after
 from kube_actors.controllers.storage.records import (
+    BIND_COMPLETED,
+    BOUND_BY_CONTROLLER,
     PROVISIONER_ASKED,
     ClaimRecord,
     ClassRecord,
@@ -47,8 +49,6 @@ from kube_actors.controllers.storage.records import (
 
 DIRECTORY = "/claims"
 """Below the directory of the node that has the volume, which no controller knows."""
-BOUND_BY_CONTROLLER = "pv.kubernetes.io/bound-by-controller"
-BIND_COMPLETED = "pv.kubernetes.io/bind-completed"
 CLAIMS, VOLUMES, CLASSES = "persistentvolumeclaims", "persistentvolumes", "storageclasses"
 
 
@@ -62,14 +62,6 @@ class Wanting:
     storage_class: ClassRecord | None
 
 
-@frozen
-class Offered:
-    """A volume, and whether the claim it is kept for is there."""
-
-    volume: VolumeRecord
-    claimed: bool
-
-
 def _gather(view: View, key: str) -> Wanting | Offered | None:
     namespace, name = split_key(key)
     if not namespace:
@@ -78,8 +70,8 @@ def _gather(view: View, key: str) -> Wanting | Offered | None:
             return None
         wanted = volume.volume.claimed
         found = view.get(CLAIMS, wanted[0], wanted[1]) if wanted else None
-        same = found is not None and wanted is not None and wanted[2] in ("", found.uid)
-        return Offered(volume, same)
+        own = found.claim if found and volume.volume.is_kept_for(found.claim) else None
+        return Offered(volume, own)
     claim: ClaimRecord | None = view.get(CLAIMS, namespace, name)
     if claim is None:
         return None
@@ -95,24 +87,15 @@ def _gather(view: View, key: str) -> Wanting | Offered | None:
 def reconcile(state: Wanting | Offered, round_: Round) -> tuple[Effect, ...]:
     """Decide about one claim or one volume."""
     if isinstance(state, Offered):
-        return _volume(state, round_)
+        return look_after(state, round_)
     record = state.claim
     claim = record.claim
-    if claim.deleting or record.phase in ("Bound", "Lost"):
-        if record.phase != "Bound":
-            return ()
-        if state.named is not None:
-            return _expanded(record, state.named)
-        # The view of volumes may be behind: a claim is not lost for that.
-        look = Look("PersistentVolume", "", claim.volume)
-        if not round_.asked(look):
-            return (look,)
-        gone = round_.answers[look] is None
-        return (_claim_status(record, {"phase": "Lost"}),) if gone else ()
+    if record.phase in ("Bound", "Lost"):
+        return _kept_bound(record, state.named, round_)
+    if claim.deleting:
+        return ()
     if claim.volume:
-        if state.named is None or not _may_have(record, state.named):
-            return ()
-        return _bound(record, state.named)
+        return () if state.named is None else _named(record, state.named)
     made_for = [one for one in state.suiting if one.volume.claimed]
     found = state.storage_class
     waits = found is not None and found.storage_class.waits
@@ -122,10 +105,61 @@ def reconcile(state: Wanting | Offered, round_: Round) -> tuple[Effect, ...]:
     if waits and not claim.selected_node:
         text = "waiting for first consumer to be created before binding"
         return (Emit(_reference(record), "WaitForFirstConsumer", text),)
-    if found is None or found.storage_class.provisioner == NO_PROVISIONER:
+    if not claim.storage_class:
         text = "no persistent volumes available for this claim and no storage class is set"
         return (Emit(_reference(record), "FailedBinding", text),)
-    return _provisioned(record, found)
+    if found is None:
+        text = f'storageclass.storage.k8s.io "{claim.storage_class}" not found'
+    elif found.storage_class.provisioner == NO_PROVISIONER:
+        text = f"no volume plugin matched name: {NO_PROVISIONER}"
+    else:
+        return _provisioned(record, found)
+    return (Emit(_reference(record), "ProvisioningFailed", text, "Warning"),)
+
+
+def _named(record: ClaimRecord, named: VolumeRecord) -> tuple[Effect, ...]:
+    """Give a claim the volume that it names, if that is its own, or free and what it asks for."""
+    volume = named.volume
+    if volume.is_kept_for(record.claim):
+        return _bound(record, named)
+    if volume.claimed is not None:
+        text = f'volume "{named.name}" already bound to a different claim.'
+        return (Emit(_reference(record), "FailedBinding", text, "Warning"),)
+    going = f'the volume is marked for deletion "{named.name}"'
+    if why := going if named.deleting else volume.mismatch(record.claim):
+        text = f'Cannot bind to requested volume "{named.name}": {why}'
+        return (Emit(_reference(record), "VolumeMismatch", text, "Warning"),)
+    return _bound(record, named)
+
+
+def _kept_bound(
+    record: ClaimRecord, named: VolumeRecord | None, round_: Round
+) -> tuple[Effect, ...]:
+    """A claim is lost while its volume is gone or another's, and bound again when it is back."""
+    claim = record.claim
+    if named is not None and named.volume.claimed in (
+        None,
+        (claim.namespace, claim.name, claim.uid),
+    ):
+        whole = record.phase == "Bound" and named.volume.claimed
+        return _expanded(record, named) if whole else _bound(record, named)
+    if record.phase == "Lost":
+        return ()
+    # The view of volumes may be behind: a claim is not lost for that.
+    look = Look("PersistentVolume", "", claim.volume)
+    if not round_.asked(look):
+        return (look,)
+    if (found := round_.answers[look]) is None:
+        told = "ClaimLost", "Bound claim has lost its PersistentVolume. Data on the volume is lost!"
+    elif (found["spec"].get("claimRef") or {}).get("uid", claim.uid) != claim.uid:
+        told = (
+            "ClaimMisbound",
+            "Two claims are bound to the same volume, this one is bound incorrectly",
+        )
+    else:
+        return ()
+    lost = _claim_status(record, {"phase": "Lost", "accessModes": None, "capacity": None})
+    return (lost, Emit(_reference(record), *told, "Warning"))
 
 
 def _provisioned(record: ClaimRecord, found: ClassRecord) -> tuple[Effect, ...]:
@@ -136,7 +170,8 @@ def _provisioned(record: ClaimRecord, found: ClassRecord) -> tuple[Effect, ...]:
             return (Patch("PersistentVolumeClaim", record.namespace, record.name, body),)
         text = (
             "Waiting for a volume to be created either by the external provisioner"
-            f" '{provisioner}' or manually by the system administrator."
+            f" '{provisioner}' or manually by the system administrator. If volume creation is"
+            " delayed, please verify that the provisioner is running and correctly registered."
         )
         return (Emit(_reference(record), "ExternalProvisioning", text),)
     if record.source or record.claim.block or record.claim.attributes_class:
@@ -162,26 +197,19 @@ def _expanded(record: ClaimRecord, volume: VolumeRecord) -> tuple[Effect, ...]:
     return (_claim_status(record, {"capacity": {"storage": volume.capacity}}),)
 
 
-def _may_have(record: ClaimRecord, volume: VolumeRecord) -> bool:
-    wanted = volume.volume.claimed
-    return wanted is None or (
-        wanted[:2] == (record.namespace, record.name) and wanted[2] in ("", record.uid)
-    )
-
-
 def _bound(record: ClaimRecord, volume: VolumeRecord) -> tuple[Effect, ...]:
     """Write both sides; each is guarded, so that a volume given away since is not given twice."""
     if volume.volume.claimed != (record.namespace, record.name, record.uid):
-        metadata = {"resourceVersion": volume.guard["resourceVersion"]}
+        metadata: Object = {"resourceVersion": volume.guard["resourceVersion"]}
+        if volume.volume.claimed is None:
+            metadata["annotations"] = {BOUND_BY_CONTROLLER: "yes"}
         body = {"metadata": metadata, "spec": {"claimRef": _claim_reference(record)}}
         # The claim is asked about again once the volume is seen to be its own.
         return (Patch("PersistentVolume", "", volume.name, body),)
-    if record.claim.volume != volume.name:
+    if not (record.claim.volume and record.completed):
+        done = (BIND_COMPLETED,) if record.claim.volume else (BIND_COMPLETED, BOUND_BY_CONTROLLER)
         body = {
-            "metadata": {
-                "uid": record.uid,
-                "annotations": {BOUND_BY_CONTROLLER: "yes", BIND_COMPLETED: "yes"},
-            },
+            "metadata": {"uid": record.uid, "annotations": dict.fromkeys(done, "yes")},
             "spec": {"volumeName": volume.name},
         }
         return (Patch("PersistentVolumeClaim", record.namespace, record.name, body),)
@@ -193,29 +221,6 @@ def _bound(record: ClaimRecord, volume: VolumeRecord) -> tuple[Effect, ...]:
     if volume.volume.attributes_class:
         status["currentVolumeAttributesClassName"] = volume.volume.attributes_class
     return (_claim_status(record, status),)
-
-
-def _volume(state: Offered, round_: Round) -> tuple[Effect, ...]:
-    record, wanted = state.volume, state.volume.volume.claimed
-    phase = "Bound" if state.claimed else "Available"
-    if wanted and wanted[2] and not state.claimed:
-        # Data may go with the volume, and the view of claims may be behind: they are asked for.
-        look = Look("PersistentVolumeClaim", wanted[0], wanted[1])
-        if not round_.asked(look):
-            return (look,)
-        found = round_.answers[look]
-        phase = "Bound" if found and found["metadata"]["uid"] == wanted[2] else "Released"
-    if (
-        phase == "Released"
-        and record.policy == "Delete"
-        and record.made_here
-        and not record.deleting
-    ):
-        return (Delete("PersistentVolume", "", record.name, record.uid),)
-    if phase == record.phase:
-        return ()
-    body = {"metadata": {"uid": record.uid}, "status": {"phase": phase}}
-    return (Patch("PersistentVolume", "", record.name, body, subresource="status", gone_ok=True),)
 
 
 def _claim_status(record: ClaimRecord, status: Object) -> Patch:
@@ -271,10 +276,11 @@ def _local_volume(record: ClaimRecord, storage_class: ClassRecord) -> Object:
 def _keys_of_volume(
     view: View, old: VolumeRecord | None, new: VolumeRecord | None
 ) -> Iterable[str]:
-    """A volume concerns itself, its claim, and when it is free every claim that has none."""
+    """A volume concerns itself, who names it or is named, and when it is free every open claim."""
     record = new or old
     assert record is not None
     yield record.name
+    yield from (key_of(one.namespace, one.name) for one in view.indexed(CLAIMS, "of", record.name))
     claimed = record.volume.claimed
     if claimed:
         yield key_of(claimed[0], claimed[1])
@@ -282,13 +288,18 @@ def _keys_of_volume(
         yield from (key_of(one.namespace, one.name) for one in view.indexed(CLAIMS, "open", "yes"))
 
 
-def _keys_of_claim(_view: View, old: ClaimRecord | None, new: ClaimRecord | None) -> Iterable[str]:
-    yield from own_key(_view, old, new)
-    yield from {one.claim.volume: None for one in (old, new) if one and one.claim.volume}
+def _keys_of_claim(view: View, old: ClaimRecord | None, new: ClaimRecord | None) -> Iterable[str]:
+    """A claim concerns itself and the volumes that are kept for it."""
+    (key,) = own_key(view, old, new)
+    return (key, *(one.name for one in view.indexed(VOLUMES, "kept", key)))
 
 
 def _kept(record: VolumeRecord) -> Iterable[str]:
     return (record.volume.kept_for,)
+
+
+def _of(record: ClaimRecord) -> Iterable[str]:
+    return (record.claim.volume,) if record.claim.volume else ()
 
 
 def _open(record: ClaimRecord) -> Iterable[str]:
@@ -301,9 +312,12 @@ def _open_claims(view: View, _old: Any, _new: Any) -> Iterable[str]:
 
 VOLUME_BINDER: Controller[Wanting | Offered] = Controller(
     name="persistentvolume-binder",
+    source="persistentvolume-controller",
     account="persistent-volume-binder",
     watches=(
-        Watch(CLAIMS, claim_record, _keys_of_claim, indexes={"open": _open}, updated=True),
+        Watch(
+            CLAIMS, claim_record, _keys_of_claim, indexes={"open": _open, "of": _of}, updated=True
+        ),
         Watch(VOLUMES, volume_record, _keys_of_volume, indexes={"kept": _kept}, updated=True),
         Watch(CLASSES, class_record, _open_claims),
     ),

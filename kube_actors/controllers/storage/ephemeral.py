@@ -122,6 +122,7 @@ def _claims(pod: EphemeralPod) -> Iterable[str]:
 
 EPHEMERAL_VOLUMES: Controller[PodClaims] = Controller(
     name="ephemeral-volume",
+    source="ephemeral_volume",
     account="ephemeral-volume-controller",
     watches=(
         Watch("pods", ephemeral_pod, own_key, indexes={"claim": _claims}),

@@ -21,13 +21,16 @@ PROVISIONER_ASKED = (
     "volume.beta.kubernetes.io/storage-provisioner",
 )
 """The annotations that external provisioners wait for."""
+BOUND_BY_CONTROLLER = "pv.kubernetes.io/bound-by-controller"
+BIND_COMPLETED = "pv.kubernetes.io/bind-completed"
 
 
 @frozen
 class ClaimRecord(Record):
     """A claim; ``phase`` and ``capacity`` (bytes) as its status says.
 
-    ``provisioner`` is who was asked for its volume; ``source`` says that it is to be a copy.
+    ``provisioner`` is who was asked for its volume; ``source`` says that it is to be a copy,
+    ``completed`` that its binding was.
     """
 
     claim: Claim
@@ -35,13 +38,15 @@ class ClaimRecord(Record):
     capacity: int
     provisioner: str
     source: bool
+    completed: bool
 
 
 @frozen
 class VolumeRecord(Record):
     """A volume; ``policy`` says what becomes of it once its claim is gone.
 
-    ``made_here``: by our own provisioner, which takes it away as well.
+    ``provisioner`` made it and takes it away; ``chosen`` says that it was not kept for its claim by
+    its maker, but given to it here.
     """
 
     volume: Volume
@@ -49,7 +54,13 @@ class VolumeRecord(Record):
     policy: str
     capacity: str
     deleting: bool
-    made_here: bool
+    provisioner: str
+    chosen: bool
+
+    @property
+    def made_here(self) -> bool:
+        """Whether its provisioner is our own."""
+        return self.provisioner == LOCAL_PROVISIONER
 
 
 @frozen
@@ -62,14 +73,15 @@ class ClassRecord(Record):
 
 def claim_record(claim: Object) -> ClaimRecord:
     """Keep what binding needs of a claim."""
-    status = claim.get("status") or {}
+    status, annotations = claim.get("status") or {}, claim["metadata"].get("annotations") or {}
     return ClaimRecord(
         *identity(claim),
         claim=project_claim(claim),
         phase=status.get("phase") or "",
         capacity=size_of(status.get("capacity")),
-        provisioner=(claim["metadata"].get("annotations") or {}).get(PROVISIONER_ASKED[0], ""),
+        provisioner=annotations.get(PROVISIONER_ASKED[0], ""),
         source="dataSourceRef" in claim.get("spec", {}),
+        completed=BIND_COMPLETED in annotations,
     )
 
 
@@ -83,7 +95,8 @@ def volume_record(volume: Object) -> VolumeRecord:
         policy=spec.get("persistentVolumeReclaimPolicy") or "Retain",
         capacity=(spec.get("capacity") or {}).get("storage") or "0",
         deleting="deletionTimestamp" in volume["metadata"],
-        made_here=annotations.get(PROVISIONED_BY) == LOCAL_PROVISIONER,
+        provisioner=annotations.get(PROVISIONED_BY, ""),
+        chosen=BOUND_BY_CONTROLLER in annotations,
     )
 
 

@@ -7,7 +7,6 @@ number.
 """
 
 from collections.abc import Sequence
-from typing import Any
 
 import orjson
 from attrs import frozen
@@ -20,9 +19,9 @@ from kube_actors.controllers.loop import (
     Effect,
     Patch,
     Record,
-    Reference,
     controller_uid,
     identity,
+    reference_to,
 )
 from kube_actors.controllers.objects import controlled_by, template_digest, template_hash
 
@@ -63,16 +62,14 @@ def revision_name(owner: str, digest: str) -> str:
 
 
 def record_template(
-    owner: Reference,
-    template: Any,
-    known: Sequence[TemplateRevision],
-    *,
-    hash_label: str = HASH_LABEL,
+    workload: Object, known: Sequence[TemplateRevision], *, hash_label: str = HASH_LABEL
 ) -> tuple[Effect, ...]:
     """Make sure the present template is recorded under the highest number.
 
-    ``hash_label`` is the label under which the record itself has its hash.
+    ``hash_label`` is the label under which the record itself has its hash. It gets the workload's
+    annotations, of which ``kubectl rollout history`` shows the change's cause.
     """
+    owner, template = reference_to(workload), workload["spec"]["template"]
     digest = template_digest(template)
     highest = max((one.revision for one in known), default=0)
     mine = next((one for one in known if one.digest == digest), None)
@@ -89,6 +86,7 @@ def record_template(
             "name": revision_name(owner.name, digest),
             "namespace": owner.namespace,
             "labels": {**labels, hash_label: template_hash(digest)},
+            "annotations": workload["metadata"].get("annotations") or {},
             "ownerReferences": [controlled_by(owner)],
         },
         "data": {"spec": {"template": {**template, "$patch": "replace"}}},

@@ -110,7 +110,7 @@ def reconcile(state: CronState, round_: Round) -> tuple[Effect, ...]:
     meta, spec = cronjob["metadata"], cronjob["spec"]
     owner = reference_to(cronjob)
     active = [job for job in state.jobs if not job.ended]
-    effects = [*_news(state, owner), *_tidy(state)]
+    effects = [*_news(state, owner), *_tidy(state, owner)]
     status = dict(cronjob.get("status") or {})
     later: list[Effect] = []
     if not meta.get("deletionTimestamp") and not spec.get("suspend"):
@@ -122,6 +122,9 @@ def reconcile(state: CronState, round_: Round) -> tuple[Effect, ...]:
         effects += made
         if served:
             status["lastScheduleTime"] = _stamp(timing.due_s or 0.0)
+        # What is replaced has not gone missing.
+        replaced = {one.uid for one in made if isinstance(one, Delete)}
+        active = [job for job in active if job.uid not in replaced]
         if timing.next_s is not None:
             later.append(RequeueAfter(max(0.0, timing.next_s - round_.now_s)))
     successes = [job.ended_at for job in state.jobs if job.ended_at]
@@ -198,8 +201,7 @@ def _serve(
         )
         return [*effects, Emit(owner, "JobAlreadyActive", text)], False
     if policy == "Replace":
-        told = Announce(owner, "SuccessfulDelete", "Deleted job {name}")
-        effects += [_remove(one, told) for one in active]
+        effects += [_remove(one, owner) for one in active]
     made = ("SuccessfulCreate", "Created job {name}")
     failed = ("FailedCreate", "Error creating job: {error}")
     return [*effects, Create(job, Announce(owner, *made, *failed))], True
@@ -224,12 +226,13 @@ def job_for(cronjob: Object, owner: Reference, due_s: float, zone: tzinfo = UTC)
     return {"apiVersion": "batch/v1", "kind": "Job", "metadata": meta, "spec": spec}
 
 
-def _remove(job: CronChild, announce: Announce | None = None) -> Delete:
+def _remove(job: CronChild, owner: Reference) -> Delete:
     where = (job.namespace, job.name, job.uid)
-    return Delete("Job", *where, propagation="Background", announce=announce)
+    told = Announce(owner, "SuccessfulDelete", "Deleted job {name}")
+    return Delete("Job", *where, propagation="Background", announce=told)
 
 
-def _tidy(state: CronState) -> list[Effect]:
+def _tidy(state: CronState, owner: Reference) -> list[Effect]:
     spec = state.cronjob["spec"]
     limits = (
         ("Complete", "successfulJobsHistoryLimit", 3),
@@ -240,7 +243,7 @@ def _tidy(state: CronState) -> list[Effect]:
         over = [job for job in state.jobs if job.ended == ended]
         over.sort(key=lambda job: (job.created_s, job.name))
         surplus = len(over) - int(spec.get(member, default))
-        effects += [_remove(job) for job in over[: max(0, surplus)]]
+        effects += [_remove(job, owner) for job in over[: max(0, surplus)]]
     return effects
 
 

@@ -6,20 +6,24 @@ or were not deleted after all. Percentages count from the scale of the pods' con
 Kubernetes (pkg/controller/disruption).
 """
 
+import sys
 from collections.abc import Mapping, Sequence
 
-from attrs import field, frozen
+from attrs import asdict, field, frozen
 
-from kube_actors.api import Object, StatusError
+from kube_actors.api import Object, StatusError, readonly
 from kube_actors.api.selectors import LabelSelector, from_label_selector
 from kube_actors.controllers.loop import (
     Controller,
+    Discover,
     Effect,
     Emit,
+    Fetch,
     Record,
     Reference,
     RequeueAfter,
     Round,
+    Unanswered,
     View,
     Watch,
     Whole,
@@ -41,6 +45,7 @@ from kube_actors.controllers.objects import (
     chosen_from,
     labelled,
     pod_record,
+    scale_path,
     scaled_value,
     selecting,
     selectors_for,
@@ -64,6 +69,13 @@ class ScaleRecord(Record):
     replicas: int
 
 
+@readonly
+class BudgetPod(PodRecord):
+    """A pod, and its controller's apiVersion, kind and name."""
+
+    controller: tuple[str, ...] = ()
+
+
 @frozen
 class BudgetRecord(Whole):
     """A budget kept whole; its selector is read once, None for one that cannot be read."""
@@ -73,20 +85,28 @@ class BudgetRecord(Whole):
 
 @frozen
 class BudgetState:
-    """A budget, the pods it selects, and the replicas their controllers want (by uid).
+    """A budget, the pods it selects, and what is known of their controllers, by uid.
 
-    A controller that has no scale is None.
+    That is the topmost one's uid and its replicas; None for one that the view does not show.
     """
 
     budget: Object
-    pods: Sequence[PodRecord] = ()
-    scales: Mapping[str, int | None] = field(factory=dict)
+    pods: Sequence[BudgetPod] = ()
+    scales: Mapping[str, tuple[str, int] | None] = field(factory=dict)
 
 
 def scale_record(obj: Object) -> ScaleRecord:
     """Keep a workload's scale."""
     replicas = (obj.get("spec") or {}).get("replicas", 1)
     return ScaleRecord(*identity(obj), owner_uid=controller_uid(obj), replicas=replicas)
+
+
+def budget_pod(obj: Object) -> BudgetPod:
+    """Keep what is counted of a pod."""
+    owners = (one for one in obj["metadata"].get("ownerReferences") or () if one.get("controller"))
+    named = next(((one["apiVersion"], one["kind"], one["name"]) for one in owners), ())
+    counted = asdict(pod_record(obj), recurse=False)
+    return BudgetPod(**counted, controller=tuple(map(sys.intern, named)))
 
 
 def _selector(budget: Object) -> LabelSelector | None:
@@ -103,26 +123,44 @@ def budget_record(obj: Object) -> BudgetRecord:
     return BudgetRecord(*where, kept.blob, _selector(obj))
 
 
-def expected_and_desired(state: BudgetState) -> tuple[int, int]:
+def expected_and_desired(state: BudgetState, round_: Round) -> tuple[int, int]:
     """Give how many pods there should be and how many of them must be healthy.
 
-    Raises Uncountable for a pod whose controller has no scale.
+    Raises Uncountable for a pod whose controller has no scale, and Unanswered.
     """
     spec = state.budget.get("spec") or {}
-    alive = [pod for pod in state.pods if not pod.terminating]
     unavailable, least = spec.get("maxUnavailable"), spec.get("minAvailable")
     if unavailable is None and isinstance(least, int):
-        return len(alive), least
-    expected = 0
-    for uid, pod in {pod.owner_uid: pod for pod in alive if pod.owner_uid}.items():
-        scale = state.scales.get(uid)
-        if scale is None:
-            raise Uncountable(f'found no controllers for pod "{pod.name}"')
-        expected += scale
+        return len(state.pods), least
+    owned = {pod.owner_uid: pod for pod in state.pods if pod.owner_uid}
+    known = (state.scales.get(uid) for uid in owned)
+    others = [pod for uid, pod in owned.items() if state.scales.get(uid) is None]
+    expected = sum(dict(filter(None, known)).values()) + _asked_replicas(others, round_)
     if unavailable is not None:
         allowed = scaled_value(unavailable, expected, round_up=True)
         return expected, max(0, expected - allowed)
     return expected, scaled_value(least if least is not None else 1, expected, round_up=True)
+
+
+def _asked_replicas(pods: Sequence[BudgetPod], round_: Round) -> int:
+    """Ask controllers that are not watched, such as custom ones, how many pods they want."""
+    answers = round_.need(*(Fetch(_scale_path(pod, round_)) for pod in pods))
+    for pod, found in zip(pods, answers, strict=True):
+        if isinstance(found, StatusError) and found.code != 404:
+            raise Uncountable(found.message)
+        if isinstance(found, StatusError) or found["metadata"]["uid"] != pod.owner_uid:
+            raise Uncountable(f'found no controllers for pod "{pod.name}"')
+    return sum((found.get("spec") or {}).get("replicas", 0) for found in answers)
+
+
+def _scale_path(pod: BudgetPod, round_: Round) -> str:
+    api_version, name, named = pod.controller
+    (kinds,) = round_.need(Discover())
+    if (kind := kinds.by_kind(api_version, name)) is None:
+        raise Uncountable(f'no matches for kind "{name}" in version "{api_version}"')
+    if "scale" not in kind.subresources:
+        raise Uncountable(f"{kind.group_resource} does not implement the scale subresource")
+    return scale_path(kind, pod.namespace, named)
 
 
 def reconcile(state: BudgetState, round_: Round) -> tuple[Effect, ...]:
@@ -132,7 +170,9 @@ def reconcile(state: BudgetState, round_: Round) -> tuple[Effect, ...]:
     disrupted, next_s = _disrupted(old.get("disruptedPods") or {}, state.pods, round_.now_s)
     later = () if next_s is None else (RequeueAfter(next_s),)
     try:
-        expected, desired = expected_and_desired(state)
+        expected, desired = expected_and_desired(state, round_)
+    except Unanswered as open_:
+        return open_.questions
     except Uncountable as error:
         condition = _condition(budget, "SyncFailed", f"{error}", round_)
         conditions = set_condition(old.get("conditions"), condition)
@@ -169,8 +209,10 @@ def _condition(budget: Object, reason: str, message: str, round_: Round) -> Cond
 
 
 def _unmanaged(state: BudgetState, owner: Reference) -> tuple[Effect, ...]:
-    """Warn of pods without a controller where only controllers tell how many there should be."""
+    """Tell of no pods, and of those without a controller where controllers alone are counted."""
     spec = state.budget.get("spec") or {}
+    if not state.pods:
+        return (Emit(owner, "NoPods", "No matching pods found"),)
     if isinstance(spec.get("minAvailable"), int) or all(pod.owner_uid for pod in state.pods):
         return ()
     text = (
@@ -208,21 +250,21 @@ def gather(view: View, key: str) -> BudgetState | None:
     pods = tuple(
         pod
         for pod in chosen_from(view, "pods", "labelled", namespace, asked_exactly(selector))
-        if not pod.finished and selector.matches(pod.labels)
+        if selector.matches(pod.labels)
     )
-    scales: dict[str, int | None] = {}
+    scales: dict[str, tuple[str, int] | None] = {}
     for pod in pods:
         if pod.owner_uid and pod.owner_uid not in scales:
             scales[pod.owner_uid] = _scale(view, pod.owner_uid)
     return BudgetState(budget, pods, scales)
 
 
-def _scale(view: View, uid: str) -> int | None:
+def _scale(view: View, uid: str) -> tuple[str, int] | None:
     """Ask the topmost controller that is known."""
     for kind in SCALED:
         for workload in view.indexed(kind, "uid", uid):
             above = _scale(view, workload.owner_uid) if workload.owner_uid else None
-            return int(workload.replicas) if above is None else above
+            return above or (uid, int(workload.replicas))
     return None
 
 
@@ -255,6 +297,7 @@ def _scale_keys(view: View, old: ScaleRecord | None, new: ScaleRecord | None) ->
 
 DISRUPTION: Controller[BudgetState] = Controller(
     name="disruption",
+    source="controllermanager",
     account="disruption-controller",
     watches=(
         Watch(
@@ -264,7 +307,7 @@ DISRUPTION: Controller[BudgetState] = Controller(
             {"namespace": attribute_index("namespace"), "selecting": _selecting},
             updated=True,
         ),
-        Watch("pods", pod_record, _pod_keys, {"labelled": labelled}),
+        Watch("pods", budget_pod, _pod_keys, {"labelled": labelled}),
         *(Watch(kind, scale_record, _scale_keys, BY_UID) for kind in SCALED),
     ),
     gather=gather,

@@ -37,6 +37,7 @@ class PodInfo:
     preempted: bool = False
     volumes: PodVolumes = NO_VOLUMES
     devices: tuple[tuple[str, bool], ...] = ()
+    generation: int = 1
 
     @property
     def namespace(self) -> str:
@@ -88,4 +89,5 @@ def project_pod(pod: Object) -> PodInfo:
         preempted=_preempted(status),
         volumes=volumes_of(pod),
         devices=device_claims_of(pod),
+        generation=metadata.get("generation", 1),
     )

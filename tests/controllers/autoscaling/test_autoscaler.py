@@ -154,7 +154,8 @@ def test_what_cannot_be_read_is_said(part, condition, reason):
     # The API refuses a status without this member.
     (patch,) = (one for one in effects if isinstance(one, Patch))
     assert patch.body["status"]["desiredReplicas"] == 0
-    assert [one.reason for one in effects if isinstance(one, Emit)] == [reason]
+    told = [reason, "FailedComputeMetricsReplicas"] if "Metric" in reason else [reason]
+    assert [one.reason for one in effects if isinstance(one, Emit)] == told
     assert rounds.replicas == 2
 
 

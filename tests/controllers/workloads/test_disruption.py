@@ -2,6 +2,7 @@
 
 import pytest
 
+from kube_actors import Cluster
 from kube_actors.controllers.workloads import DISRUPTION
 from tests.controllers.objects import condition, deployment, owned_by, pod, replicaset
 from tests.controllers.world import World, timestamp
@@ -55,13 +56,13 @@ def test_a_percentage_counts_from_what_the_topmost_owner_wants():
     assert status(world)["disruptionsAllowed"] == 0
 
 
-def test_pods_that_are_leaving_or_over_are_neither_healthy_nor_expected():
+def test_pods_that_are_leaving_or_over_are_expected_and_not_healthy():
     world = World(*(pod(f"p{number}", node="n", ready=True) for number in range(4)))
     world.create(budget(minAvailable=1))
     world.delete("Pod", "p0")
     world.edit("Pod", "p1", {"status": {"phase": "Succeeded"}})
     world.settle(DISRUPTION)
-    assert (status(world)["expectedPods"], status(world)["currentHealthy"]) == (2, 2)
+    assert (status(world)["expectedPods"], status(world)["currentHealthy"]) == (4, 2)
 
 
 def test_an_evicted_pod_counts_as_gone_until_it_is_clear_that_it_stays():
@@ -90,4 +91,34 @@ def test_pods_that_nobody_scales_are_not_counted_and_said_to_be_so():
     world.settle(DISRUPTION)
     failed = condition(world.get("pdb", "web"), "DisruptionAllowed")
     assert failed["reason"] == "SyncFailed"
-    assert failed["message"] == 'found no controllers for pod "odd"'
+    assert failed["message"] == "jobs.batch does not implement the scale subresource"
+
+
+@pytest.mark.anyio
+async def test_custom_controllers_are_asked_for_their_scale():
+    paths = {"specReplicasPath": ".spec.n", "statusReplicasPath": ".status.n"}
+    schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
+    version = {"name": "v1", "served": True, "storage": True, "schema": schema}
+    definition = {
+        "apiVersion": "apiextensions.k8s.io/v1",
+        "kind": "CustomResourceDefinition",
+        "metadata": {"name": "herds.example.com"},
+        "spec": {
+            "group": "example.com",
+            "scope": "Namespaced",
+            "names": {"kind": "Herd", "plural": "herds"},
+            "versions": [{**version, "subresources": {"scale": paths}}],
+        },
+    }
+    async with Cluster(1, 1, runtime="simulated", listen=None) as cluster:
+        await cluster.client.create(definition)
+        await cluster.wait_for("crd/herds.example.com", "Established")
+        for number in range(12):
+            meta = {"name": f"h{number}", "namespace": "default"}
+            kind = {"apiVersion": "example.com/v1", "kind": "Herd"}
+            herd = await cluster.client.create({**kind, "metadata": meta, "spec": {"n": 2}})
+            await cluster.client.create(pod(f"p{number}", ownerReferences=[owned_by(herd)]))
+        await cluster.client.create(budget(maxUnavailable=13))
+        await cluster.wait_for("pdb/web", "DisruptionAllowed")
+        found = (await cluster.client.get("pdb", "web", "default"))["status"]
+    assert (found["expectedPods"], found["desiredHealthy"]) == (24, 11)

@@ -19,6 +19,6 @@ def admit(cache: WatchCache, namespace: str, pod: Object) -> None:
         key, value = map(str.strip, pair.split("="))
         if selector.setdefault(key, value) != value:
             text = "pod node label selector conflicts with its namespace node label selector"
-            name = pod["metadata"].get("name", "")
+            name = errors.name_of(pod)
             raise errors.forbidden(errors.Resource("", "pods", "Pod"), name, text)
     pod["spec"]["nodeSelector"] = selector

@@ -16,7 +16,7 @@ def admit(cache: WatchCache, pod: Object) -> None:
     chosen = _chosen(cache, pod)
     value = int(chosen["value"]) if chosen else 0
     policy = (chosen or {}).get("preemptionPolicy") or "PreemptLowerPriority"
-    name = pod["metadata"].get("name", "")
+    name = errors.name_of(pod)
     given = spec.get("priority")
     if given is not None and given != value:
         raise errors.forbidden(
@@ -56,7 +56,7 @@ def _chosen(cache: WatchCache, pod: Object) -> dict[str, Any] | None:
         if entry is None:
             raise errors.forbidden(
                 _PODS,
-                pod["metadata"].get("name", ""),
+                errors.name_of(pod),
                 f"no PriorityClass with name {name} was found",
             )
         return entry.decode()
@@ -74,7 +74,7 @@ def admit_class(cache: WatchCache, kind: Kind, obj: Object) -> None:
         if entry.name != obj["metadata"].get("name") and entry.decode().get("globalDefault"):
             raise errors.forbidden(
                 kind,
-                obj["metadata"].get("name", ""),
+                errors.name_of(obj),
                 f"PriorityClass {entry.name} is already marked as default. "
                 "Only one default can exist",
             )

@@ -93,4 +93,4 @@ def _equal(one: dict[str, str], other: dict[str, str]) -> bool:
 
 
 def _refused(pod: Object, text: str) -> errors.StatusError:
-    return errors.forbidden(_PODS, pod["metadata"].get("name", ""), text)
+    return errors.forbidden(_PODS, errors.name_of(pod), text)

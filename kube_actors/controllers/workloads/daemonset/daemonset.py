@@ -61,6 +61,8 @@ from kube_actors.controllers.workloads.daemonset.nodes import (
 )
 from kube_actors.controllers.workloads.pod_changes import create_pods, delete_pods, name_seed
 
+TEMPLATE_GENERATION = "deprecated.daemonset.template.generation"
+
 
 @frozen
 class DaemonState:
@@ -111,7 +113,7 @@ def _record(state: DaemonState, owner: Reference) -> tuple[Effect, ...]:
     )
     limit = spec.get("revisionHistoryLimit", 10)
     return (
-        *record_template(owner, spec["template"], state.revisions),
+        *record_template(state.daemonset, state.revisions),
         *forget_old(state.revisions, used, limit),
     )
 
@@ -126,12 +128,13 @@ def _pod(daemonset: Object, owner: Reference, node: str, seed: str, hash_: str) 
     node_affinity = dict(affinity.get("nodeAffinity") or {})
     node_affinity["requiredDuringSchedulingIgnoredDuringExecution"] = {"nodeSelectorTerms": [here]}
     affinity["nodeAffinity"] = node_affinity
+    counted = (daemonset["metadata"].get("annotations") or {}).get(TEMPLATE_GENERATION)
     return pod_from(
         template,
         owner,
         name,
         generate_name=f"{owner.name}-",
-        labels={HASH_LABEL: hash_},
+        labels={HASH_LABEL: hash_} | ({"pod-template-generation": counted} if counted else {}),
         spec={"affinity": affinity, "tolerations": tolerations(spec)},
     )
 

@@ -26,7 +26,8 @@ class Intervals:
 
     def __str__(self) -> str:
         return ",".join(
-            str(first) if first == last else f"{first}-{last}" for first, last in self.pairs
+            str(first) if first == last else f"{first}{',' if last == first + 1 else '-'}{last}"
+            for first, last in self.pairs
         )
 
     def with_indexes(self, indexes: Iterable[int]) -> "Intervals":

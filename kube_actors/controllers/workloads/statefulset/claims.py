@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from kube_actors.api import Object
-from kube_actors.controllers.loop import Create, Effect, Patch, Reference
+from kube_actors.controllers.loop import Announce, Create, Effect, Patch, Reference
 from kube_actors.controllers.objects import PodRecord, controlled_by
 from kube_actors.controllers.workloads.statefulset.plan import (
     Plan,
@@ -42,7 +42,12 @@ def missing_claims(state: StatefulState, plan: Plan, name: str) -> list[Effect]:
     for template in plan.spec.get("volumeClaimTemplates") or ():
         claim = names[template["metadata"]["name"]]
         if claim not in state.claims:
-            made.append(Create(_claim(template, claim, plan, labels), exists_ok=True))
+            text = f"create Claim {claim} Pod {name} in StatefulSet {plan.owner.name}"
+            failed = f"{text.replace(' Pod ', ' for Pod ')} failed error: {{error}}"
+            told = Announce(
+                plan.owner, "SuccessfulCreate", f"{text} success", "FailedCreate", failed
+            )
+            made.append(Create(_claim(template, claim, plan, labels), told, exists_ok=True))
     return made
 
 

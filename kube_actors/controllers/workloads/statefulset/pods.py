@@ -29,7 +29,8 @@ def creation(state: StatefulState, plan: Plan, ordinal: int) -> list[Effect]:
         wanted = plan.update
     owner, name = plan.owner, f"{plan.owner.name}-{ordinal}"
     labels = {POD_NAME: name, POD_INDEX: str(ordinal), HASH_LABEL: wanted}
-    pod = pod_from(template, owner, name, labels=labels, spec=_spec(plan, template, name))
+    spec = _spec(plan, template, name)
+    pod = pod_from(template, owner, name, generate_name=f"{owner.name}-", labels=labels, spec=spec)
     text = f"create Pod {name} in StatefulSet {owner.name} successful"
     failed = f"create Pod {name} in StatefulSet {owner.name} failed error: {{error}}"
     announce = Announce(owner, "SuccessfulCreate", text, "FailedCreate", failed)

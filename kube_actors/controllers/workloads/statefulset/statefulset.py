@@ -65,7 +65,7 @@ def reconcile(state: StatefulState, round_: Round) -> tuple[Effect, ...]:
         return claims
     used = frozenset({plan.current, plan.update, *map(revision_of, state.pods)})
     return (
-        *record_template(owner, spec["template"], state.revisions, hash_label=REVISION_HASH),
+        *record_template(statefulset, state.revisions, hash_label=REVISION_HASH),
         *status,
         *hand_over(state, plan),
         *next_steps(state, plan),

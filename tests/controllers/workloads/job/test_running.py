@@ -102,7 +102,7 @@ def test_each_index_is_given_to_one_pod():
     assert environment[0]["name"] == "JOB_COMPLETION_INDEX"
     end(world, "Succeeded")
     world.settle(JOB)
-    assert status(world)["completedIndexes"] == "0-1"
+    assert status(world)["completedIndexes"] == "0,1"
     end(world, "Succeeded")
     world.settle(JOB)
     assert status(world)["completedIndexes"] == "0-2"

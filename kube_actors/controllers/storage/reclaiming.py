@@ -1,0 +1,71 @@
+"""What becomes of a volume: its phase, and what its policy says once its claim is gone. Pure.
+
+Only what our own provisioner made is deleted here, and what another made is left to that one. Where
+there is nobody to follow the policy the volume fails and says so. Source: ``syncVolume`` in
+``pkg/controller/volume/persistentvolume``.
+"""
+
+from attrs import frozen
+
+from kube_actors.api import Object
+from kube_actors.api.storage import Claim
+from kube_actors.controllers.loop import Delete, Effect, Emit, Look, Patch, Reference, Round
+from kube_actors.controllers.storage.records import BOUND_BY_CONTROLLER, VolumeRecord
+
+_KIND = "PersistentVolume"
+_UNFOLLOWED = {
+    "Delete": ("VolumeFailedDelete", "no provisioner made this volume, so none deletes it"),
+    "Recycle": ("VolumeFailedRecycle", "No recycler plugin found for the volume!"),
+}
+
+
+@frozen
+class Offered:
+    """A volume, and the claim it is kept for if the view shows that."""
+
+    volume: VolumeRecord
+    claim: Claim | None
+
+
+def look_after(state: Offered, round_: Round) -> tuple[Effect, ...]:
+    """Decide about one volume."""
+    record, wanted = state.volume, state.volume.volume.claimed
+    if not wanted or not wanted[2]:
+        return _in_phase(record, "Available")
+    if state.claim is None:
+        # Data may go with the volume, and the view of claims may be behind: they are asked for.
+        look = Look("PersistentVolumeClaim", wanted[0], wanted[1])
+        if not round_.asked(look):
+            return (look,)
+        found = round_.answers[look]
+        there = found and found["metadata"]["uid"] == wanted[2]
+        return _in_phase(record, "Bound") if there else _reclaimed(record)
+    if state.claim.volume in ("", record.name):
+        return _in_phase(record, "Bound")
+    # Its claim has got another one, and a claim's volume never changes.
+    if record.provisioner and record.policy == "Delete":
+        return _reclaimed(record)
+    body: Object = {"metadata": record.guard, "spec": {"claimRef": {"uid": None}}}
+    if record.chosen:
+        metadata = {**record.guard, "annotations": {BOUND_BY_CONTROLLER: None}}
+        body = {"metadata": metadata, "spec": {"claimRef": None}}
+    return (Patch(_KIND, "", record.name, body, gone_ok=True),)
+
+
+def _reclaimed(record: VolumeRecord) -> tuple[Effect, ...]:
+    deleted = record.policy == "Delete" and record.provisioner
+    if deleted and record.made_here and not record.deleting:
+        return (Delete(_KIND, "", record.name, record.uid),)
+    if deleted or record.policy not in _UNFOLLOWED:
+        return _in_phase(record, "Released")
+    reason, text = _UNFOLLOWED[record.policy]
+    failed = _in_phase(record, "Failed", text)
+    about = Reference("v1", _KIND, "", record.name, record.uid)
+    return (*failed, Emit(about, reason, text, "Warning")) if failed else ()
+
+
+def _in_phase(record: VolumeRecord, phase: str, message: str | None = None) -> tuple[Effect, ...]:
+    if phase == record.phase:
+        return ()
+    body = {"metadata": {"uid": record.uid}, "status": {"phase": phase, "message": message}}
+    return (Patch(_KIND, "", record.name, body, subresource="status", gone_ok=True),)

@@ -1,0 +1,46 @@
+"""Objects and events are what Kubernetes' own controllers and scheduler made of the same steps."""
+
+import lzma
+import re
+
+import orjson
+import pytest
+
+from kube_actors import Cluster
+from kube_actors.actor import Clock
+from tests.controllers.recorded.facts import facts
+from tests.controllers.recorded.telling import FOLDER, STORIES, tell
+
+_NO_HELP = "preemption: 0/2 nodes are available: 2 Preemption is not helpful for scheduling."
+_SLIPS = {"no new claims to deallocate, ": "", ". not found": f". {_NO_HELP}"}
+"""What the recorded scheduler lets slip of its plugins into a message."""
+
+
+def recorded(story: str) -> list[set[str]]:
+    """Return what came of a story always, and what sometimes."""
+    text = lzma.decompress((FOLDER / f"stories/{story}.json.xz").read_bytes()).decode()
+    for slip, meant in _SLIPS.items():
+        text = text.replace(slip, meant)
+    return [set(lines) for lines in orjson.loads(text).values()]
+
+
+def known_differences(story: str) -> list[str]:
+    lines = (FOLDER / "differences.txt").read_text().splitlines()
+    rows = (line.partition(": ") for line in lines if line and line[0] != "#")
+    return [pattern for stories, _, pattern in rows if story in stories.split()]
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize("story", STORIES)
+async def test_a_story_ends_as_it_did_in_kubernetes(story: str) -> None:
+    async with Cluster(
+        1, 2, runtime="simulated", dns=False, listen=None, seed=1, clock=Clock(1.8e9)
+    ) as cluster:
+        await tell(cluster, story)
+        ours = await facts(cluster.client)
+    always, sometimes = recorded(story)
+    found = [f"missing {line}" for line in sorted(always - ours)]
+    found += [f"surplus {line}" for line in sorted(ours - always - sometimes)]
+    known = known_differences(story)
+    assert [line for line in found if not any(re.search(each, line) for each in known)] == []
+    assert [each for each in known if not any(re.search(each, line) for line in found)] == []
