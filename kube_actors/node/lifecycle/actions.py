@@ -78,14 +78,10 @@ Action = RunSandbox | Pull | Start | Stop | StopSandbox | Finish
 
 @readonly
 class Plan:
-    """``wake_at``: when to decide again though nothing happened (unix seconds, inf: never).
-
-    ``deadline_exceeded``: the pod has to end because it was active for too long.
-    """
+    """``wake_at``: when to decide again though nothing happened (unix seconds, inf: never)."""
 
     actions: tuple[Action, ...] = ()
     wake_at: float = float("inf")
-    deadline_exceeded: bool = False
 
 
 def deadline_at(pod: Object, observed: Observed) -> float:
@@ -115,9 +111,9 @@ def decide(pod: Object, observed: Observed, patience: Patience, now: float) -> P
     deadline = deadline_at(pod, observed)
     overdue = now >= deadline and phase not in TERMINAL
     if deleted or phase in TERMINAL or overdue or observed.rejection or observed.eviction:
-        return _end(pod, containers, observed, now, deleted=deleted, overdue=overdue)
+        return _end(pod, containers, observed, now, deleted=deleted)
     if is_over(containers):
-        return _end(pod, containers, observed, now, deleted=False, overdue=False)
+        return _end(pod, containers, observed, now, deleted=False)
     problem = observed.sandbox_problem
     if _needs_sandbox(pod, containers, observed):
         if problem is not None and problem.retry_at > now:
@@ -207,7 +203,6 @@ def _end(
     now: float,
     *,
     deleted: bool,
-    overdue: bool,
 ) -> Plan:
     """Stop the other containers, then each sidecar from the last, within one grace period."""
     grace_s = grace_period_s(pod, observed)
@@ -217,13 +212,13 @@ def _end(
     for group in (containers.of(Role.APP, Role.INIT, Role.EPHEMERAL), *sidecars):
         alive = [found for found in group if found.alive]
         if alive:
-            return Plan(tuple(_stops(alive, grace_s, observed, now)), deadline_exceeded=overdue)
+            return Plan(tuple(_stops(alive, grace_s, observed, now)))
     if deleted:
-        return Plan((Finish(),), deadline_exceeded=overdue)
+        return Plan((Finish(),))
     sandbox = observed.sandbox
     if sandbox is not None and sandbox.state is not SandboxState.STOPPED:
-        return Plan((StopSandbox(),), deadline_exceeded=overdue)
-    return Plan((), deadline_exceeded=overdue)
+        return Plan((StopSandbox(),))
+    return Plan(())
 
 
 def _stops(

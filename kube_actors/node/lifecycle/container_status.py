@@ -41,7 +41,18 @@ def container_status(
         entry["resources"] = resources
         if "requests" in resources:
             entry["allocatedResources"] = resources["requests"]
+    if observed.mounts and (mounts := container.get("volumeMounts")):
+        entry["volumeMounts"] = [_mounted(each, observed) for each in mounts]
     return entry
+
+
+def _mounted(mount: Entry, observed: Observed) -> Entry:
+    said = {"name": mount["name"], "mountPath": mount["mountPath"]}
+    if not mount.get("readOnly"):
+        return said
+    possible = observed.sandbox is not None and "recursiveReadOnly" in observed.sandbox.enforces
+    recursive = possible and mount.get("recursiveReadOnly") in ("Enabled", "IfPossible")
+    return {**said, "readOnly": True, "recursiveReadOnly": "Enabled" if recursive else "Disabled"}
 
 
 def is_ready(found: Assessment, observed: Observed) -> bool:

@@ -55,6 +55,7 @@ class Observed:
     ``backoffs`` by ``restart/<name>`` and ``image/<name>``. ``sandbox_problem``: its address or
     volumes are missing. ``gone``: no longer in the API. ``unresized``: why it has other resources
     than its spec says. ``ending_since``: when the first container was stopped for good.
+    ``mounts``: volumes are really mounted on this node.
     """
 
     accepted_at: float
@@ -76,6 +77,7 @@ class Observed:
     eviction: Eviction | None = None
     unresized: Rejection | None = None
     ending_since: float | None = None
+    mounts: bool = False
 
     def newest(self, name: str) -> ContainerStatus | None:
         """Return the container's last run, or None when it never had one."""

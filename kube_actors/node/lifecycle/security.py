@@ -14,6 +14,7 @@ _SAID_PLAINLY = (
     *("ephemeral-storage", "volumeDevices"),
 )
 _SAID_BY_VALUE = (
+    ("recursiveReadOnly", "Enabled", "recursiveReadOnly"),
     ("allowPrivilegeEscalation", False, "allowPrivilegeEscalation"),
     ("hostUsers", False, "hostUsers"),
     ("medium", "Memory", "emptyDir.medium"),

@@ -113,7 +113,7 @@ def _conditions(
     unready = [f.name for f in containers.of(Role.SIDECAR, Role.APP) if not is_ready(f, observed)]
     ready = _readiness(phase, unready)
     wanted: dict[str, Verdict] = {
-        "PodReadyToStartContainers": (has_place, "", ""),
+        "PodReadyToStartContainers": (has_place and phase not in TERMINAL, "", ""),
         "Initialized": _initialized(phase, containers, waiting_init),
         "Ready": _gates(pod, old, ready),
         "ContainersReady": ready,

@@ -15,6 +15,8 @@ from kube_actors.node.lifecycle import Eviction, Problem, Rejection, Share
 from kube_actors.node.probes import ProbeSpec, ProbeTrack, ProbeView, view
 from kube_actors.node.runtimes import ProbeKind
 
+_OTHER_LISTS = ("initContainers", "ephemeralContainers")
+
 
 @frozen
 class Reported:
@@ -116,5 +118,12 @@ class PodEntry:
             "uid": self.uid,
         }
         if container:
-            reference["fieldPath"] = f"spec.containers{{{container}}}"
+            spec = self.object()["spec"]
+            lists = (
+                key
+                for key in _OTHER_LISTS
+                for each in spec.get(key, ())
+                if each["name"] == container
+            )
+            reference["fieldPath"] = f"spec.{next(lists, 'containers')}{{{container}}}"
         return reference

@@ -12,6 +12,9 @@ from kube_actors.api import Object, container_statuses
 from kube_actors.client import EventRecorder
 from kube_actors.node.pods.entry import PodEntry
 
+_UNPULLED = {"ErrImageNeverPull": "ErrImageNeverPull", "InvalidImageName": "InspectFailed"}
+"""Why an image is not even asked for: the reason of the status, and that of the event."""
+
 
 class Events:
     """The recorder's task begins with the first event: a silent node costs none."""
@@ -26,10 +29,13 @@ class Events:
         self, entry: PodEntry, kind: str, reason: str, message: str, container: str = ""
     ) -> None:
         """Record an event about a pod, or about one of its containers; ``kind`` as in ``tell``."""
-        self.tell(entry.reference(container), kind, reason, message)
+        if kind == "Warning" or self._normal:
+            self.tell(entry.reference(container), kind, reason, message)
 
     def announce(self, entry: PodEntry, pod: Object, status: Object) -> None:
         """Record for which containers a pod's next ``status`` has a new reason to wait."""
+        if status.get("reason") == "DeadlineExceeded" != (pod.get("status") or {}).get("reason"):
+            self.record(entry, "Normal", "DeadlineExceeded", status["message"])
         old = container_statuses(pod)
         for name, reported in container_statuses({"status": status}).items():
             waiting, image = _waiting(reported), reported["image"]
@@ -50,12 +56,9 @@ class Events:
             elif reason == "ErrImagePull":
                 text = f'Failed to pull image "{image}": {waiting.get("message", "")}'
                 self.record(entry, "Warning", "Failed", text, name)
-            if reason in (
-                "ImagePullBackOff",
-                "ErrImagePull",
-                "ErrImageNeverPull",
-                "InvalidImageName",
-            ):
+            elif reason in _UNPULLED:
+                self.record(entry, "Warning", _UNPULLED[reason], waiting.get("message", ""), name)
+            if reason in ("ImagePullBackOff", "ErrImagePull", *_UNPULLED):
                 self.record(entry, "Warning", "Failed", f"Error: {reason}", name)
 
     def tell(self, about: Mapping[str, str], kind: str, reason: str, message: str) -> None:

@@ -15,7 +15,7 @@ from kube_actors.api import Object, parse_quantity
 from kube_actors.boundary import remove_tree
 from kube_actors.node.config import KubeletConfig
 from kube_actors.node.confinement import inside_of, parts_below, read_start, segment
-from kube_actors.node.env import Sources, expand
+from kube_actors.node.env import MissingReference, Sources, expand
 from kube_actors.node.pods.claims import Unclaimed, claim_of, claimed_place
 from kube_actors.node.pods.entry import PodEntry
 from kube_actors.node.pods.managed_files import managed_mounts
@@ -50,6 +50,10 @@ class VolumeProblem(Exception):
     """A volume cannot be made; the text says which and why."""
 
 
+def _not_set_up(volume: str, why: object) -> VolumeProblem:
+    return VolumeProblem(f'MountVolume.SetUp failed for volume "{volume}" : {why}')
+
+
 class VolumeMounter:
     """One per kubelet; does nothing for a runtime without files."""
 
@@ -80,8 +84,7 @@ class VolumeMounter:
                 continue
             if not is_supported(volume):
                 kind = next((key for key in volume if key != "name"), "unknown")
-                text = f'volume "{volume["name"]}": {kind} volumes are not supported on this node'
-                raise VolumeProblem(text)
+                raise _not_set_up(volume["name"], f"{kind} volumes are not supported on this node")
             if has_files(volume):
                 wanted[place] = await self._contents(entry, pod, volume)
             elif "hostPath" in volume:
@@ -105,7 +108,7 @@ class VolumeMounter:
             try:
                 known[name] = await claimed_place(entry, claim, self._referenced, self._root)
             except Unclaimed as error:
-                raise VolumeProblem(f'volume "{name}": {error}') from error
+                raise _not_set_up(name, error) from error
             self._claimed[entry.uid] = known
 
     async def _contents(
@@ -118,9 +121,9 @@ class VolumeMounter:
         asked = tokens(volume)
         try:
             issued = await referenced.tokens.issue(pod, asked) if asked else {}
-        except TokenUnavailable as error:
-            raise VolumeProblem(f'volume "{volume["name"]}": {error}') from error
-        return contents(pod, volume, known, issued)
+            return contents(pod, volume, known, issued)
+        except (TokenUnavailable, MissingReference) as error:
+            raise _not_set_up(volume["name"], error) from error
 
     def watch(self, entry: PodEntry, pod: Object) -> None:
         """From now on a change of what the pod mounts refreshes its files."""
@@ -230,7 +233,7 @@ def _check_host_path(volume: dict[str, Any]) -> None:
     fits, expected = _HOST_PATH_TYPES.get(kind, (Path.exists, ""))
     if expected and not fits(path):
         text = f"hostPath type check failed: {path} is not a {expected}"
-        raise VolumeProblem(f'volume "{name}": {text}')
+        raise _not_set_up(name, text)
 
 
 def _sub_path(volume: Path, part: str) -> Path:

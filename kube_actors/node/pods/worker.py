@@ -180,6 +180,7 @@ class PodWorker:
             eviction=entry.eviction,
             unresized=entry.unresized,
             ending_since=entry.ending_since,
+            mounts=self._runtime.uses_files,
         )
 
     def _report(self, entry: PodEntry, pod: Object, observed: Observed, now: float) -> None:

@@ -11,6 +11,7 @@ _ISOLATED = (
     "emptyDir.medium",
     "kernel sysctls",
     "readOnlyRootFilesystem",
+    "recursiveReadOnly",
 )
 _WITH_USERS = ("Bidirectional mountPropagation", "fsGroup", "privileged", "supplementalGroups")
 
