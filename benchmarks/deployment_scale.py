@@ -71,11 +71,11 @@ async def measure(replicas: int, nodes: int) -> list[Row]:
         full_kb = resident_kb()
     return [
         Row(f"boot with {nodes} simulated nodes", boot_s, "s"),
-        Row(f"{replicas} replicas to all Ready", ready_s, "s", "≤ 15"),
+        Row(f"{replicas} replicas to all Ready", ready_s, "s", "≤ 3"),
         Row("CPU time for it", cpu_s, "s"),
         Row("pods per second", replicas / ready_s, "1/s"),
-        Row("memory per idle simulated node", (idle_kb - one_node_kb) / (nodes - 1), "kB", "≤ 100"),
-        Row("memory per pod", (full_kb - idle_kb) / replicas, "kB", "≤ 20"),
+        Row("memory per idle simulated node", (idle_kb - one_node_kb) / (nodes - 1), "kB", "≤ 50"),
+        Row("memory per pod", (full_kb - idle_kb) / replicas, "kB", "≤ 10"),
     ]
 
 
