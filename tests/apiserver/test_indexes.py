@@ -2,14 +2,18 @@
 
 import random
 
+import anyio
 import orjson
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from kube_actors.actor import Blob
 from kube_actors.api import BUILTIN
 from kube_actors.api.selectors import parse_field_selector, parse_label_selector
-from kube_actors.apiserver.cache import Entry, ResourceCache, Selection
+from kube_actors.apiserver.cache import Entry, ResourceCache, Selection, WatchCache
 from kube_actors.apiserver.objects import object_key
+from kube_actors.store.messages import KeyValue
 
 PODS = BUILTIN.find("pods")
 LABELS = ("", "a=1", "a in (1,2,1)", "a!=1", "a=", "a=1,b=2", *(f"{key}=1" for key in "bcdefghij"))
@@ -47,3 +51,17 @@ def test_who_asks_again_for_one_of_many_is_given_fewer_to_look_into_and_then_one
         cache.put(entry("x", name, name, {"a": name}), {})
     for asked in (selection("x", "a=0", ""), selection("", "", "spec.nodeName=0")):
         assert [len(cache.within(asked)) for _ in range(3)] == [344, 88, 1]
+
+
+@pytest.mark.parametrize(("size", "shared"), [(100, True), (100_000, False)])
+def test_masters_hold_one_entry_unless_its_value_is_too_large_to_be_remembered(
+    size: int, shared: bool
+) -> None:
+    found = []
+    for _ in range(2):
+        cache = WatchCache(lambda *_: PODS, ring_max=10, buffer_max=10)
+        kv = KeyValue(object_key("", "pods", "x", "p"), Blob(b" " * size), 2, 2, 1)
+        anyio.run(cache.refill, 2, [kv])
+        found.append(cache.resource("", "pods").get("x", "p"))
+    assert found[0] is not None
+    assert (found[0] is found[1]) == shared

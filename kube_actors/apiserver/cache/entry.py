@@ -1,7 +1,7 @@
 """One stored object in the cache: the store's own bytes, and what selectors need, lazily."""
 
 import sys
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from functools import lru_cache
 from typing import Any
 
@@ -10,8 +10,10 @@ import orjson
 from kube_actors.api import errors, shared_labels
 from kube_actors.api.selectors import fields_of
 from kube_actors.apiserver.objects import splice
+from kube_actors.store.messages import KeyValue
 
-_REMEMBERED_BYTES_MAX = 8192
+SHARED_BYTES_MAX = 8192
+"""Beside a larger value its entry weighs nothing, and it would be kept after its caches."""
 
 
 class Entry:
@@ -99,17 +101,19 @@ class Entry:
         return obj
 
     def _project(self) -> None:
-        small = len(self.value) <= _REMEMBERED_BYTES_MAX
-        project = _projection if small else _projection.__wrapped__
-        self._labels, self._node, self._phase = project(self.value)
+        obj = self.decode()
+        self._labels = shared_labels(obj["metadata"].get("labels"))
+        self._node = _text(obj.get("spec"), "nodeName")
+        self._phase = _text(obj.get("status"), "phase")
 
 
-@lru_cache(maxsize=256)
-def _projection(value: bytes) -> tuple[Mapping[str, str], str, str]:
-    """Return labels, node and phase; the masters of one process ask one after the other."""
-    obj = orjson.loads(value)
-    labels = shared_labels(obj["metadata"].get("labels"))
-    return labels, _text(obj.get("spec"), "nodeName"), _text(obj.get("status"), "phase")
+_recent: Callable[..., Entry] = lru_cache(maxsize=1024)(Entry)
+
+
+def shared_entry(kind: errors.Named, namespace: str, name: str, kv: KeyValue) -> Entry:
+    """Return an entry, the same to all masters of a process that hear of it at about one time."""
+    make = _recent if len(kv.value) <= SHARED_BYTES_MAX else Entry
+    return make(kind, kv.key, namespace, name, kv.value, kv.mod_revision)
 
 
 def _text(part: Any, name: str) -> str:

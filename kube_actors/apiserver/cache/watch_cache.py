@@ -8,7 +8,7 @@ from sortedcontainers import SortedDict
 
 from kube_actors.api import errors
 from kube_actors.apiserver.cache.change import Bookmark
-from kube_actors.apiserver.cache.entry import Entry
+from kube_actors.apiserver.cache.entry import Entry, shared_entry
 from kube_actors.apiserver.cache.resource import ResourceCache
 from kube_actors.apiserver.cache.watcher import Watcher
 from kube_actors.apiserver.objects import split_key
@@ -108,8 +108,7 @@ class WatchCache:
         if parts is None:
             return None
         group, plural, namespace, name = parts
-        kind = self.resource(group, plural).kind
-        return Entry(kind, kv.key, namespace, name, kv.value, kv.mod_revision)
+        return shared_entry(self.resource(group, plural).kind, namespace, name, kv)
 
     def _reached(self, revision: int) -> None:
         self.revision = max(self.revision, revision)

@@ -165,10 +165,9 @@ class Keyspace:
         self.size_bytes += size
         self.live_bytes += size
         if history is None:
-            key = shared(key)
-            kv = KeyValue(key, value, revision, revision, 1, lease)
-            self._history[key] = [kv]
-            self._names.live.add(key)
+            kv = shared(key, value, revision, revision, 1, lease)
+            self._history[kv.key] = [kv]
+            self._names.live.add(kv.key)
         else:
             last = history[-1]
             key = last.key
@@ -176,9 +175,9 @@ class Keyspace:
             if last.version:
                 previous = last
                 self.live_bytes -= len(key) + len(last.value)
-                kv = KeyValue(key, value, last.create_revision, revision, last.version + 1, lease)
+                kv = shared(key, value, last.create_revision, revision, last.version + 1, lease)
             else:
-                kv = KeyValue(key, value, revision, revision, 1, lease)
+                kv = shared(key, value, revision, revision, 1, lease)
                 self._names.revive(key)
             history.append(kv)
         self._pending.append(kv)

@@ -10,18 +10,25 @@ from functools import lru_cache
 from operator import attrgetter
 from zlib import crc32
 
+from kube_actors.actor import Blob
 from kube_actors.store.messages import KeyValue
 
 HASHED_BYTES = 2048
 """Bytes of a value that are hashed in about the time that its other fields take."""
 
+SHARED_BYTES_MAX = 8192
+"""Beside a larger value its version weighs nothing, and it would be kept beyond its compaction."""
+
 _MOD_REVISION = attrgetter("mod_revision")
+_recent = lru_cache(maxsize=1024)(KeyValue)
 
 
-@lru_cache(maxsize=1024)
-def shared(key: bytes) -> bytes:
-    """Return an equal key that lives: members of one process apply an entry at about one time."""
-    return key
+def shared(
+    key: bytes, value: Blob, created: int, revision: int, count: int, lease: int
+) -> KeyValue:
+    """Return a version, the same to all members of a process that apply it at about one time."""
+    make = _recent if len(value) <= SHARED_BYTES_MAX else KeyValue
+    return make(key, value, created, revision, count, lease)
 
 
 def upto(versions: Sequence[KeyValue], revision: int) -> int:
