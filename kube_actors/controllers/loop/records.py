@@ -9,6 +9,7 @@ view has already seen.
 import sys
 from collections.abc import Callable, Iterable, Mapping
 from datetime import datetime
+from functools import lru_cache
 from typing import Any
 
 import orjson
@@ -59,6 +60,10 @@ class OwnerReference:
     block_owner_deletion: bool
 
 
+# Each of a dozen views of pods would keep a number of its own.
+_revision = lru_cache(maxsize=256)(int)
+
+
 def identity(obj: Object) -> tuple[str, str, str, int]:
     """Give the four fields every ``Record`` starts with."""
     meta = obj["metadata"]
@@ -66,7 +71,7 @@ def identity(obj: Object) -> tuple[str, str, str, int]:
         sys.intern(meta.get("namespace", "")),
         sys.intern(meta["name"]),
         sys.intern(meta.get("uid", "")),
-        int(meta.get("resourceVersion") or 0),
+        _revision(meta.get("resourceVersion") or 0),
     )
 
 
@@ -80,10 +85,13 @@ def labels_of(obj: Object) -> Mapping[str, str]:
     return shared_labels(obj["metadata"].get("labels"))
 
 
+_owner = lru_cache(maxsize=256)(OwnerReference)
+
+
 def owners_of(obj: Object) -> tuple[OwnerReference, ...]:
     """Give the owner references in their order."""
     return tuple(
-        OwnerReference(
+        _owner(
             sys.intern(owner.get("apiVersion", "")),
             sys.intern(owner.get("kind", "")),
             sys.intern(owner.get("name", "")),
@@ -103,6 +111,7 @@ def controller_uid(obj: Object) -> str:
     return ""
 
 
+@lru_cache(maxsize=64)
 def seconds(timestamp: str | None) -> float | None:
     """Read an RFC 3339 time as unix seconds; None for none, and for what is no time."""
     if not timestamp:
