@@ -10,7 +10,6 @@ import anyio
 import orjson
 
 from kube_actors.actor import Blob
-from kube_actors.actor.loop import Parking, running_library
 from kube_actors.api import StatusError
 from kube_actors.apiserver.cache.change import (
     ADDED,
@@ -23,7 +22,6 @@ from kube_actors.apiserver.cache.change import (
     Form,
 )
 from kube_actors.apiserver.cache.entry import Entry
-from kube_actors.apiserver.cache.rota import Rota
 from kube_actors.apiserver.cache.selection import Selection
 from kube_actors.client import WatchEvent
 
@@ -32,10 +30,14 @@ _BATCH_BYTES_MAX = 256 * 1024
 """Of the initial events, which nobody shares: a slow reader keeps one batch of them."""
 
 
-class Watcher:
-    """Read it with ``next_batch``; an empty batch means that the watch has ended.
+def _nobody() -> None: ...
 
-    A door for which each batch is dear gives its watchers a ``rota``.
+
+class Watcher:
+    """Read it with ``next_batch`` until that is empty: then it has ended, if it is ``closed``.
+
+    Nobody waits here. Its door sets ``wake``, which is called when there is more or the end, in the
+    midst of a change: it must be quick, wait for nothing and change nothing in the cache.
     """
 
     def __init__(
@@ -52,7 +54,7 @@ class Watcher:
         self.form = form
         self.bookmarks = bookmarks
         self.closed = False
-        self.rota: Rota | None = None
+        self.wake: Callable[[], None] = _nobody
         self._all = selection.everything
         self._present: list[Entry] = []
         self._initial: Sequence[tuple[str, Change | Bookmark]] = ()
@@ -60,7 +62,6 @@ class Watcher:
         self._buffer_max = buffer_max
         self._held = 0
         self._bytes_max = bytes_max
-        self._sleeper: Parking | None = None
         self._leave = leave
 
     def begin(self, present: list[Entry], initial: Sequence[tuple[str, Change | Bookmark]]) -> None:
@@ -104,22 +105,16 @@ class Watcher:
         self._buffer.append(item)
         return True
 
-    def wake(self) -> None:
-        """Wake the reader, if it waits."""
-        if self._sleeper is not None and self.rota is not None:
-            self.rota.wake(self._sleeper)
-        elif self._sleeper is not None:
-            self._sleeper.wake_all()
-
     def end(self) -> None:
         """Let the reader have what is buffered, then end the watch."""
         if not self.closed:
             self.closed = True
             self._leave(self)
-            self.wake()
+            wake, self.wake = self.wake, _nobody
+            wake()
 
     async def next_batch(self) -> list[WatchEvent]:
-        """Return the next events in order, [] when the watch has ended."""
+        """Return the next events in order, [] when there are none now."""
         while self._present:
             # Whoever sends them waits for nobody while its reader is quick.
             await anyio.lowlevel.checkpoint()
@@ -130,12 +125,8 @@ class Watcher:
             some, self._initial = self._initial[:_BATCH_MAX], self._initial[_BATCH_MAX:]
             return await self._events(some)
         buffer = self._buffer
-        while not buffer:
-            if self.closed:
-                return []
-            if self._sleeper is None:
-                self._sleeper = running_library().parking()
-            await (self.rota.sleep(self._sleeper) if self.rota else self._sleeper.wait())
+        if not buffer:
+            return []
         taken = buffer[:_BATCH_MAX]
         del buffer[:_BATCH_MAX]
         self._held = sum([item.size for _, item in buffer]) if buffer else 0
@@ -174,7 +165,8 @@ class Refusal:
     """A watch that cannot be: one ERROR event says why, then it has ended."""
 
     def __init__(self, error: StatusError) -> None:
-        self.rota: Rota | None = None
+        self.closed = True
+        self.wake: Callable[[], None] = _nobody
         self._events = [_error(error)]
 
     async def next_batch(self) -> list[WatchEvent]:

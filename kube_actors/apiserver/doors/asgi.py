@@ -13,6 +13,7 @@ from typing import Any
 
 import anyio
 
+from kube_actors.actor.loop import running_library
 from kube_actors.api import errors
 from kube_actors.apiserver.cache import Rota
 from kube_actors.apiserver.doors.compression import compressed, takes_gzip
@@ -105,8 +106,9 @@ def create_app(
             if isinstance(answer, TalkAnswer):
                 await hold(answer, scope, receive, send)
             elif isinstance(answer, WatchAnswer):
-                answer.watcher.rota = rota
-                await _send_watch(answer, request, visit, receive, send, rules, server, pieces)
+                await _send_watch(
+                    answer, request, visit, receive, send, rules, server, pieces, rota
+                )
             elif isinstance(answer, ProxyAnswer):
                 await relay(answer, receive, send)
             else:
@@ -263,8 +265,10 @@ async def _send_watch(
     rules: RuleBook,
     server: Server,
     pieces: LastPieces,
+    rota: Rota,
 ) -> None:
-    watcher, whole = answer.watcher, True
+    watcher, whole, sleeper = answer.watcher, True, running_library().parking()
+    watcher.wake = partial(rota.wake, sleeper)
     try:
         # The head leaves at once: a client waits for it before it believes that it watches.
         await _start(send, answer, visit)
@@ -273,7 +277,10 @@ async def _send_watch(
             # One scope for both ends of a watch: there are thousands of them.
             tasks.cancel_scope.deadline = anyio.current_time() + answer.timeout_s
             tasks.start_soon(_cancel_when_gone, receive, tasks.cancel_scope)
-            while events := await watcher.next_batch():
+            while (events := await watcher.next_batch()) or not watcher.closed:
+                if not events:
+                    await rota.sleep(sleeper)
+                    continue
                 whole = ended = False
                 if rules.standing or rules.listeners:
                     subject = watched(request, visit.who)

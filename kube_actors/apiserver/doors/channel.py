@@ -1,6 +1,5 @@
 """The channel door: ``ApiRequest`` in, ``ApiResponse`` or batches of watch events out."""
 
-import math
 from functools import lru_cache
 
 import anyio
@@ -8,6 +7,7 @@ import anyio
 from kube_actors.actor import Actor, Blob, Delivery, StreamWriter, Workers
 from kube_actors.api import errors
 from kube_actors.apiserver.doors.talks import ChannelTalks
+from kube_actors.apiserver.doors.watches import ChannelWatches
 from kube_actors.apiserver.pipeline import handle
 from kube_actors.apiserver.request import (
     ANONYMOUS,
@@ -30,7 +30,6 @@ from kube_actors.client import (
     ApiResponse,
     LogChunk,
     SessionInput,
-    WatchBatch,
 )
 
 NODE_USER_PREFIX = "system:node:"
@@ -57,7 +56,7 @@ class Door:
     """Answers deliveries of one apiserver, each in a task of its own.
 
     A stream whose reader has left is found by ``run_sweep``: that costs less than one more task
-    for every watch.
+    for each.
     """
 
     def __init__(self, actor: Actor, server: Server) -> None:
@@ -68,6 +67,8 @@ class Door:
         self._streams: dict[int, tuple[Delivery, anyio.CancelScope]] = {}
         self._opened = 0
         self._talks = ChannelTalks()
+        self._watches = ChannelWatches(actor)
+        actor.spawn(self._watches.run, name="watches")
 
     def dispatch(self, delivery: Delivery) -> None:
         """Answer ``delivery`` in a task of the actor, or refuse it at once when too many are."""
@@ -88,6 +89,7 @@ class Door:
         """End, now and then, what is streamed to nobody."""
         while True:
             await anyio.sleep(_SWEEP_S)
+            self._watches.sweep()
             for delivery, scope in list(self._streams.values()):
                 if delivery.cancelled:
                     scope.cancel()
@@ -124,17 +126,15 @@ class Door:
         if isinstance(answer, Answer):
             delivery.fail(ApiRefused(answer.status, Blob(answer.body)))
             return
+        if isinstance(answer, WatchAnswer):
+            self._watches.open(answer, delivery)
+            return
         self._opened += 1
         ticket, writer = self._opened, delivery.open()
-        deadline_s = math.inf
-        if isinstance(answer, WatchAnswer):
-            deadline_s = anyio.current_time() + answer.timeout_s
         try:
-            with anyio.CancelScope(deadline=deadline_s) as scope:
+            with anyio.CancelScope() as scope:
                 self._streams[ticket] = (delivery, scope)
-                if isinstance(answer, WatchAnswer):
-                    await _pump(answer, writer)
-                elif isinstance(answer, TalkAnswer):
+                if isinstance(answer, TalkAnswer):
                     await self._talks.hold(answer, delivery, ticket)
                 else:
                     await _copy(answer, writer)
@@ -146,13 +146,6 @@ class Door:
             pass
         finally:
             del self._streams[ticket]
-            if isinstance(answer, WatchAnswer):
-                answer.end()
-
-
-async def _pump(answer: WatchAnswer, writer: StreamWriter) -> None:
-    while events := await answer.watcher.next_batch():
-        await writer.send(WatchBatch(tuple(events)))
 
 
 async def _copy(answer: StreamAnswer, writer: StreamWriter) -> None:

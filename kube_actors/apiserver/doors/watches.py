@@ -1,0 +1,108 @@
+"""The watches of the channel door: one has a task only while something is being sent to it.
+
+Every node has one and nearly all are silent. Those with news stand in a line, which one task works
+off. Whenever that turns to a watch, which may have to wait for its reader, it calls another for the
+rest of the line: so none waits for another longer than a turn of the loop.
+"""
+
+from collections import deque
+from functools import partial
+
+import anyio
+from attrs import define, field
+
+from kube_actors.actor import Actor, Blob, Delivery, Workers
+from kube_actors.actor.loop import Timer, Timers, running_library
+from kube_actors.api import StatusError
+from kube_actors.apiserver.request import WatchAnswer, answer_error
+from kube_actors.client import ApiRefused, WatchBatch
+
+
+@define(eq=False)
+class _Watch:
+    """``asleep``: it is neither in the line nor being sent to."""
+
+    answer: WatchAnswer
+    delivery: Delivery
+    timeout: Timer = field(init=False)
+    asleep: bool = True
+
+
+class ChannelWatches:
+    """Spawn ``run``; watches end with their time, with their reader (``sweep``) and with that."""
+
+    def __init__(self, actor: Actor) -> None:
+        # Not the system's: these die with the actor, and what they raise is its crash.
+        self._timers = Timers(running_library())
+        self._senders = Workers(actor, self._work_off)
+        self._open: dict[_Watch, None] = {}
+        self._line: deque[_Watch] = deque()
+        self._called = False
+
+    async def run(self) -> None:
+        """End watches when their time is up, and all of them when cancelled."""
+        try:
+            await self._timers.run()
+        finally:
+            for watch in list(self._open):
+                self._end(watch)
+
+    def open(self, answer: WatchAnswer, delivery: Delivery) -> None:
+        """Answer a stream with the events of a watch, from now on."""
+        watch = _Watch(answer, delivery)
+        self._open[watch] = None
+        delivery.open()
+        watch.timeout = self._timers.after(answer.timeout_s, partial(self._close, watch))
+        answer.watcher.wake = partial(self._wake, watch)
+        self._wake(watch)
+
+    def sweep(self) -> None:
+        """End those whose readers have left."""
+        for watch in [each for each in self._open if each.delivery.cancelled]:
+            self._end(watch)
+
+    def _wake(self, watch: _Watch) -> None:
+        if watch.asleep:
+            watch.asleep = False
+            self._line.append(watch)
+            self._call()
+
+    def _call(self) -> None:
+        if self._line and not self._called:
+            self._called = True
+            self._senders.give(self._line)
+
+    async def _work_off(self, line: deque[_Watch]) -> None:
+        self._called = False
+        while line:
+            watch = line.popleft()
+            self._call()
+            await self._send(watch)
+
+    async def _send(self, watch: _Watch) -> None:
+        watcher, writer = watch.answer.watcher, watch.delivery.open()
+        try:
+            while events := await watcher.next_batch():
+                await writer.send(WatchBatch(tuple(events)))
+        except StatusError as error:
+            refusal = answer_error(error)
+            self._close(watch, ApiRefused(refusal.status, Blob(refusal.body)))
+        except anyio.BrokenResourceError:
+            self._end(watch)
+        else:
+            if watcher.closed:
+                self._close(watch)
+            else:
+                watch.asleep = True
+
+    def _close(self, watch: _Watch, refusal: ApiRefused | None = None) -> None:
+        """Tell the reader too; a sender that waits for its credit is woken by that."""
+        watch.delivery.open().close(refusal)
+        self._end(watch)
+
+    def _end(self, watch: _Watch) -> None:
+        if watch in self._open:
+            del self._open[watch]
+            watch.asleep = False
+            watch.timeout.cancel()
+            watch.answer.end()
