@@ -1,8 +1,8 @@
 """The actor ``kubelet/<node>``: makes the pods bound to its node happen, and reports on them.
 
 It owns the node's pods in memory and nothing else: the runtime outlives it, so an actor that
-crashes and starts again finds its containers running and goes on. One loop waits for everything
-(the view of its pods, the runtime, timers); a pod costs a task only while something is being done
+crashes and starts again finds its containers running and goes on. One task waits for its mailbox
+and one for the view of its pods; a pod or a timer costs a task only while something is being done
 for it. Its mailbox answers ``ReadLog``, ``ReadUsage``, ``ReadMetrics`` and ``ShutDown``.
 """
 
@@ -43,7 +43,7 @@ async def run_kubelet(actor: Actor, config: KubeletConfig) -> None:
 
 
 class Kubelet:
-    """The node's pods in memory, and the loop that has each decided on in its turn."""
+    """The node's pods in memory, and what has each decided on in its turn."""
 
     def __init__(self, actor: Actor, config: KubeletConfig, tasks: TaskGroup) -> None:
         self._actor = actor
@@ -62,7 +62,7 @@ class Kubelet:
         recorder = EventRecorder(self._client, "kubelet", actor.clock, host=config.node_name)
         self._events = Events(recorder, tasks, normal=config.record_normal_events)
         self._pods: dict[str, PodEntry] = {}
-        self._queue = PodQueue(self._pods, config.runtime, actor.clock)
+        self._queue = PodQueue(self._pods, config.runtime, actor, tasks)
         self._addresses = Addresses(actor, config.proxy, config.pod_cidr)
         self._metrics.before["node"] = partial(
             tell_node, self._metrics, config.node_name, config.runtime, self._pods
@@ -88,10 +88,14 @@ class Kubelet:
         self._evictor = Evictor(context, self._usage)
 
     async def run(self) -> None:
-        """Register, see which pods are ours, then make them happen."""
+        """Make the node's pods happen, and answer what is asked meanwhile."""
         self._runtime.attach(self._queue.look, self._clock.now)
         self._tasks.start_soon(self._runtime.run)
-        self._tasks.start_soon(self._answer)
+        self._tasks.start_soon(self._begin)
+        await self._answer()
+
+    async def _begin(self) -> None:
+        """Register, and see which pods are ours."""
         await self._reporter.register()
         name = self._config.node_name
         about = {"kind": "Node", "apiVersion": "v1", "name": name, "uid": name}
@@ -104,8 +108,7 @@ class Kubelet:
         self._tasks.start_soon(view.run)
         await view.wait_synced()
         await self._clear_orphans()
-        while True:
-            await self._turn()
+        self._queue.open(self._worker.step)
 
     def close(self) -> None:
         """Hear no more of a runtime that goes on without this kubelet."""
@@ -129,21 +132,8 @@ class Kubelet:
         await self._evictor.shut_down()
         delivery.reply(ShutDown())
 
-    async def _turn(self) -> None:
-        """Do all that is due, then wait for news or for the next timer."""
-        now = self._clock.now()
-        self._runtime.advance(now)
-        self._queue.timers.fire(now)
-        while (entry := self._queue.next()) is not None:
-            if entry.busy:
-                entry.again = True
-            else:
-                entry.busy = True
-                self._tasks.start_soon(self._worker.step, entry)
-        await self._queue.wait()
-
     def _plan_report(self) -> None:
-        self._queue.timers.at(self._reporter.due_at, self._start_report)
+        self._queue.at(self._reporter.due_at, self._start_report)
 
     def _start_report(self) -> None:
         self._tasks.start_soon(self._report)
@@ -152,7 +142,6 @@ class Kubelet:
         self._evictor.relieve()
         await self._reporter.report()
         self._plan_report()
-        self._queue.nudge()
 
     def _node_seen(self, node: Object) -> None:
         self._allocator.offer = offer_of(node)

@@ -81,7 +81,7 @@ class Prober:
             self._arm(entry, run.name, probe)
 
     def _arm(self, entry: PodEntry, name: str, probe: Probe) -> None:
-        self._queue.timers.at(probe.track.next_at, partial(self._fire, entry, name, probe))
+        self._queue.at(probe.track.next_at, partial(self._fire, entry, name, probe))
 
     def _fire(self, entry: PodEntry, name: str, probe: Probe) -> None:
         """Ask now, unless the run that this was armed for is over."""
@@ -124,7 +124,6 @@ class Prober:
         if entry.probes.get((name, probe.spec.kind)) is probe:
             self._answer(entry, name, probe, success, message)
             self._arm(entry, name, probe)
-            self._queue.nudge()
 
     def _answer(
         self, entry: PodEntry, name: str, probe: Probe, success: bool, message: str

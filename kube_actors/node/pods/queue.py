@@ -1,80 +1,107 @@
 """Which of the node's pods are decided on again: at once, or at a moment.
 
-A pod waits here at most once, however much happened to it. The kubelet's loop takes pods out in
-the order in which they came in, and sleeps in ``wait`` until there is news or the first timer of
-the node or its runtime is due.
+A pod is decided on by one task at a time, which goes round once more for whatever happened
+meanwhile. No task waits here: the first timer of the node or its runtime is one among those of the
+actor's system, and a task is made when it is due.
 """
 
-from collections.abc import Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
+from math import inf
 
-import anyio
+from anyio.abc import TaskGroup
 
-from kube_actors.actor import Clock
-from kube_actors.actor.loop import running_library
+from kube_actors.actor import Actor
+from kube_actors.actor.loop import Timer
 from kube_actors.node.pods.entry import PodEntry
 from kube_actors.node.runtimes import ContainerRuntime
 from kube_actors.node.timers import Timers
 
+Step = Callable[[PodEntry], Awaitable[None]]
+
 
 class PodQueue:
-    """Made inside the event loop; ``pods`` are the node's by uid, and ``timers`` the node's."""
+    """``pods`` are the node's by uid; nothing happens before ``open``."""
 
     def __init__(
-        self, pods: Mapping[str, PodEntry], runtime: ContainerRuntime, clock: Clock
+        self,
+        pods: Mapping[str, PodEntry],
+        runtime: ContainerRuntime,
+        actor: Actor,
+        tasks: TaskGroup,
     ) -> None:
-        self.timers = Timers()
-        self.closed = False
+        self._timers = Timers()
         self._pods = pods
         self._runtime = runtime
-        self._clock = clock
-        self._waiting: dict[str, None] = {}
-        self._sleeper = running_library().parking()
-        self._sleeps_until = 0.0
+        self._actor = actor
+        self._tasks = tasks
+        self._step: Step | None = None
+        self._alarm: Timer | None = None
+        self._alarm_at = inf
+        self.closed = False
+
+    def open(self, step: Step) -> None:
+        """Have ``step`` decide on every pod now, and on each whenever it is to be looked at."""
+        self._step = step
+        for uid in self._pods:
+            self.look(uid)
+        self.nudge()
 
     def look(self, uid: str) -> None:
         """Decide on the pod again soon; one that is not the node's (any more) is ignored."""
-        if uid in self._pods and not self.closed:
-            self._waiting[uid] = None
-            self._sleeper.wake_all()
+        entry = self._pods.get(uid)
+        if entry is None or self._step is None or self.closed:
+            return
+        entry.again = True
+        if not entry.busy:
+            entry.busy = True
+            self._tasks.start_soon(self._decide, self._step, entry)
 
     def look_at(self, entry: PodEntry, when: float) -> None:
         """Decide again at ``when`` (unix seconds) though nothing happens; the earliest counts."""
-        now = self._clock.now()
+        now = self._actor.clock.now()
         if when < entry.timer_at or entry.timer_at <= now:
             entry.timer_at = when
-            self.timers.at(when, partial(self._ring, entry.uid, when))
+            self.at(when, partial(self._look_again, entry.uid, when))
+
+    def at(self, when: float, happen: Callable[[], None]) -> None:
+        """Call ``happen`` once ``when`` (unix seconds) is reached; it must wait for nothing."""
+        self._timers.at(when, happen)
+        self.nudge()
 
     def nudge(self) -> None:
-        """Wake the loop if it would sleep beyond what was just planned."""
-        if self._due_at() < self._sleeps_until:
-            self._sleeper.wake_all()
-
-    def next(self) -> PodEntry | None:
-        """Hand out the pod that waited longest, or None when none waits."""
-        while self._waiting:
-            uid = next(iter(self._waiting))
-            del self._waiting[uid]
-            entry = self._pods.get(uid)
-            if entry is not None:
-                return entry
-        return None
-
-    async def wait(self) -> None:
-        """Sleep until a pod comes in, until ``nudge``, or until the first timer is due."""
-        self._sleeps_until = due = self._due_at()
-        with anyio.move_on_after(max(0.0, due - self._clock.now())):
-            await self._sleeper.wait()
+        """Set the alarm earlier, if it would ring after what the runtime has just planned."""
+        due_at = min(self._timers.due_at, self._runtime.next_due())
+        if due_at < self._alarm_at and self._step is not None and not self.closed:
+            if self._alarm is not None:
+                self._alarm.cancel()
+            delay_s = max(0.0, due_at - self._actor.clock.now())
+            self._alarm = self._actor.runtime.timers.after(delay_s, self._rung)
+            self._alarm_at = due_at
 
     def close(self) -> None:
         """Take in nothing more: a runtime outlives its kubelet and goes on calling."""
         self.closed = True
+        if self._alarm is not None:
+            self._alarm.cancel()
 
-    def _due_at(self) -> float:
-        return min(self.timers.due_at, self._runtime.next_due())
+    async def _decide(self, step: Step, entry: PodEntry) -> None:
+        self._runtime.advance(self._actor.clock.now())
+        await step(entry)
 
-    def _ring(self, uid: str, when: float) -> None:
+    def _rung(self) -> None:
+        # In a task, so that what it raises is the kubelet's crash and not the system's.
+        self._tasks.start_soon(self._turn)
+
+    async def _turn(self) -> None:
+        now = self._actor.clock.now()
+        self._runtime.advance(now)
+        self._timers.fire(now)
+        self._alarm_at = inf
+        self.nudge()
+
+    def _look_again(self, uid: str, when: float) -> None:
         entry = self._pods.get(uid)
         if entry is not None and entry.timer_at == when:
-            entry.timer_at = float("inf")
+            entry.timer_at = inf
             self.look(uid)
