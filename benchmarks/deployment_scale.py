@@ -57,6 +57,8 @@ async def measure(replicas: int, nodes: int) -> list[Row]:
     async with Cluster(nodes=1, **options):  # type: ignore[arg-type]
         await anyio.sleep(1)
         one_node_kb = resident_kb()
+    # Or the next is built beside its remains, whose 3 MB of holes are then put down to nodes.
+    gc.collect()
     began = time.perf_counter()
     async with Cluster(nodes=nodes, **options) as cluster:  # type: ignore[arg-type]
         boot_s = time.perf_counter() - began
