@@ -62,7 +62,7 @@ class Metrics:
     """
 
     def __init__(self, meanings: Mapping[str, str]) -> None:
-        self._meanings = {**meanings, **MEANINGS}
+        self._meanings = meanings
         self._counters: dict[str, dict[Labels, float]] = {}
         self._gauges: dict[str, dict[Labels, float]] = {}
         self._histograms: dict[str, dict[Labels, Histogram]] = {}
@@ -128,7 +128,8 @@ class Metrics:
         return "\n".join(lines) + "\n"
 
     def _head(self, name: str, kind: str) -> tuple[str, str]:
-        return f"# HELP {name} {self._meanings[name]}", f"# TYPE {name} {kind}"
+        meaning = MEANINGS.get(name) or self._meanings[name]
+        return f"# HELP {name} {meaning}", f"# TYPE {name} {kind}"
 
     def message(self) -> MetricsText:
         """Answer ``ReadMetrics``."""

@@ -7,6 +7,7 @@ decision. All who share a door prefer the same server until it fails them.
 
 import copy
 from collections.abc import Sequence
+from functools import lru_cache
 
 import anyio
 import orjson
@@ -181,8 +182,7 @@ class Door:
 
     def _count(self, apiserver: Address, request: ApiRequest, code: str) -> None:
         if self._metrics is not None:
-            labels = (("code", code), ("host", str(apiserver)), ("method", request.method))
-            self._metrics.count(_REQUESTS, labels)
+            self._metrics.count(_REQUESTS, _labels(code, apiserver, request.method))
 
     async def _answers(self, apiserver: Address, request: ApiRequest) -> bool:
         """Whether a server is there at all, before a refused write is sent to it.
@@ -198,6 +198,12 @@ class Door:
             self.avoid(apiserver, error)
             return False
         return True
+
+
+@lru_cache(maxsize=256)
+def _labels(code: str, apiserver: Address, method: str) -> tuple[tuple[str, str], ...]:
+    """Name a series; thousands of nodes count the same few."""
+    return (("code", code), ("host", str(apiserver)), ("method", method))
 
 
 def _asks_elsewhere(response: ApiResponse) -> bool:

@@ -95,11 +95,11 @@ async def run_node(
 
 
 async def _until_shut_down(system: ActorSystem, plan: NodePlan, machine: Machine) -> None:
-    asked, switches = anyio.Event(), []
+    asked, switches = system.library.parking(), []
 
     def shut_down(switch_off: Callable[[], None]) -> None:
         switches.append(switch_off)
-        asked.set()
+        asked.wake()
 
     machine.shut_down = shut_down
     await asked.wait()

@@ -36,7 +36,10 @@ USER = "system:kube-proxy"
 GROUPS = ("system:authenticated",)
 NODE_GROUPS = ("system:nodes", "system:authenticated")
 _SYNC = "kubeproxy_sync_proxy_rules_duration_seconds"
-MEANINGS = {_SYNC: "Time to open and route the ports of services anew after a change."}
+MEANINGS = {
+    _SYNC: "Time to open and route the ports of services anew after a change.",
+    **REQUEST_MEANINGS,
+}
 SYNC_SECONDS = tuple(0.001 * 2**power for power in range(15))
 
 
@@ -68,7 +71,7 @@ class _Proxy:
         self._actor = actor
         self._config = config
         self._addresses = PodAddresses(config.pod_cidr)
-        self._metrics = Metrics({**MEANINGS, **REQUEST_MEANINGS})
+        self._metrics = Metrics(MEANINGS)
         self._client = Client(
             actor, config.apiservers, user=USER, groups=GROUPS, metrics=self._metrics
         )

@@ -23,6 +23,7 @@ from kube_actors.api import (
     read_amounts,
     repelled,
     resources_by_name,
+    shared_labels,
     taints_of,
     tolerations_of,
 )
@@ -57,9 +58,8 @@ def offer_of(node: Object) -> Offer:
     """Read a Node; of its taints only those concern a kubelet that end pods."""
     meta, allocatable = node["metadata"], (node.get("status") or {}).get("allocatable")
     taints = tuple(each for each in taints_of(node) if each.effect == "NoExecute")
-    return Offer(
-        meta["name"], meta.get("labels") or {}, taints, in_units(read_amounts(allocatable))
-    )
+    labels = shared_labels(meta.get("labels"))
+    return Offer(meta["name"], labels, taints, in_units(read_amounts(allocatable)))
 
 
 @frozen
