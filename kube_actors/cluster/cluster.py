@@ -283,6 +283,9 @@ class Cluster(Life):
                 self.wiring.start(tasks, root, self.client, self.faults)
                 yield
                 tasks.cancel_scope.cancel()
+                # Together: one by one, each would wait for turns of a loop that the rest keep busy.
+                for spec in self.config.nodes:
+                    root.kill(f"node/{spec.name}")
 
     def _every(self, part: str) -> tuple[Address, ...]:
         return tuple(Address(f"{part}/{n}") for n in range(1, self.config.masters + 1))

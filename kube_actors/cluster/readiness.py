@@ -77,7 +77,7 @@ async def _missing(
     if len(serving) < config.masters:
         return f"{len(serving)} of {config.masters} apiservers are serving"
     nodes = await node_states(client, faults.is_up)
-    ready = [name for name, node in nodes.items() if node.ready]
+    ready = {name for name, node in nodes.items() if node.ready}
     waiting = [spec.name for spec in config.nodes if spec.name not in ready]
     if not waiting:
         return ""

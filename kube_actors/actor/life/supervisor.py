@@ -74,7 +74,8 @@ class Supervisor:
         self._window_s = window_s
         self._intensity = Intensity(intensity, window_s)
         self._backoff = Backoff(*backoff_s)
-        self._records: list[ChildRecord] = []
+        self._records: dict[str, ChildRecord] = {}
+        """By address, in the order of their starts."""
         self._exits: list[ChildRecord] = []
         self._governing = False
         self._closing = False
@@ -102,7 +103,7 @@ class Supervisor:
             kind, error, traceback = type(stopped), stopped, stopped.__traceback__
         self._tasks.cancel_scope.cancel()
         try:
-            for record in self._records:
+            for record in self._records.values():
                 record.cut_off()
         except Exception as broken:
             # The tasks must be waited for all the same, or nothing after them could end.
@@ -123,11 +124,11 @@ class Supervisor:
         """
         if self._closing or self._tasks is None:
             raise RuntimeError(f"supervisor {self.name} is not running")
-        if any(record.child.address == child.address for record in self._records):
+        if child.address in self._records:
             raise ValueError(f"the address {child.address} is taken")
         record = ChildRecord(child, self._runtime)
         self._launch(record)
-        self._records.append(record)
+        self._records[child.address] = record
 
     async def stop(self, address: str) -> None:
         """End a child and forget it; returns when no task of it is left."""
@@ -135,8 +136,8 @@ class Supervisor:
         record.stopping = True
         record.end(State.ENDED)
         await record.wait_gone()
-        if record in self._records:
-            self._records.remove(record)
+        if self._has(record):
+            del self._records[address]
 
     def crash(self, address: str) -> None:
         """Make a child end as if it had raised; it restarts by its policy."""
@@ -175,7 +176,7 @@ class Supervisor:
             record.port.resume()
 
     def __contains__(self, address: str) -> bool:
-        return any(record.child.address == address for record in self._records)
+        return address in self._records
 
     def statistics(self) -> SupervisorStatistics:
         """Say how the children are."""
@@ -183,16 +184,19 @@ class Supervisor:
             name=self.name,
             restarts=self._restarts,
             crashes=self._crashes,
-            children=tuple(record.statistics() for record in self._records),
+            children=tuple(record.statistics() for record in self._records.values()),
         )
 
     # How it does it.
 
     def _find(self, address: str) -> ChildRecord:
-        for record in self._records:
-            if record.child.address == address:
-                return record
-        raise KeyError(f"supervisor {self.name} has no child {address}")
+        if address not in self._records:
+            raise KeyError(f"supervisor {self.name} has no child {address}")
+        return self._records[address]
+
+    def _has(self, record: ChildRecord) -> bool:
+        """Whether it is a child still: another may have its address by now."""
+        return self._records.get(record.child.address) is record
 
     def _launch(self, record: ChildRecord) -> None:
         assert self._tasks is not None
@@ -209,7 +213,7 @@ class Supervisor:
 
     async def _stop_all(self) -> None:
         """End the children, the last started first."""
-        for record in reversed(self._records):
+        for record in reversed(list(self._records.values())):
             record.stopping = True
             record.end(State.ENDED)
             await record.wait_gone()
@@ -223,7 +227,7 @@ class Supervisor:
             self._governing = False
 
     async def _ended(self, record: ChildRecord) -> None:
-        if record.alive or record.stopping or self._closing or record not in self._records:
+        if record.alive or record.stopping or self._closing or not self._has(record):
             return
         if record.state is State.KILLED:
             if record.revive:
@@ -241,7 +245,7 @@ class Supervisor:
         )
         if not again:
             record.state = State.ENDED
-            self._records.remove(record)
+            del self._records[record.child.address]
             return
         now_s = self._runtime.timers.now()
         if now_s - record.started_s >= self._window_s:
@@ -259,8 +263,9 @@ class Supervisor:
         await self._restart_with(record)
 
     async def _restart_with(self, crashed: ChildRecord) -> None:
-        place = self._records.index(crashed)
-        affected = [self._records[at] for at in self._strategy.affected(place, len(self._records))]
+        records = list(self._records.values())
+        places = self._strategy.affected(records.index(crashed), len(records))
+        affected = [records[at] for at in places]
         for record in reversed(affected):
             if record.state in (State.RUNNING, State.PAUSED):
                 record.end(State.WAITING)
@@ -268,14 +273,14 @@ class Supervisor:
             await record.wait_gone()
         delay_s = self._backoff.delay_s(crashed.crashes_in_a_row)
         for record in affected:
-            if record.state is State.WAITING and record in self._records:
+            if record.state is State.WAITING and self._has(record):
                 self._restart_after(record, crashed, delay_s)
 
     def _restart_after(self, record: ChildRecord, crashed: ChildRecord, delay_s: float) -> None:
         record.forget_restart()
         if record is not crashed and record.child.restart is Restart.TEMPORARY:
             record.state = State.ENDED
-            self._records.remove(record)
+            del self._records[record.child.address]
             return
 
         def restart() -> None:

@@ -1,0 +1,39 @@
+"""What a simulated node takes of the event loop: counted, not weighed."""
+
+import anyio
+import pytest
+
+from kube_actors import Cluster
+
+pytestmark = pytest.mark.anyio
+
+
+def simulated(nodes: int) -> Cluster:
+    return Cluster(nodes=nodes, masters=1, runtime="simulated", listen=None)
+
+
+async def test_an_idle_node_has_a_task_for_each_of_its_actors_and_one_for_its_view() -> None:
+    counts = []
+    for nodes in (1, 6):
+        async with simulated(nodes):
+            await anyio.sleep(1)
+            # An apiserver keeps as many as it once needed together.
+            names = [task.name or "" for task in anyio.get_running_tasks()]
+            counts.append(sum(not name.startswith("apiserver/") for name in names))
+    assert counts[1] - counts[0] == 5 * 4
+
+
+async def test_many_nodes_end_in_as_many_turns_of_the_loop_as_few() -> None:
+    async def count(turns: list[int]) -> None:
+        while True:
+            await anyio.lowlevel.checkpoint()
+            turns[-1] += 1
+
+    turns: list[int] = []
+    for nodes in (1, 31):
+        turns.append(0)
+        async with anyio.create_task_group() as tasks:
+            async with simulated(nodes):
+                tasks.start_soon(count, turns)
+            tasks.cancel_scope.cancel()
+    assert turns[1] < turns[0] + 30
