@@ -49,6 +49,10 @@ class BareStream(ByteStream):
             raise anyio.EndOfStream
         return data
 
+    def put_off(self, receiving: Callable[[], None] | None) -> None:
+        """Have no task wait for bytes that may never come: see ``Inlet.put_off``."""
+        self._inlet.put_off(receiving)
+
     async def send(self, item: bytes) -> None:
         """Return when the kernel has all of it; raises BrokenResourceError."""
         if not self.send_nowait(item):
@@ -132,7 +136,7 @@ class SecureStream(BareStream):
         """Wait for bytes; raises EndOfStream, BrokenResourceError and ssl.SSLError."""
         parts: list[bytes] = []
         fed = 0
-        if self._in.pending or self._tls.pending():
+        if self._holds_input():
             await anyio.lowlevel.checkpoint()
         while not (size := self._decrypt(parts, max_bytes)):
             fed = self._in.write(await super().receive(_RECORD_BYTES))
@@ -145,10 +149,20 @@ class SecureStream(BareStream):
                 size += self._decrypt(parts, max_bytes - size)
         return b"".join(parts)
 
+    def put_off(self, receiving: Callable[[], None] | None) -> None:
+        """See ``BareStream``; the socket knows nothing of what OpenSSL was handed already."""
+        if receiving is not None and self._holds_input():
+            receiving()
+        else:
+            super().put_off(receiving)
+
+    def _holds_input(self) -> bool:
+        return bool(self._in.pending or self._tls.pending())
+
     def _decrypt(self, parts: list[bytes], max_bytes: int) -> int:
         size = 0
         try:
-            while size < max_bytes and (self._in.pending or self._tls.pending()):
+            while size < max_bytes and self._holds_input():
                 if not (part := self._tls.read(min(max_bytes - size, _RECORD_BYTES))):
                     # The closing alert: to meet it again is the end, once all before it is given.
                     self._in.write(b"\0")

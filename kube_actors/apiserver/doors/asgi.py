@@ -17,6 +17,7 @@ from kube_actors.actor.loop import running_library
 from kube_actors.api import errors
 from kube_actors.apiserver.cache import Rota
 from kube_actors.apiserver.doors.compression import compressed, takes_gzip
+from kube_actors.apiserver.doors.departure import Departure
 from kube_actors.apiserver.doors.frames import LastPieces, watch_pieces
 from kube_actors.apiserver.doors.impersonation import impersonated
 from kube_actors.apiserver.doors.messages import as_messages, offered_token
@@ -106,13 +107,14 @@ def create_app(
             if isinstance(answer, TalkAnswer):
                 await hold(answer, scope, receive, send)
             elif isinstance(answer, WatchAnswer):
-                await _send_watch(
-                    answer, request, visit, receive, send, rules, server, pieces, rota
-                )
+                gone = Departure(scope, receive)
+                await _send_watch(answer, request, visit, gone, send, rules, server, pieces, rota)
             elif isinstance(answer, ProxyAnswer):
                 await relay(answer, receive, send)
+            elif isinstance(answer, StreamAnswer):
+                await _send_stream(answer, visit, Departure(scope, receive), send)
             else:
-                await _give(answer, visit, receive, send)
+                await _give(answer, visit, send)
         except errors.StatusError as error:
             await _send(send, answer_error(error), visit)
         finally:
@@ -220,14 +222,12 @@ def _quoted(text: str) -> str:
     return printable.replace("\\", "\\\\").replace('"', '\\"')
 
 
-async def _give(
-    answer: Answer | PiecesAnswer | StreamAnswer, visit: Visit, receive: Receive, send: Send
-) -> None:
+async def _give(answer: Answer | PiecesAnswer, visit: Visit, send: Send) -> None:
     """Send an answer that ends by itself; raises ``StatusError`` 429 before its first byte."""
     if isinstance(answer, Answer):
         visit.hold(len(answer.body))
         await _send(send, answer, visit)
-    elif isinstance(answer, PiecesAnswer):
+    else:
         visit.hold(answer.held_bytes)
         await _start(send, answer, visit)
         for number, piece in enumerate(answer.pieces, 1):
@@ -236,8 +236,6 @@ async def _give(
                 # A quick reader makes nobody wait.
                 await anyio.lowlevel.checkpoint()
         await send({"type": "http.response.body", "body": b""})
-    else:
-        await _send_stream(answer, visit, receive, send)
 
 
 async def _send(send: Send, answer: Answer, visit: Visit) -> None:
@@ -260,7 +258,7 @@ async def _send_watch(
     answer: WatchAnswer,
     request: Request,
     visit: Visit,
-    receive: Receive,
+    gone: Departure,
     send: Send,
     rules: RuleBook,
     server: Server,
@@ -273,10 +271,9 @@ async def _send_watch(
         # The head leaves at once: a client waits for it before it believes that it watches.
         await _start(send, answer, visit)
         await send({"type": "http.response.body", "body": b"", "more_body": True})
-        async with anyio.create_task_group() as tasks:
+        async with gone as cancel_scope:
             # One scope for both ends of a watch: there are thousands of them.
-            tasks.cancel_scope.deadline = anyio.current_time() + answer.timeout_s
-            tasks.start_soon(_cancel_when_gone, receive, tasks.cancel_scope)
+            cancel_scope.deadline = anyio.current_time() + answer.timeout_s
             while (events := await watcher.next_batch()) or not watcher.closed:
                 if not events:
                     await rota.sleep(sleeper)
@@ -294,7 +291,6 @@ async def _send_watch(
                 whole = True
                 if ended:
                     break
-            tasks.cancel_scope.cancel()
         if whole:
             await send({"type": "http.response.body", "body": b""})
     except* OSError:
@@ -332,17 +328,10 @@ async def _take_steps(
     return False
 
 
-async def _cancel_when_gone(receive: Receive, scope: anyio.CancelScope) -> None:
-    while (await receive())["type"] != "http.disconnect":
-        pass
-    scope.cancel()
-
-
-async def _send_stream(answer: StreamAnswer, visit: Visit, receive: Receive, send: Send) -> None:
+async def _send_stream(answer: StreamAnswer, visit: Visit, gone: Departure, send: Send) -> None:
     started = False
     try:
-        async with anyio.create_task_group() as tasks:
-            tasks.start_soon(_cancel_when_gone, receive, tasks.cancel_scope)
+        async with gone:
             async with answer.chunks as chunks:
                 async for chunk in chunks:
                     if not started:
@@ -352,7 +341,6 @@ async def _send_stream(answer: StreamAnswer, visit: Visit, receive: Receive, sen
             if not started:
                 await _start(send, answer, visit)
             await send({"type": "http.response.body", "body": b""})
-            tasks.cancel_scope.cancel()
     except* errors.StatusError as group:
         if started:
             raise

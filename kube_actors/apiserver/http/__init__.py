@@ -6,7 +6,7 @@ vanished client ends its own connection only. WebSockets, other upgrades and HTT
 lifespan events are not.
 """
 
-from kube_actors.apiserver.http.connection import AsgiApp, Endpoint, serve_connection
+from kube_actors.apiserver.http.connection import PUT_OFF, AsgiApp, Endpoint, serve_connection
 from kube_actors.apiserver.http.exchange import HALF_A_HEAD, ClientGone
 from kube_actors.apiserver.http.limits import Limits
 from kube_actors.apiserver.http.server import Drain, serve
@@ -14,6 +14,7 @@ from kube_actors.apiserver.http.websocket import ONE_WAY, as_request
 
 __all__ = [
     "ONE_WAY",
+    "PUT_OFF",
     "AsgiApp",
     "ClientGone",
     "Drain",

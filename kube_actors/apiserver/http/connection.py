@@ -40,6 +40,8 @@ PEER_FAULTS = (
     OSError,
     ssl.SSLError,
 )
+PUT_OFF = "kube_actors.put_off"
+"""Of our own in a scope: ``BareStream.put_off``, for who only waits for the peer to leave."""
 _ASGI = {"version": "3.0", "spec_version": "2.4"}
 _UPGRADED_READS = 8
 """So many times as much is read at once of who has been let in: he may be copying files."""
@@ -162,8 +164,10 @@ class _Connection:
                 scope["extensions"] = {**scope["extensions"], "upgrade": {"to": request.upgrade}}
                 await self._app(scope, exchange.receive, exchange.send)
                 return await self._part(exchange)
-            exchange = Exchange(self, request)
-            await self._app(self._endpoint.scope(request), exchange.receive, exchange.send)
+            exchange, scope = Exchange(self, request), self._endpoint.scope(request)
+            if request.complete and isinstance(self._stream, BareStream):
+                scope[PUT_OFF] = self._stream.put_off
+            await self._app(scope, exchange.receive, exchange.send)
         except (BadRequest, ClientGone):
             raise
         except ConnectionAbortedError:

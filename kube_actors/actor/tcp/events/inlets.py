@@ -7,6 +7,7 @@ for, and is read at once when it is ready, or the loop would find it ready a sec
 
 import asyncio
 import socket
+from collections.abc import Callable
 
 import anyio
 import sniffio
@@ -31,19 +32,28 @@ class Inlet:
             except BlockingIOError:
                 continue
 
+    def put_off(self, receiving: Callable[[], None] | None) -> None:
+        """Call ``receiving`` once, by the time that ``receive`` would not wait: on trio now.
+
+        It may start a task that receives. None takes it back.
+        """
+        if receiving is not None:
+            receiving()
+
     def close(self) -> None:
         """Let who waits for the socket, either way, get ClosedResourceError."""
         anyio.notify_closing(self._sock)
 
 
 class _AsyncioInlet(Inlet):
-    __slots__ = ("_came", "_known", "_loop", "_max_bytes", "_waiting")
+    __slots__ = ("_came", "_known", "_loop", "_max_bytes", "_receiving", "_waiting")
 
     def __init__(self, sock: socket.socket) -> None:
         super().__init__(sock)
         self._loop = asyncio.get_running_loop()
         self._known = False
         self._max_bytes = 0
+        self._receiving: Callable[[], None] | None = None
         self._waiting: asyncio.Future[None] | None = None
         # Not the future's result: who is cancelled in the same turn would take it along.
         self._came: bytes | Exception | None = None
@@ -57,9 +67,7 @@ class _AsyncioInlet(Inlet):
             if self._came is not None:
                 await anyio.lowlevel.checkpoint()
             else:
-                if not self._known:
-                    self._loop.add_reader(self._sock.fileno(), self._read)
-                    self._known = True
+                self._know()
                 await self._waiting
         finally:
             self._waiting = None
@@ -71,7 +79,20 @@ class _AsyncioInlet(Inlet):
             came, self._came = came[:max_bytes], came[max_bytes:]
         return came
 
+    def put_off(self, receiving: Callable[[], None] | None) -> None:
+        if receiving is not None and self._came is not None:
+            receiving()
+            return
+        self._receiving = receiving
+        if receiving is not None:
+            self._know()
+
     def _read(self) -> None:
+        if self._receiving is not None:
+            receiving, self._receiving = self._receiving, None
+            # Outside of a task anyio cannot tell which loop runs; this holds for the callback only.
+            sniffio.current_async_library_cvar.set("asyncio")
+            receiving()
         if self._waiting is None or self._waiting.done() or self._came is not None:
             self._forget()
             return
@@ -82,6 +103,11 @@ class _AsyncioInlet(Inlet):
         except (OSError, MemoryError) as error:
             self._came = error
         self._waiting.set_result(None)
+
+    def _know(self) -> None:
+        if not self._known:
+            self._loop.add_reader(self._sock.fileno(), self._read)
+            self._known = True
 
     def _forget(self) -> None:
         if self._known:
