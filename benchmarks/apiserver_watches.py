@@ -1,7 +1,8 @@
 """Memory per idle watch of the HTTP door, plain and with TLS, beside what any server would pay.
 
 The floor is a connection of the same kind whose handler only waits: the socket, the
-stream around it, one task and, with TLS, OpenSSL's own object with the client's certificate. The
+stream around it, one task and, with TLS, OpenSSL's own object with the client's certificate.
+That is 32 kB in OpenSSL 3.0, 11 of them for the certificate; tickets make no difference. The
 clients are another process. Figures are resident memory of the server per connection.
 """
 

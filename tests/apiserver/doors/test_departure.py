@@ -1,5 +1,7 @@
 """A long answer learns that its client has left, on real sockets, with no task until then."""
 
+import asyncio
+import contextvars
 import os
 import ssl
 import time
@@ -51,6 +53,11 @@ async def test_a_silent_client_costs_no_task_and_is_missed_when_it_leaves(
             assert app.tasks_added == (anyio_backend_name == "trio")
         with anyio.fail_after(10):
             await app.ended.wait()
+
+
+def test_it_is_missed_on_a_loop_that_anyio_has_not_started() -> None:
+    leaving = test_a_silent_client_costs_no_task_and_is_missed_when_it_leaves("asyncio")
+    contextvars.Context().run(asyncio.run, leaving)
 
 
 async def test_nobody_listens_at_a_connection_whose_answer_has_ended(caplog: Any) -> None:
