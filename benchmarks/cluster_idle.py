@@ -16,6 +16,7 @@ from report import Row, publish
 
 from kube_actors import Cluster
 
+NODES = 5000
 PERIODS = 3
 
 
@@ -33,9 +34,10 @@ async def measure(nodes: int, smoke: bool) -> list[Row]:
         cpu_s, wall_s = time.process_time() - began, time.perf_counter() - wall_began
         writes = await cluster.store.current_revision() - revision
         held = held_bytes()
+    goal = "≤ 30" if nodes == NODES else ""
     return [
         Row("CPU time of the boot", boot_s, "s"),
-        Row("share of a core while idle", 100 * cpu_s / wall_s, "%", "" if smoke else "≤ 30"),
+        Row("share of a core while idle", 100 * cpu_s / wall_s, "%", goal),
         Row("writes per node and period", writes / nodes * period_s / wall_s, ""),
         Row("CPU time per write", 1e3 * cpu_s / max(1, writes), "ms"),
         Row("resident", held / 1e6, "MB"),
@@ -46,7 +48,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--smoke", action="store_true", help="5 nodes for a moment")
     parser.add_argument("--json", action="store_true")
-    parser.add_argument("--nodes", type=int, default=5000)
+    parser.add_argument("--nodes", type=int, default=NODES)
     parser.add_argument("--backend", choices=["asyncio", "trio"], default="asyncio")
     options = parser.parse_args()
     nodes = 5 if options.smoke else options.nodes
