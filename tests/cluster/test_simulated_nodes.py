@@ -33,7 +33,8 @@ async def test_a_nodes_script_times_its_pods() -> None:
             await cluster.wait_for(f"pod/on-{node}", "Ready", timeout_s=300)
             took[node] = anyio.current_time() - began
         assert took["fast"] < 2
-        assert 30 <= took["slow"] < 40
+        # A node plans in unix seconds, which are exact to a quarter of a microsecond.
+        assert 30 <= round(took["slow"], 6) < 40
 
 
 async def test_a_script_that_fails_makes_a_pod_back_off() -> None:
