@@ -57,6 +57,8 @@ async def measure(replicas: int, nodes: int) -> list[Row]:
     async with Cluster(nodes=1, **options):  # type: ignore[arg-type]
         await anyio.sleep(1)
         one_node_kb = resident_kb()
+    # Or the next is built beside its remains, whose 3 MB of holes are then put down to nodes.
+    gc.collect()
     began = time.perf_counter()
     async with Cluster(nodes=nodes, **options) as cluster:  # type: ignore[arg-type]
         boot_s = time.perf_counter() - began
@@ -71,11 +73,11 @@ async def measure(replicas: int, nodes: int) -> list[Row]:
         full_kb = resident_kb()
     return [
         Row(f"boot with {nodes} simulated nodes", boot_s, "s"),
-        Row(f"{replicas} replicas to all Ready", ready_s, "s", "≤ 15"),
+        Row(f"{replicas} replicas to all Ready", ready_s, "s", "≤ 3"),
         Row("CPU time for it", cpu_s, "s"),
         Row("pods per second", replicas / ready_s, "1/s"),
-        Row("memory per idle simulated node", (idle_kb - one_node_kb) / (nodes - 1), "kB", "≤ 100"),
-        Row("memory per pod", (full_kb - idle_kb) / replicas, "kB", "≤ 20"),
+        Row("memory per idle simulated node", (idle_kb - one_node_kb) / (nodes - 1), "kB", "≤ 50"),
+        Row("memory per pod", (full_kb - idle_kb) / replicas, "kB", "≤ 10"),
     ]
 
 
