@@ -3,8 +3,9 @@
 import os
 import ssl
 import tempfile
-from base64 import b64decode
-from collections.abc import Callable, Mapping
+from base64 import b64decode, b64encode
+from collections.abc import Awaitable, Callable, Mapping
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -13,9 +14,11 @@ from attrs import frozen
 
 from kube_actors.api import with_port
 from kube_actors.boundary import write_private
+from kube_actors.client.remote.plugin import Plugin
 
 _ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
-_UNSUPPORTED = ("exec", "auth-provider", "username", "as", "proxy-url", "tls-server-name")
+_UNSUPPORTED = ("auth-provider", "username", "as", "proxy-url")
+_OF_CLUSTER = ("server", "tls-server-name", "insecure-skip-tls-verify")
 
 
 class BadKubeconfig(ValueError):
@@ -24,11 +27,17 @@ class BadKubeconfig(ValueError):
 
 @frozen
 class Access:
-    """``token`` is asked for each request, as files of tokens are renewed; "" is none."""
+    """``token`` is asked for each request, as files of tokens are renewed; "" is none.
+
+    It raises OSError or ValueError. ``refused`` is told of one that got a 401. ``server_name`` is
+    whose certificate is expected, if not that of the server's host.
+    """
 
     server: str
     tls: ssl.SSLContext
-    token: Callable[[], str]
+    server_name: str
+    token: Callable[[], Awaitable[str]]
+    refused: Callable[[str], None] = lambda token: None
 
 
 def find_access(path: str | Path | None = None, context: str = "") -> Access:
@@ -80,9 +89,22 @@ def _access(said: Mapping[str, Any], directory: Path) -> Access:
     elif said["server"].startswith("https:"):
         tls.load_default_certs()
     if key := content("client-key"):
-        # The ssl module takes a chain from files only.
-        with tempfile.TemporaryDirectory() as scratch:
-            write_private(Path(scratch, "pair"), key + b"\n" + content("client-certificate"))
-            tls.load_cert_chain(Path(scratch, "pair"))
-    token = str(said.get("token") or "")
-    return Access(said["server"], tls, lambda: content("tokenFile").decode().strip() or token)
+        _present(tls, key + b"\n" + content("client-certificate"))
+    where = (said["server"], tls, said.get("tls-server-name") or "")
+    if said.get("exec") and not any(map(said.get, ("token", "tokenFile"))) and not key:
+        cluster = {name: said[name] for name in _OF_CLUSTER if name in said}
+        cluster["certificate-authority-data"] = b64encode(content("certificate-authority")).decode()
+        plugin = Plugin(said["exec"], cluster, directory, partial(_present, tls))
+        return Access(*where, plugin.token, plugin.refused)
+
+    async def token() -> str:
+        return content("tokenFile").decode().strip() or str(said.get("token") or "")
+
+    return Access(*where, token)
+
+
+def _present(tls: ssl.SSLContext, pair: bytes) -> None:
+    # The ssl module takes a chain from files only.
+    with tempfile.TemporaryDirectory() as scratch:
+        write_private(Path(scratch, "pair"), pair)
+        tls.load_cert_chain(Path(scratch, "pair"))

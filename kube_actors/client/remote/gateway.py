@@ -31,7 +31,7 @@ from kube_actors.client.messages import (
     WatchBatch,
     WatchEvent,
 )
-from kube_actors.client.remote.access import Access, find_access
+from kube_actors.client.remote.access import Access, BadKubeconfig, find_access
 
 _ADDRESS = "apiserver/remote"
 _LOOK_S = 5.0
@@ -45,6 +45,10 @@ async def connect(kubeconfig: str | Path | None = None, context: str = "") -> As
     connection broke is a 504: nobody knows whether it happened. Raises BadKubeconfig.
     """
     access = find_access(kubeconfig, context)
+    try:
+        await access.token()
+    except (OSError, ValueError) as error:
+        raise BadKubeconfig(str(error)) from None
     seed = int.from_bytes(os.urandom(8))
     try:
         async with (
@@ -72,11 +76,16 @@ async def _serve(http: httpx.AsyncClient, access: Access, actor: Actor) -> None:
 
 async def _pass_on(http: httpx.AsyncClient, access: Access, delivery: Delivery) -> None:
     asked: ApiRequest = delivery.message
+    try:
+        token = await access.token()
+    except (OSError, ValueError) as error:
+        _answer(delivery, *_refusal(errors.unauthorized(str(error))))
+        return
     headers = {
         "accept": "application/json" if asked.accept == STORED else asked.accept,
         "content-type": asked.content_type,
         "user-agent": "kube-actors",
-        **({"authorization": f"Bearer {token}"} if (token := access.token()) else {}),
+        **({"authorization": f"Bearer {token}"} if token else {}),
     }
     answer = None
     async with anyio.create_task_group() as tasks:
@@ -88,21 +97,41 @@ async def _pass_on(http: httpx.AsyncClient, access: Access, delivery: Delivery) 
                 params=asked.query,
                 headers=headers,
                 content=bytes(asked.body),
+                extensions={"sni_hostname": access.server_name},
             ) as response:
                 if delivery.expects == "stream" and response.is_success:
                     await _relay(response, delivery)
+                elif response.status_code == 401:
+                    # Not read, so its connection ends: that keeps the certificate it began with.
+                    access.refused(token)
+                    answer = _refusal(errors.unauthorized())
                 else:
                     answer = response.status_code, Blob(await response.aread())
         except httpx.RequestError as error:
             harmless = asked.method == "GET" or isinstance(error, httpx.ConnectError)
-            text = f"{access.server} does not answer: {error!r}"
-            failure = errors.service_unavailable(text) if harmless else errors.timeout(text)
-            answer = failure.code, Blob(orjson.dumps(failure.status()))
+            text = f"{access.server} does not answer: {_first_cause(error)!r}"
+            answer = _refusal((errors.service_unavailable if harmless else errors.timeout)(text))
         tasks.cancel_scope.cancel()
-    if answer and delivery.expects == "stream":
-        delivery.fail(ApiRefused(*answer))
-    elif answer:
-        delivery.reply(ApiResponse(*answer))
+    if answer:
+        _answer(delivery, *answer)
+
+
+def _first_cause(error: BaseException) -> BaseException:
+    """On trio httpx has no words for a certificate that is not trusted."""
+    while not str(error) and (cause := error.__cause__ or error.__context__):
+        error = cause
+    return error
+
+
+def _refusal(error: errors.StatusError) -> tuple[int, Blob]:
+    return error.code, Blob(orjson.dumps(error.status()))
+
+
+def _answer(delivery: Delivery, status: int, body: Blob) -> None:
+    if delivery.expects == "stream":
+        delivery.fail(ApiRefused(status, body))
+    else:
+        delivery.reply(ApiResponse(status, body))
 
 
 async def _until_left(delivery: Delivery, scope: anyio.CancelScope) -> None:
