@@ -1,5 +1,6 @@
 """Talking to programs and ports in pods: what is said on the way, and a client's end of it."""
 
+from kube_actors.client.talks import spdy
 from kube_actors.client.talks.sessions import (
     InputTaken,
     OpenSession,
@@ -21,4 +22,5 @@ __all__ = [
     "SessionOutput",
     "SessionSize",
     "open_stream",
+    "spdy",
 ]

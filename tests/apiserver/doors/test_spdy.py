@@ -11,9 +11,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kube_actors.apiserver.doors.talks import spdy
 from kube_actors.apiserver.doors.talks.line import AHEAD_BYTES_MAX, Line
 from kube_actors.apiserver.doors.talks.multiplexing import Stream, Streams
+from kube_actors.client.talks import spdy
 
 
 def opening(value: bytes = b"data") -> bytes:

@@ -177,7 +177,7 @@ def test_it_is_probed_talked_to_and_asked_to_end(site: Site, tmp_path: Path) -> 
     probe = "readinessProbe: {exec: {command: [cat, /tmp/x]}, periodSeconds: 1, timeoutSeconds: 60}"
     script = "trap 'exit 7' TERM; touch /tmp/x; sleep 999 & wait"
     site.running("a", script, probe, "terminationGracePeriodSeconds: 100")
-    command = ["sh", "-c", "read x; echo $x >&2; exit 4"]
+    command = ["sh", "-c", "timeout 60 cat >&2 && exit 4"]
     done = site.cluster.run(site.client.exec, site.namespace, "a", command, stdin=b"hello\n")
     assert (done.returncode, done.stdout, done.stderr) == (4, b"", b"hello\n")
     config = site.cluster.write_kubeconfig(tmp_path / "config")

@@ -7,8 +7,8 @@ from operator import add
 
 import anyio
 
-from kube_actors.apiserver.doors.talks import spdy
 from kube_actors.apiserver.doors.talks.line import Lane, Line
+from kube_actors.client.talks import spdy
 
 STREAMS_MAX = 512
 OPENING_S = 30.0

@@ -317,7 +317,8 @@ class CriRuntime:
         asked.container_id = run.id
         with _refused_as("ExecError"):
             url = (await self._engine.call(asked.DESCRIPTOR.name, asked)).text
-        async with streamed(url) as session:
+        roles = [name.replace("tty", "resize") for name, wanted in ways.items() if wanted]
+        async with streamed(url, roles) as session:
             yield session
 
     async def run(self) -> None:

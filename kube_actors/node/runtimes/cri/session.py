@@ -1,28 +1,37 @@
-"""Talking to a program through the engine's streaming server, by Kubernetes' WebSocket channels."""
+"""Talking to a program through the engine's streaming server, by SPDY as a kubelet's clients do.
 
-from collections.abc import AsyncGenerator
+Engines take WebSockets too, but before containerd 2 those have no word for the end of input.
+"""
+
+from collections.abc import AsyncGenerator, Sequence
 from contextlib import asynccontextmanager, suppress
 from urllib.parse import urlsplit
 
 import anyio
 import orjson
 from anyio.abc import ByteStream
-from wsproto import ConnectionType, WSConnection, events
-from wsproto.utilities import ProtocolError
+from anyio.streams.buffered import BufferedByteReceiveStream
 
 from kube_actors.actor.loop import only
+from kube_actors.client.talks import spdy
 from kube_actors.node.runtimes.protocol import RuntimeRefused
 
-_STDIN, _STATUS, _RESIZE, _CLOSE = b"\x00", 3, b"\x04", b"\xff"
-_OUTPUTS = {1: "stdout", 2: "stderr"}
-_V5, _V4 = "v5.channel.k8s.io", "v4.channel.k8s.io"
-_BROKEN = (OSError, ProtocolError, anyio.EndOfStream, anyio.BrokenResourceError)
+_UPGRADE = (
+    "POST {} HTTP/1.1\r\nHost: {}\r\nConnection: Upgrade\r\nUpgrade: SPDY/3.1\r\n"
+    "X-Stream-Protocol-Version: v4.channel.k8s.io\r\nContent-Length: 0\r\n\r\n"
+)
+_BROKEN = (
+    *(OSError, spdy.NotSpdy, anyio.EndOfStream, anyio.BrokenResourceError),
+    *(anyio.IncompleteRead, anyio.DelimiterNotFound),
+)
 _OPEN_S = 30.0
+_SAID_BYTES_MAX = 64 << 10
+"""Of the answer's head, and of the status."""
 
 
 @asynccontextmanager
-async def streamed(url: str) -> AsyncGenerator["StreamedSession", None]:
-    """Open what Exec or Attach has prepared. Raises RuntimeRefused."""
+async def streamed(url: str, roles: Sequence[str]) -> AsyncGenerator["StreamedSession", None]:
+    """Open what Exec or Attach has prepared, a stream for each role. Raises RuntimeRefused."""
     parts = urlsplit(url)
     try:
         stream = await anyio.connect_tcp(parts.hostname or "", parts.port or 80)
@@ -30,7 +39,7 @@ async def streamed(url: str) -> AsyncGenerator["StreamedSession", None]:
         raise RuntimeRefused("ExecError", f"the engine's streams are not there: {error}") from None
     try:
         async with stream, anyio.create_task_group() as tasks:
-            session = StreamedSession(stream)
+            session = StreamedSession(stream, roles)
             await session.open(parts.netloc, parts.path)
             tasks.start_soon(session.send)
             yield session
@@ -40,26 +49,30 @@ async def streamed(url: str) -> AsyncGenerator["StreamedSession", None]:
 
 
 class StreamedSession:
-    """A ``Session``. Before version 5 there is no word for the end of input."""
+    """A ``Session``; ``roles`` are some of stdin, stdout, stderr and resize."""
 
-    def __init__(self, stream: ByteStream) -> None:
-        self._stream, self._socket = stream, WSConnection(ConnectionType.CLIENT)
+    def __init__(self, stream: ByteStream, roles: Sequence[str]) -> None:
+        self._stream, self._incoming = stream, BufferedByteReceiveStream(stream)
+        self._framer = spdy.Framer()
+        self._numbers = {role: 2 * place + 1 for place, role in enumerate(("error", *roles))}
+        self._heard: list[spdy.Event | None] = []
         self._unsent: list[bytes] = []
         self._news, self._sent = anyio.Event(), anyio.Event()
-        self._version: str | None = None
         self.exit_code = -1
 
     async def open(self, host: str, path: str) -> None:
         """Shake hands. Raises RuntimeRefused."""
         with suppress(*_BROKEN), anyio.move_on_after(_OPEN_S):
-            await self._stream.send(
-                self._socket.send(events.Request(host, path, subprotocols=[_V5, _V4]))
-            )
-            while (event := next(self._socket.events(), None)) is None:
-                self._socket.receive_data(await self._stream.receive())
-            self._version = getattr(event, "subprotocol", None)
-        if self._version is None:
-            raise RuntimeRefused("ExecError", "the engine's streaming server takes no WebSocket")
+            await self._stream.send(_UPGRADE.format(path, host).encode())
+            head = await self._incoming.receive_until(b"\r\n\r\n", _SAID_BYTES_MAX)
+            if head.startswith(b"HTTP/1.1 101 "):
+                for role, number in self._numbers.items():
+                    await self._stream.send(self._framer.open(number, {"streamtype": role}))
+                # What is said on a stream before the engine has accepted it is dropped.
+                while not all(spdy.Accepted(n) in self._heard for n in self._numbers.values()):
+                    self._heard += self._framer.feed(await self._incoming.receive())
+                return
+        raise RuntimeRefused("ExecError", "the engine's streaming server does not speak SPDY")
 
     async def send(self) -> None:
         """Pass on what is said, until cancelled."""
@@ -68,27 +81,28 @@ class StreamedSession:
             self._news = anyio.Event()
             while self._unsent:
                 with suppress(*_BROKEN):
-                    await self._stream.send(self._socket.send(events.BytesMessage(self._unsent[0])))
+                    await self._stream.send(self._unsent[0])
                 del self._unsent[0]
             self._sent.set()
 
     async def output(self) -> AsyncGenerator[tuple[str, bytes], None]:
         """Give what comes until its status does. Raises RuntimeRefused."""
-        message = b""
-        with suppress(*_BROKEN, ValueError, LookupError):
-            while True:
-                for event in self._socket.events():
-                    if not isinstance(event, events.BytesMessage):
+        roles, status = {number: role for role, number in self._numbers.items()}, b""
+        with suppress(*_BROKEN, LookupError, TypeError, ValueError):
+            while len(status) < _SAID_BYTES_MAX:
+                heard, self._heard = self._heard, []
+                for event in heard:
+                    if not isinstance(event, spdy.Data) or not event.data:
                         continue
-                    message += event.data
-                    if message[1:] and message[0] in _OUTPUTS:
-                        yield _OUTPUTS[message[0]], message[1:]
-                        message = message[:1]
-                    if event.message_finished and message[1:] and message[0] == _STATUS:
-                        self.exit_code = _exit_code(message[1:])
-                        return
-                    message = b"" if event.message_finished else message
-                self._socket.receive_data(await self._stream.receive())
+                    if roles[event.stream] in ("stdout", "stderr"):
+                        yield roles[event.stream], event.data
+                    elif roles[event.stream] == "error":
+                        status += event.data
+                # The engine does not end that stream: a status is whole when it can be read.
+                with suppress(orjson.JSONDecodeError):
+                    self.exit_code = _exit_code(status)
+                    return
+                self._heard += self._framer.feed(await self._incoming.receive())
         raise RuntimeRefused("ExecError", "the engine's stream broke off")
 
     async def write(self, data: bytes) -> int:
@@ -96,27 +110,27 @@ class StreamedSession:
         while self._unsent:
             self._sent = anyio.Event()
             await self._sent.wait()
-        self._say(_STDIN + data)
+        self._say("stdin", data)
         return len(data)
 
     def end_input(self) -> None:
-        """Say that nothing more will come, if it can be said."""
-        if self._version == _V5:
-            self._say(_CLOSE + _STDIN)
+        """Say that nothing more will come."""
+        self._say("stdin", b"", last=True)
 
     def resize(self, columns: int, rows: int) -> None:
         """Tell the terminal."""
-        self._say(_RESIZE + orjson.dumps({"Width": columns, "Height": rows}))
+        self._say("resize", orjson.dumps({"Width": columns, "Height": rows}))
 
-    def _say(self, message: bytes) -> None:
-        self._unsent.append(message)
-        self._news.set()
+    def _say(self, role: str, data: bytes, *, last: bool = False) -> None:
+        if role in self._numbers:
+            self._unsent.append(spdy.data_frame(self._numbers[role], data, last=last))
+            self._news.set()
 
 
 def _exit_code(said: bytes) -> int:
     status = orjson.loads(said)
+    if status["status"] == "Success":
+        return 0
     if status.get("reason") == "NonZeroExitCode":
         return int(status["details"]["causes"][0]["message"])
-    if status["status"] != "Success":
-        raise RuntimeRefused("ExecError", status["message"])
-    return 0
+    raise RuntimeRefused("ExecError", status["message"])

@@ -1,11 +1,11 @@
-"""The frames of SPDY/3.1 that Kubernetes' clients use, as a server reads and writes them. Pure.
+"""The frames of SPDY/3.1 that Kubernetes' clients and servers use. Pure.
 
 Source: "SPDY Protocol, Draft 3.1", section 2. Those clients know no windows and no settings.
 """
 
 import struct
 import zlib
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 
 from attrs import field, frozen
 
@@ -53,8 +53,15 @@ class Opened:
 
 
 @frozen
+class Accepted:
+    """The server takes a stream."""
+
+    stream: int
+
+
+@frozen
 class Data:
-    """A frame's bytes, or as many of them as have come; ``last`` ends the client's side."""
+    """A frame's bytes, or as many of them as have come; ``last`` ends the peer's side."""
 
     stream: int
     data: bytes = field(repr=False)
@@ -75,7 +82,7 @@ class Pinged:
     answer: bytes = field(repr=False)
 
 
-Event = Opened | Data | Reset | Pinged
+Event = Opened | Accepted | Data | Reset | Pinged
 
 
 class Framer:
@@ -117,6 +124,7 @@ class Framer:
         if kind in (_SYN_REPLY, _HEADERS):
             # Later headers may refer to these.
             self._headers(body[4:])
+            return Accepted(stream) if kind == _SYN_REPLY else None
         if kind == _PING:
             return Pinged(_control_frame(_PING, body[:4]))
         return Reset(stream) if kind == _RST_STREAM else None
@@ -137,12 +145,20 @@ class Framer:
 
     def reply(self, stream: int) -> bytes:
         """Accept a stream; replies must be sent in the order in which they were made."""
-        no_headers = self._deflater.compress(bytes(4)) + self._deflater.flush(zlib.Z_SYNC_FLUSH)
-        return _control_frame(_SYN_REPLY, stream.to_bytes(4) + no_headers)
+        return _control_frame(_SYN_REPLY, stream.to_bytes(4) + self._packed({}))
+
+    def open(self, stream: int, headers: Mapping[str, str]) -> bytes:
+        """Begin a stream as a client, whose numbers are odd; in order, as replies."""
+        return _control_frame(_SYN_STREAM, stream.to_bytes(4) + bytes(6) + self._packed(headers))
+
+    def _packed(self, headers: Mapping[str, str]) -> bytes:
+        texts = (each.encode("latin-1") for pair in headers.items() for each in pair)
+        block = len(headers).to_bytes(4) + b"".join(len(each).to_bytes(4) + each for each in texts)
+        return self._deflater.compress(block) + self._deflater.flush(zlib.Z_SYNC_FLUSH)
 
 
 def data_frame(stream: int, data: bytes, *, last: bool = False) -> bytes:
-    """Frame less than 16 MB; ``last`` ends the server's side."""
+    """Frame less than 16 MB; ``last`` ends our side."""
     return _HEAD.pack(stream, len(data) | (_FIN if last else 0)) + data
 
 
