@@ -1,6 +1,14 @@
 """What comes in and what goes out of the pipeline, the same for both doors."""
 
-from collections.abc import AsyncGenerator, AsyncIterator, Callable, Iterable, Iterator, Sequence
+from collections.abc import (
+    AsyncGenerator,
+    AsyncIterator,
+    Awaitable,
+    Callable,
+    Iterable,
+    Iterator,
+    Sequence,
+)
 from contextlib import AbstractAsyncContextManager
 from typing import Any, Protocol
 from urllib.parse import unquote_to_bytes, urlencode
@@ -255,11 +263,15 @@ class TalkAnswer:
 
 @attrs.frozen
 class Relayed:
-    """Another server's answer; ``pieces`` is None where there can be no body."""
+    """Another server's answer; ``pieces`` is None where there can be no body.
+
+    After a 101 they are the other protocol's bytes, and ``say`` sends such.
+    """
 
     status: int
     headers: list[tuple[bytes, bytes]] = attrs.field(repr=False)
     pieces: AsyncIterator[bytes] | None = attrs.field(repr=False)
+    say: Callable[[bytes], Awaitable[None]] | None = None
 
 
 @attrs.frozen

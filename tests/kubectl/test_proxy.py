@@ -4,12 +4,16 @@ import base64
 import http.client
 import json
 import ssl
+from contextlib import closing
 from pathlib import Path
 from urllib.parse import urlsplit
 
+import anyio
 import pytest
+import websocket
 
 from tests.kubectl.conftest import Kubectl
+from tests.polling import until
 
 pytestmark = pytest.mark.kubectl
 
@@ -85,6 +89,57 @@ class Api:
             return answer.status, answer.getheaders(), answer.read().decode()
         finally:
             connection.close()
+
+    def socket(self, path: str, *protocols: str) -> websocket.WebSocket:
+        """Open a WebSocket."""
+        return websocket.create_connection(
+            f"wss://{self._server}{path}",
+            timeout=100,
+            sslopt={"context": self._context},
+            subprotocols=protocols,
+            http_no_proxy=["*"],
+        )
+
+
+ECHO = """
+import os
+from aiohttp import web
+
+async def echo(request):
+    socket = web.WebSocketResponse(protocols=["chat"])
+    await socket.prepare(request)
+    await socket.send_str(request.headers["sec-websocket-protocol"])
+    async for message in socket:
+        if message.data == "bye":
+            await socket.close(code=4000, message=b"enough")
+        else:
+            await socket.ping()
+            await (socket.send_str if message.type == 1 else socket.send_bytes)(message.data * 2)
+    print("closed", socket.close_code, flush=True)
+    return socket
+
+(app := web.Application()).router.add_get("/", echo)
+web.run_app(app, host=os.environ["POD_IP"], port=8080)
+"""
+
+
+def test_a_websocket_goes_to_a_pod_without_the_token(kubectl: Kubectl, tmp_path: Path) -> None:
+    pod = json.dumps(POD).replace(json.dumps(MIRROR), json.dumps(ECHO))
+    kubectl("apply", "-f-", stdin=pod)
+    kubectl("wait", "--for=condition=Ready", "pod/mirror", "--timeout=120s")
+    api, path = Api(kubectl, tmp_path), f"/api/v1/namespaces/{kubectl.namespace}/pods/mirror/proxy"
+    with closing(api.socket(path, "base64url.bearer.authorization.k8s.io.eA", "chat")) as socket:
+        assert (socket.getsubprotocol(), socket.recv()) == ("chat", "chat")
+        socket.send("é")
+        socket.send_binary(bytes(300_000))
+        assert (socket.recv(), socket.recv()) == ("éé", bytes(600_000))
+        socket.send("bye")
+        assert socket.recv_data() == (websocket.ABNF.OPCODE_CLOSE, (4000).to_bytes(2) + b"enough")
+        socket.shutdown()
+    api.socket(path, "chat").close(4001)
+    anyio.run(until, lambda: "closed 4001" in kubectl("logs", "mirror"))
+    with pytest.raises(websocket.WebSocketBadStatusException, match="404"):
+        api.socket(f"{path}/none", "chat")
 
 
 def test_http_goes_to_pods_services_and_nodes(kubectl: Kubectl, tmp_path: Path) -> None:

@@ -1,7 +1,7 @@
 """One HTTP request to another API server, whose answer is read as it comes."""
 
 import ssl
-from collections.abc import AsyncIterator
+from collections.abc import AsyncGenerator, AsyncIterator
 from contextlib import asynccontextmanager
 
 import anyio
@@ -57,6 +57,8 @@ class Response:
     def _feed(self, data: bytes) -> None:
         try:
             self._parser.feed_data(data)
+        except httptools.HttpParserUpgrade as upgrade:
+            self._pieces.append(data[upgrade.args[0] :])
         except httptools.HttpParserError as error:
             raise Away(f"the answer is no HTTP: {error}") from None
 
@@ -75,6 +77,16 @@ class Response:
                 if framed:
                     raise
                 return
+
+    async def upgraded(self) -> AsyncGenerator[bytes, None]:
+        """Give what comes after a 101, until the server ends its side."""
+        yield b"".join(self._pieces)
+        async for piece in self._stream:
+            yield piece
+
+    async def say(self, data: bytes) -> None:
+        """Send bytes after a 101; raises as a stream does."""
+        await self._stream.send(data)
 
     def close(self) -> None:
         """Let the parser go: it and this hold each other."""

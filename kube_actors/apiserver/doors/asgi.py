@@ -19,7 +19,7 @@ from kube_actors.apiserver.cache import Rota
 from kube_actors.apiserver.doors.compression import compressed, takes_gzip
 from kube_actors.apiserver.doors.frames import LastPieces, watch_pieces
 from kube_actors.apiserver.doors.impersonation import impersonated
-from kube_actors.apiserver.doors.messages import as_messages, offered_token
+from kube_actors.apiserver.doors.messages import as_messages, offered_token, without_token
 from kube_actors.apiserver.doors.relaying import relay
 from kube_actors.apiserver.doors.talks import hold
 from kube_actors.apiserver.doors.traffic import Traffic, Visit
@@ -110,7 +110,7 @@ def create_app(
                 answer.watcher.rota = rota
                 await _send_watch(answer, request, visit, receive, send, rules, server, pieces)
             elif isinstance(answer, ProxyAnswer):
-                await relay(answer, receive, send)
+                await relay(answer, scope["type"], receive, send)
             else:
                 await _give(answer, visit, receive, send)
         except errors.StatusError as error:
@@ -162,10 +162,7 @@ def _read(scope: Scope, headers: Mapping[bytes, bytes]) -> Request:
         user_agent=headers.get(b"user-agent", b"").decode("latin-1"),
         source_ips=_source_ips(scope, headers),
         audit_id=headers.get(b"audit-id", b"").decode("latin-1"),
-        # Nobody behind a proxy is to see a token among the subprotocols.
-        headers=scope["headers"]
-        if scope["type"] == "http"
-        else [each for each in scope["headers"] if each[0] != b"sec-websocket-protocol"],
+        headers=scope["headers"] if scope["type"] == "http" else without_token(scope),
     )
 
 

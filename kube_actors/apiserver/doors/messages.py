@@ -14,6 +14,7 @@ from kube_actors.apiserver.request import JSON, AnyAnswer, StreamAnswer, WatchAn
 Message = dict[str, Any]
 Send = Callable[[Message], Awaitable[None]]
 
+_PROTOCOLS = b"sec-websocket-protocol"
 _BASE64 = "base64.binary.k8s.io"
 _BEARER = "base64url.bearer.authorization.k8s.io."
 
@@ -27,6 +28,13 @@ def offered_token(scope: dict[str, Any]) -> str | None:
             except ValueError:
                 return ""
     return None
+
+
+def without_token(scope: dict[str, Any]) -> list[tuple[bytes, bytes]]:
+    """Return a WebSocket's headers as who is behind a proxy may see them."""
+    others = ", ".join(e for e in scope.get("subprotocols", ()) if not e.startswith(_BEARER))
+    headers = [each for each in scope["headers"] if each[0] != _PROTOCOLS]
+    return [*headers, (_PROTOCOLS, others.encode("latin-1"))] if others else headers
 
 
 def as_messages(scope: dict[str, Any], answer: AnyAnswer, send: Send) -> Send:

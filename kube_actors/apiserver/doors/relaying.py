@@ -5,6 +5,8 @@ from typing import Any
 
 import anyio
 
+from kube_actors.api import errors
+from kube_actors.apiserver.doors.tunnel import tunnel
 from kube_actors.apiserver.request import ProxyAnswer
 
 Message = dict[str, Any]
@@ -12,13 +14,18 @@ Receive = Callable[[], Awaitable[Message]]
 Send = Callable[[Message], Awaitable[None]]
 
 
-async def relay(answer: ProxyAnswer, receive: Receive, send: Send) -> None:
+async def relay(answer: ProxyAnswer, kind: str, receive: Receive, send: Send) -> None:
     """Give the answer until either side ends it; raises ``StatusError`` before its first byte.
 
-    An answer that breaks off in the middle is cut here as well.
+    An answer that breaks off in the middle is cut here as well. ``kind`` is the ASGI scope's.
     """
     whole = True
     async with answer.relayed as there:
+        if there.status == 101:
+            if kind != "websocket":
+                raise errors.service_unavailable("only a WebSocket is upgraded through a proxy")
+            await tunnel(there, receive, send)
+            return
         own = [(name.encode(), value.encode()) for name, value in answer.headers]
         headers = [*there.headers, *own]
         try:

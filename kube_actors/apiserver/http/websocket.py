@@ -186,7 +186,8 @@ def as_request(receive: Receive, send: Send) -> tuple[Receive, Send]:
         message = await receive()
         while message["type"] == "websocket.connect":
             message = await receive()
-        return {"type": "http.disconnect"} if message["type"].endswith("disconnect") else message
+        gone = message["type"].endswith("disconnect")
+        return {**message, "type": "http.disconnect"} if gone else message
 
     async def say(message: Message) -> None:
         kind = message["type"]

@@ -1,4 +1,4 @@
-"""pods/proxy, services/proxy and nodes/proxy: plain HTTP to what listens there, and its answer.
+"""pods/proxy, services/proxy and nodes/proxy: HTTP and WebSockets to what listens there.
 
 Names may carry a port and a scheme, as in ``https:web:8443``. Whom a server behind it can trust is
 its own affair: neither its certificate is verified, nor is the caller's credential passed on.
@@ -7,8 +7,8 @@ Addresses are those of the cluster's pods and nodes, whatever a status says.
 
 import ipaddress
 import ssl
-from collections.abc import AsyncIterator, Iterator
-from contextlib import asynccontextmanager
+from collections.abc import AsyncGenerator, AsyncIterator, Iterator
+from contextlib import aclosing, asynccontextmanager
 from functools import cache
 from urllib.parse import quote
 
@@ -31,7 +31,7 @@ _OURS = frozenset(
     (
         b"authorization", b"connection", b"content-length", b"expect", b"host", b"keep-alive",
         b"proxy-authorization", b"proxy-connection", b"te", b"trailer", b"transfer-encoding",
-        b"upgrade",
+        b"upgrade", b"sec-websocket-extensions",
     )
 )  # fmt: skip
 """Headers that are about the connection to this server, or say who asks."""
@@ -52,7 +52,7 @@ async def proxy(call: Call) -> Answer | ProxyAnswer:
     head, _, path = call.request.path.partition(f"/{call.name}/proxy")
     await connected(call, _options(call.kind), {"path": path} if path else {})
     scheme, name, port = _parts(call)
-    if not path and call.request.method in ("GET", "HEAD"):
+    if not path and call.request.method in ("GET", "HEAD") and not _is_websocket(call):
         # Relative links of the page would lead elsewhere.
         query = call.request.query.text()
         there = f"{call.request.path}/" + (f"?{query}" if query else "")
@@ -183,13 +183,14 @@ async def _relayed(call: Call, place: _Place, path: str, prefix: str) -> AsyncIt
                 for name, value in response.fields
                 if name not in _OURS or name == b"content-length"
             ]
-            empty = call.request.method == "HEAD"
-            yield Relayed(response.status, headers, None if empty else _body(response))
+            switched, empty = response.status == 101, call.request.method == "HEAD"
+            async with aclosing(response.upgraded() if switched else _body(response)) as pieces:
+                yield Relayed(response.status, headers, None if empty else pieces, response.say)
     except Away as error:
         raise errors.service_unavailable(f"error trying to reach service: {error}") from None
 
 
-async def _body(response: Response) -> AsyncIterator[bytes]:
+async def _body(response: Response) -> AsyncGenerator[bytes, None]:
     """Give the body; raises EndOfStream or BrokenResourceError where it breaks off."""
     try:
         async for piece in response.pieces():
@@ -204,12 +205,19 @@ def _led_back(location: bytes, prefix: str) -> bytes:
     return prefix.encode() + location if own else location
 
 
+def _is_websocket(call: Call) -> bool:
+    return dict(call.request.headers).get(b"upgrade", b"").lower() == b"websocket"
+
+
 def _lines(call: Call, place: _Place, path: str, prefix: str) -> Iterator[bytes]:
     request = call.request
     query = request.query.text()
     target = quote(path, safe=_PATH_SAFE) + (f"?{query}" if query else "")
     yield f"{request.method} {target} HTTP/1.1\r\nHost: {place.host}\r\n".encode()
-    yield b"Connection: close\r\nContent-Length: %d\r\n" % len(request.body)
+    if _is_websocket(call):
+        yield b"Connection: Upgrade\r\nUpgrade: websocket\r\n"
+    else:
+        yield b"Connection: close\r\nContent-Length: %d\r\n" % len(request.body)
     yield f"X-Forwarded-Uri: {quote(prefix + path, safe=_PATH_SAFE)}\r\n".encode()
     for name, value in request.headers:
         if name not in _OURS and not name.startswith(b"impersonate-"):
