@@ -1,10 +1,12 @@
 """Three masters in three processes: killed, stopped and started again under writes."""
 
+import os
 import signal
 from collections.abc import Iterator
 
 import pytest
 
+from tests.node.runtimes.namespaces import namespaces_refused
 from tests.processes.masters import CONFIGMAPS, Masters, Process, configmap
 from tests.processes.writing import Writing, stored
 
@@ -126,6 +128,35 @@ def test_a_node_joins_and_runs_the_pod_of_a_job(masters: Masters) -> None:
     finally:
         if node.alive:
             node.kill()
+
+
+SERVICES = """
+{apiVersion: v1, kind: Service, metadata: {name: s}, spec: {type: LoadBalancer, ports: [{port: 9}]}}
+---
+{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: p}, spec: {}}
+"""
+
+
+def test_pods_of_a_node_find_names_though_a_master_is_dead(masters: Masters) -> None:
+    if os.geteuid() != 0 or namespaces_refused():
+        pytest.skip("it takes port 53, and mounts of a container's own")
+    (manifest := masters.directory / "services.yaml").write_text(SERVICES)
+    assert "are not enforced" in masters.kubectl("m1", "apply", f"-f{manifest}").stderr
+    ingress = "jsonpath={.status.loadBalancer.ingress[0].ip}"
+    address = masters.kubectl("m2", "wait", "service/s", f"--for={ingress}", f"-o{ingress}").stdout
+    node = Process(["node", "--name=n1", *masters.join, f"--pki={masters.pki.path}", "--quick"])
+    masters.processes["m1"].kill()
+    try:
+        node.wait_line("node n1 is Ready")
+        script = "for _ in 1 2 3 4 5 6 7 8 9; do getent hosts s; done"
+        masters.kubectl("m2", "create", "job", "asks", "--image=any", "--", "sh", "-c", script)
+        masters.kubectl("m2", "wait", "job/asks", "--for=condition=Complete", "--timeout=90s")
+        said = masters.kubectl("m3", "logs", "job/asks").stdout
+        assert said.split() == [address, "s.default.svc.cluster.local"] * 9
+    finally:
+        node.signal(signal.SIGTERM)
+        node.wait()
+        masters.start("m1").wait_line("export KUBECONFIG")
 
 
 def test_a_master_told_to_go_leaves_at_once_and_the_others_go_on(masters: Masters) -> None:

@@ -4,11 +4,13 @@ from kube_actors.cluster.addresses.api_endpoint import run_api_endpoint
 from kube_actors.cluster.addresses.claiming import claimed_plan
 from kube_actors.cluster.addresses.dns import (
     announce_dns,
+    answering_dns,
     dns_objects,
     dns_place,
     dns_sockets,
     pods_dns,
     run_cluster_dns,
+    shared_socket,
 )
 from kube_actors.cluster.addresses.plan import (
     SIMULATED_PLAN,
@@ -28,6 +30,7 @@ __all__ = [
     "SIMULATED_PLAN",
     "Wiring",
     "announce_dns",
+    "answering_dns",
     "claim_block",
     "claimed_plan",
     "dns_objects",
@@ -38,5 +41,6 @@ __all__ = [
     "reclaim_block",
     "run_api_endpoint",
     "run_cluster_dns",
+    "shared_socket",
     "wired",
 ]

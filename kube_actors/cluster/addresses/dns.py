@@ -5,9 +5,9 @@ between, which would open a socket for every question. ``service-proxy-name`` te
 """
 
 import logging
-from collections.abc import Iterator
+import socket
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
-from functools import partial
 
 import anyio
 
@@ -16,7 +16,6 @@ from kube_actors.api import Object, StatusError, ip_family, with_port
 from kube_actors.client import Client
 from kube_actors.cluster.addresses.plan import AddressPlan
 from kube_actors.dns import PORT, DnsConfig, DnsSockets, machine_servers, open_sockets, run_dns
-from kube_actors.network import Fabric
 
 NAME = "kube-dns"
 AGAIN_S = 1.0
@@ -25,16 +24,14 @@ logger = logging.getLogger(__name__)
 
 @contextmanager
 def dns_sockets(
-    plan: AddressPlan, fabric: Fabric | None = None, *, wanted: bool
+    plan: AddressPlan, make: Callable[[int], socket.socket] | None = None, *, wanted: bool
 ) -> Iterator[DnsSockets | None]:
     """Hold the port for as long as the cluster lives; None where no address can be bound."""
     if not wanted or not plan.real:
         yield None
         return
     try:
-        sockets = open_sockets(
-            plan.dns_address, partial(fabric.socket, fabric.number) if fabric else None
-        )
+        sockets = open_sockets(plan.dns_address, make)
     except OSError as error:
         logger.warning("the cluster's names are not answered: %s: %s", plan.dns_address, error)
         yield None
@@ -43,6 +40,22 @@ def dns_sockets(
         yield sockets
     finally:
         sockets.close()
+
+
+def shared_socket(kind: int) -> socket.socket:
+    """Make one whose port the masters of a machine share: who dies takes only his own along."""
+    made = socket.socket(socket.AF_INET, kind)
+    made.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
+    return made
+
+
+async def answering_dns(plan: AddressPlan) -> tuple[str, ...]:
+    """Return the servers that pods can ask, if another process of this machine is one."""
+    try:
+        await (await anyio.connect_tcp(plan.dns_address, PORT)).aclose()
+    except OSError:
+        return ()
+    return (plan.dns_address,)
 
 
 def pods_dns(sockets: DnsSockets | None) -> tuple[str, ...]:
@@ -56,7 +69,7 @@ def dns_place(sockets: DnsSockets | None) -> str:
 
 
 async def run_cluster_dns(
-    root: Supervisor, client: Client, address: str, sockets: DnsSockets | None
+    root: Supervisor, client: Client, address: str, sockets: DnsSockets | None, name: str = "dns"
 ) -> None:
     """Put Service and account where everybody looks for them, and have the actor started."""
     await announce_dns(client, address, sockets.port if sockets else PORT)
@@ -65,7 +78,7 @@ async def run_cluster_dns(
         servers = machine_servers(address) if sockets else ()
         await run_dns(actor, DnsConfig(sockets, client.door.apiservers, upstreams=servers))
 
-    root.start(Child("dns", dns))
+    root.start(Child(name, dns))
 
 
 async def announce_dns(client: Client, address: str, port: int) -> None:

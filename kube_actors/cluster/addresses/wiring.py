@@ -45,7 +45,10 @@ subjects: [{{kind: User, name: "{USER}"}}]
 
 @define
 class Wiring:
-    """``api`` is where pods find the API, at the ``listener`` if there is a ``fabric``."""
+    """``api`` is where pods find the API, at the ``listener`` if there is a ``fabric``.
+
+    ``suffix`` ends the names of its actors, where each master has them.
+    """
 
     plan: AddressPlan
     api: tuple[str, int]
@@ -54,6 +57,7 @@ class Wiring:
     fabric: Fabric | None = None
     listener: SocketListener | None = None
     nodes: dict[str, NodeNetwork] = Factory(dict)
+    suffix: str = ""
     _asked: anyio.Event = Factory(anyio.Event)
     _answering: anyio.Event = Factory(anyio.Event)
 
@@ -62,13 +66,17 @@ class Wiring:
         """What the API is to warn of, where there is traffic at all."""
         return {"networkpolicies": _NO_POLICIES} if self.plan.real and not self.fabric else {}
 
-    def start(self, tasks: TaskGroup, root: Supervisor, client: Client, faults: Faults) -> None:
-        """Start who answers names, lets this machine in and keeps pods apart."""
+    def start_services(self, tasks: TaskGroup, root: Supervisor, client: Client) -> None:
+        """Start who answers names, and who lets this machine in."""
         tasks.start_soon(self._start_dns, root, client)
         if self.plan.real:
             nodes = [each.address for each in self.nodes.values()]
             balancer = partial(run_load_balancer, apiservers=client.door.apiservers, nodes=nodes)
-            root.start(Child("load-balancer", balancer))
+            root.start(Child(f"load-balancer{self.suffix}", balancer))
+
+    def start(self, tasks: TaskGroup, root: Supervisor, client: Client, faults: Faults) -> None:
+        """Start those, and who keeps pods apart."""
+        self.start_services(tasks, root, client)
         if self.fabric is not None:
             tasks.start_soon(self._start_policies, root, client)
             root.start(Child("links", partial(self._follow, self.fabric, faults)))
@@ -84,7 +92,7 @@ class Wiring:
         if self.dns is None:
             # No pod can ask, and most such clusters are asked by nobody else.
             await self._asked.wait()
-        await run_cluster_dns(root, client, self.plan.dns_address, self.dns)
+        await run_cluster_dns(root, client, self.plan.dns_address, self.dns, f"dns{self.suffix}")
         self._answering.set()
 
     async def _start_policies(self, root: Supervisor, client: Client) -> None:
@@ -132,7 +140,8 @@ async def wired(config: ClusterConfig, seed: int, api: tuple[str, int]) -> Async
                 await _build(wiring, config, stack)
         except OSError as error:
             raise InvalidConfig(f'{error}; the pod network "loopback" needs nothing') from None
-        wiring.dns = stack.enter_context(dns_sockets(wiring.plan, wiring.fabric, wanted=config.dns))
+        make = partial(wiring.fabric.socket, wiring.fabric.number) if wiring.fabric else None
+        wiring.dns = stack.enter_context(dns_sockets(wiring.plan, make, wanted=config.dns))
         yield wiring
 
 

@@ -24,7 +24,14 @@ from kube_actors.apiserver.oidc import TokenIssuer
 from kube_actors.apiserver.who import kubeconfig, server_context
 from kube_actors.boundary import make_private_directory
 from kube_actors.client import Client
-from kube_actors.cluster.addresses import real_plan, run_api_endpoint
+from kube_actors.cluster.addresses import (
+    Wiring,
+    dns_place,
+    dns_sockets,
+    real_plan,
+    run_api_endpoint,
+    shared_socket,
+)
 from kube_actors.cluster.cluster import RESTARTS_MAX
 from kube_actors.cluster.config import (
     MASTER_COUNTS,
@@ -109,6 +116,7 @@ class MasterProcess:
         """The group has removed this master: it has nothing more to do."""
         self._machine = Machine(f"master/{self.number}")
         self._keys: ClusterKeys
+        self._wiring: Wiring
 
     async def __aenter__(self) -> "MasterProcess":
         self._life = self._live()
@@ -162,7 +170,9 @@ class MasterProcess:
             for number, status in self.health.members.items()
         }
         nodes = await node_states(self.client, self._knows_node)
-        return ClusterStatus(self.health.describe(), masters, nodes).plain()
+        return ClusterStatus(
+            self.health.describe(), masters, nodes, dns_place(self._wiring.dns)
+        ).plain()
 
     def _knows_node(self, name: str) -> bool:
         return self.network.knows(Address(f"kubelet/{name.removeprefix('node/')}"))
@@ -177,10 +187,15 @@ class MasterProcess:
         _check_host(options)
         incarnation = int.from_bytes(os.urandom(4)) >> 1
         seed = int.from_bytes(os.urandom(8))
-        with cluster_directory(options.data_dir) as directory:
+        plan = real_plan(pki.block())
+        with (
+            cluster_directory(options.data_dir) as directory,
+            dns_sockets(plan, shared_socket, wanted=True) as dns,
+        ):
             _keep_cluster(directory, self.cluster, options.pki)
             _keep_place(directory, options.join, name, promote=not options.learner)
             api = await self._listen()
+            self._wiring = Wiring(plan, options.listen, dns=dns, suffix=f"/{self.number}")
             async with (
                 api,
                 TcpNetwork(
@@ -204,6 +219,7 @@ class MasterProcess:
                 served = server_context(self._keys.server, self._keys.authority.certificate_pem)
                 tasks.start_soon(partial(serve, self.app, api, tls=served))
                 tasks.start_soon(self.health.run)
+                self._wiring.start_services(tasks, root, self.client)
                 endpoint = options.join.masters[name]
                 tasks.start_soon(self.master_list.follow, self.actor, endpoint, options.client_urls)
                 tasks.start_soon(
@@ -252,7 +268,8 @@ class MasterProcess:
         host, port = self.url.removeprefix("https://").rsplit(":", 1)
         return ApiServerConfig(
             stores=(Address(f"store/{self.number}"),),
-            service_cidr=real_plan(self.options.pki.block()).services,
+            service_cidr=self._wiring.plan.services,
+            unenforced=self._wiring.unenforced,
             advertise_address=host,
             advertise_port=int(port),
             authority_pem=self._keys.authority.certificate_pem,

@@ -27,7 +27,7 @@ from kube_actors.actor import (
 )
 from kube_actors.api import StatusError
 from kube_actors.client import Client
-from kube_actors.cluster.addresses import SIMULATED_PLAN, real_plan
+from kube_actors.cluster.addresses import SIMULATED_PLAN, answering_dns, real_plan
 from kube_actors.cluster.cluster import RESTARTS_MAX
 from kube_actors.cluster.config import CRI_SOCKET, InvalidConfig, NodeSpec, Timings
 from kube_actors.cluster.directory import cluster_directory, sweep_scratch
@@ -126,8 +126,11 @@ class NodeProcess:
 
                 async def run(actor: Actor) -> None:
                     await self.network.wait_for(*plan.apiservers)
+                    # A master binds the port of DNS before it is heard of.
+                    block = real_plan(options.pki.block())
+                    known = attrs.evolve(plan, dns=await answering_dns(block) if plan.real else ())
                     await run_node(
-                        system, plan, machine, partial(open_runtime, plan, actor, directory, {})
+                        system, known, machine, partial(open_runtime, plan, actor, directory, {})
                     )
 
                 root.start(Child(plan.name, run))
