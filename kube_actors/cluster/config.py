@@ -140,10 +140,21 @@ QUOTA_BYTES = 2 << 30
 """What etcd takes by default."""
 
 
+def _cpu(spec: "NodeSpec") -> str:
+    return "4" if spec.runtime == "simulated" else str(os.cpu_count() or 1)
+
+
+def _memory(spec: "NodeSpec") -> str:
+    if spec.runtime == "simulated":
+        return "8Gi"
+    return f"{os.sysconf('SC_PHYS_PAGES') * os.sysconf('SC_PAGE_SIZE') >> 20}Mi"
+
+
 @attrs.frozen
 class NodeSpec:
     """One node: its runtime and what it offers. Amounts are Kubernetes quantities.
 
+    Unless it is told, a real one offers what the machine has, a simulated one 4 cores and 8Gi.
     ``isolation`` is for real processes: "auto" gives containers mounts of their own where the
     kernel lets it, "none" never does. The runtime "oci" is "runc" or "crun", whichever is there;
     "cri" is whatever listens at ``cri_socket``.
@@ -154,8 +165,8 @@ class NodeSpec:
     runtime: str = "process"
     name: str = attrs.field(default="", validator=_is("a text", str))
     labels: Mapping[str, str] = attrs.field(factory=dict, validator=_labels)
-    cpu: str = attrs.field(default="4", validator=_quantity)
-    memory: str = attrs.field(default="8Gi", validator=_quantity)
+    cpu: str = attrs.field(default=attrs.Factory(_cpu, takes_self=True), validator=_quantity)
+    memory: str = attrs.field(default=attrs.Factory(_memory, takes_self=True), validator=_quantity)
     pods: int = attrs.field(default=110, validator=_is("a number of pods", int))
     script: Script | None = None
     isolation: str = "auto"

@@ -21,6 +21,7 @@ from kube_actors.node.images import Image
 from kube_actors.node.runtimes import ContainerRuntime, ProcessRuntime, SimulatedRuntime
 from kube_actors.proxy import ProxyConfig, run_proxy
 
+_HANDLERS = ("process", "runc", "crun")
 _SHUTDOWN_S = 60.0
 """A machine waits so long for its kubelet."""
 
@@ -128,7 +129,7 @@ async def open_runtime(
 
 
 def _children(plan: NodePlan, runtime: ContainerRuntime) -> list[Child]:
-    spec, timings = plan.spec, plan.timings
+    spec, timings, ours = plan.spec, plan.timings, isinstance(runtime, ProcessRuntime)
 
     async def proxy(actor: Actor) -> None:
         config = ProxyConfig(
@@ -150,7 +151,8 @@ def _children(plan: NodePlan, runtime: ContainerRuntime) -> list[Child]:
             node_ip=plan.address,
             dual_stack=plan.dual_stack,
             cluster_dns=plan.dns,
-            labels=spec.labels,
+            labels={CNI_LABEL: "true", **spec.labels} if spec.runtime == "cri" else spec.labels,
+            handlers=tuple(filter(runtime.handles, _HANDLERS)) if ours else (),
             capacity={
                 "cpu": spec.cpu,
                 "memory": spec.memory,

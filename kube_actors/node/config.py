@@ -27,6 +27,7 @@ class KubeletConfig:
     """``proxy`` None: the kubelet itself gives pods their addresses from ``pod_cidr``.
 
     ``cluster_dns`` are the servers that pods ask for names, on port 53 (``resolv_conf.py``).
+    ``handlers`` are those that a RuntimeClass is known to find here.
     ``lease_*`` and ``status_report_s`` are the heartbeats; ``restart_*`` delay a crashing
     container's next start, doubling from the first to the second; ``image_*`` the next pull.
     MemoryPressure is said for ``pressure_transition_s`` after it was last so. When the node shuts
@@ -47,6 +48,7 @@ class KubeletConfig:
     cluster_dns: tuple[str, ...] = ()
     cluster_domain: str = "cluster.local"
     labels: Mapping[str, str] = field(factory=dict)
+    handlers: tuple[str, ...] = ()
     taints: tuple[Mapping[str, Any], ...] = ()
     capacity: Mapping[str, str] = field(factory=lambda: dict(DEFAULT_CAPACITY))
     lease_duration_s: float = 40.0

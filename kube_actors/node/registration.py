@@ -96,6 +96,7 @@ def node_status(
         entry for kind, entry in before.items() if kind not in {c[0] for c in HEALTHY_CONDITIONS}
     ]
     runtime = config.runtime
+    handlers = [{"name": each} for each in config.handlers]
     capacity = {**(old.get("capacity") or {}), **config.capacity}
     return {
         **old,
@@ -109,6 +110,7 @@ def node_status(
             ),
             {"type": "Hostname", "address": config.node_name},
         ],
+        **({"runtimeHandlers": handlers} if handlers else {}),
         "daemonEndpoints": {"kubeletEndpoint": {"Port": 10250}},
         "nodeInfo": {
             "architecture": _architecture(config),

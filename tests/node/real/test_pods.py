@@ -3,8 +3,11 @@
 import json
 from collections.abc import Callable, Iterator
 
+import psutil
 import pytest
 
+from kube_actors.api import parse_quantity
+from kube_actors.node.runtimes.process import oci_program
 from tests.clients.test_websockets import opened
 from tests.node.real.site import IMAGE, Site, box, parsed
 from tests.node.real.test_containers import state
@@ -126,3 +129,13 @@ def test_a_taint_evicts_each_when_its_time_is_up_unless_it_is_gone(
     site.patch("pods", "b", f"spec: {{{bears(1)}}}")
     site.wait("pod/d", "delete")
     assert "deletionTimestamp" not in site.get("pods", "b")["metadata"]
+
+
+def test_a_node_offers_what_the_machine_has(site: Site) -> None:
+    status = site.cluster.get("nodes", "node-1")["status"]
+    assert status["capacity"]["cpu"] == str(psutil.cpu_count())
+    assert parse_quantity(status["capacity"]["memory"]).value() >> 20 == (
+        psutil.virtual_memory().total >> 20
+    )
+    there = [each for each in ("runc", "crun") if oci_program(each)]
+    assert [each["name"] for each in status["runtimeHandlers"]] == ["process", *there]

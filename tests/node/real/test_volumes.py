@@ -1,5 +1,6 @@
 """Volumes as containers see them; docs/conformance.md says which situations these are."""
 
+import psutil
 import pytest
 
 from kube_actors.api import StatusError
@@ -71,7 +72,7 @@ def test_files_come_change_and_go_with_their_object(site: Site, kind: str, proje
 @pytest.mark.parametrize(
     ("resources", "wanted"),
     [
-        ("", "4 8589934592 0 0"),
+        ("", f"{psutil.cpu_count()} {psutil.virtual_memory().total >> 20 << 20} 0 0"),
         ("limits: {cpu: 2, memory: 64M}, requests: {cpu: 1m, memory: 1M}", "2 64000000 1 1000000"),
     ],
 )
