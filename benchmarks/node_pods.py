@@ -97,7 +97,7 @@ async def traffic(cluster: Cluster, count: int) -> list[Row]:
 
 
 async def syncs(cluster: Cluster, services: int) -> list[Row]:
-    kernel = Nftables(NodeNetwork(cluster.wiring.fabric, "10.0.0.1", "10.1.0.0/25"))
+    kernel = Nftables(NodeNetwork(cluster.wiring.fabric, "10.0.0.1", "10.1.0.0/25", "127.1.0.0/20"))
     routes = {
         Frontend(f"10.2.{n >> 8}.{n & 255}", 80, "TCP"): Route(
             "", "", (("10.1.0.2", 80), ("10.1.0.3", 80))

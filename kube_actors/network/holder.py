@@ -51,6 +51,8 @@ def _new(routes: int, ipv6: int) -> int:
         # Policies go by addresses: no pod is to send with another's.
         _write("/proc/sys/net/ipv4/conf/all/rp_filter", "1")
         _write("/proc/sys/net/ipv4/conf/default/rp_filter", "1")
+        # A load balancer answers a pod from a loopback address.
+        _write("/proc/sys/net/ipv4/conf/default/route_localnet", str(1 - routes))
         if ipv6:
             _write("/proc/sys/net/ipv6/conf/all/forwarding", str(routes))
             # A link has two ends, both ours: to ask for a double would only take a second.

@@ -19,11 +19,21 @@ _OWN_SOURCES = (
     "type filter hook prerouting priority -300",
     'iifname "pod*" ip6 saddr != fe80::/10 fib saddr . iif oif missing drop',
 )
-# Once the node routes its loopback addresses, others could reach them too (CVE-2020-8558).
-_LOOPBACK = {
-    "guard": ("type filter hook prerouting priority -300", "iif != lo ip daddr 127.0.0.0/8 drop"),
-    "back": ("type nat hook postrouting priority 99", "oif != lo ip saddr 127.0.0.0/8 masquerade"),
-}
+
+
+def _loopback(balancers: str) -> list[str]:
+    """Once the node routes its loopback addresses, others could reach them too (CVE-2020-8558)."""
+    guard = "iif != lo ip daddr 127.0.0.0/8"
+    back = "oif != lo ip saddr 127.0.0.0/8 masquerade"
+    chains = {
+        "guard": (
+            "type filter hook prerouting priority -300",
+            f"{guard} ip daddr != {balancers} drop",
+        ),
+        "unbalanced": ("type filter hook input priority 0", f"{guard} ip daddr {balancers} drop"),
+        "back": ("type nat hook postrouting priority 99", back),
+    }
+    return table("ip loopback", chains)
 
 
 class HostPort(NamedTuple):
@@ -50,9 +60,14 @@ class _Pod(NamedTuple):
 
 
 class NodeNetwork:
-    """``link`` is what leads to it in the fabric, ``path`` its namespace. All raises OSError."""
+    """``link`` is what leads to it in the fabric, ``path`` its namespace. All raises OSError.
 
-    def __init__(self, fabric: Fabric, address: str, pod_cidr: str) -> None:
+    ``balancers`` is the block of loopback addresses where this machine finds load balancers: pods
+    send these to their node, as they do a Service's.
+    """
+
+    def __init__(self, fabric: Fabric, address: str, pod_cidr: str, balancers: str) -> None:
+        self._balancers = balancers
         self.fabric, self.address, self.pod_cidr = fabric, address, pod_cidr
         self.pod_cidrs = self._both(pod_cidr)
         self.number = fabric.namespace(routes=True)
@@ -97,7 +112,7 @@ class NodeNetwork:
                     await self.forget_flows(f"{end} {each}")
             self._used.add(address)
             if any(each.loopback for each in ports):
-                await self.nft(table("ip loopback", _LOOPBACK))
+                await self.nft(_loopback(self._balancers))
                 await self.fabric.run(
                     self.number, "tee /proc/sys/net/ipv4/conf/all/route_localnet", ["1"]
                 )
@@ -135,6 +150,7 @@ class NodeNetwork:
             inside += (
                 f"address add {below[1]}/32 dev eth0",
                 *(f"route add {above[1]} dev eth0", f"route add default via {above[1]}"),
+                f"route add {self._balancers} via {above[1]} src {below[1]} table local",
             )
         if self.fabric.has_ipv6:
             own = twin(below[1])

@@ -8,7 +8,7 @@ from kube_actors.proxy.actor import ProxyConfig, run_proxy
 from kube_actors.proxy.addresses import AddressesExhausted, PodAddresses
 from kube_actors.proxy.balancer import Balancer
 from kube_actors.proxy.limits import Limits
-from kube_actors.proxy.load_balancer import run_load_balancer
+from kube_actors.proxy.load_balancer import on_loopback, run_load_balancer
 from kube_actors.proxy.nftables import Nftables
 from kube_actors.proxy.routing import Frontend, Route, make_routes, project_service, project_slice
 
@@ -22,6 +22,7 @@ __all__ = [
     "ProxyConfig",
     "Route",
     "make_routes",
+    "on_loopback",
     "project_service",
     "project_slice",
     "run_load_balancer",

@@ -119,13 +119,14 @@ class _Proxy:
                 delivery.reply(self._metrics.message())
 
     async def _serve_services(self) -> None:
-        table = RoutingTable(self._client, self._config.node, self._config.node_address)
-        kernel = Nftables(self._config.network) if self._config.network else None
+        config = self._config
+        kernel = Nftables(config.network) if config.network else None
+        table = RoutingTable(self._client, config.node, config.node_address, apart=bool(kernel))
         events = EventRecorder(self._client, "kube-proxy", self._actor.clock)
 
         async with anyio.create_task_group() as tasks:
             tasks.start_soon(events.run)
-            await table.start(tasks, zones=kernel is not None)
+            await table.start(tasks)
             frontends = Frontends(
                 tasks,
                 self._actor.random,

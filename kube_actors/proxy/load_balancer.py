@@ -90,7 +90,7 @@ async def _announce(client: Client, events: EventRecorder, service: Object) -> N
     about = {key: service["metadata"][key] for key in ("namespace", "name", "uid")}
     warn = partial(events.record, about | {"apiVersion": "v1", "kind": "Service"}, "Warning")
     if not (status.get("loadBalancer") or {}).get("ingress"):
-        ingress = {"ingress": [{"ip": _ingress(_address(spec)), "ipMode": "Proxy"}]}
+        ingress = {"ingress": [{"ip": _ingress(_address(spec)), "ipMode": "VIP"}]}
         for field in filter(spec.get, ("loadBalancerIP", "loadBalancerSourceRanges")):
             text = f"{field} is not followed: the address is for all programs of this machine"
             warn("NotEnforced", text)

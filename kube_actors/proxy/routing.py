@@ -30,7 +30,8 @@ class ServiceInfo:
 
     ``cluster_ips`` is empty for headless and ExternalName services. ``affinity_s`` is how long a
     client keeps its backend while idle, 0 without affinity. ``internal_local`` and
-    ``external_local`` keep traffic to this node's pods.
+    ``external_local`` keep traffic to this node's pods. ``balancer_ips`` are those of its load
+    balancers that a node may answer for.
     """
 
     namespace: str
@@ -43,6 +44,7 @@ class ServiceInfo:
     internal_local: bool
     external_local: bool
     health_port: int = 0
+    balancer_ips: tuple[str, ...] = ()
 
 
 @attrs.frozen
@@ -95,6 +97,7 @@ def project_service(service: Object) -> ServiceInfo:
     routed = spec.get("type") != "ExternalName"
     config = (spec.get("sessionAffinityConfig") or {}).get("clientIP") or {}
     sticky = spec.get("sessionAffinity") == "ClientIP"
+    ingress = ((service.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ()
     return ServiceInfo(
         namespace=metadata["namespace"],
         name=metadata["name"],
@@ -111,6 +114,7 @@ def project_service(service: Object) -> ServiceInfo:
         internal_local=spec.get("internalTrafficPolicy") == "Local",
         external_local=spec.get("externalTrafficPolicy") == "Local",
         health_port=spec.get("healthCheckNodePort") or 0,
+        balancer_ips=tuple(e["ip"] for e in ingress if e.get("ip") and e.get("ipMode") != "Proxy"),
     )
 
 
@@ -187,21 +191,23 @@ def make_routes(
     node: str,
     node_address: str,
     zone: str = "",
+    balancers: bool = False,
 ) -> dict[Frontend, Route]:
     """Build this node's whole table; the first service by name wins a disputed frontend.
 
     ``slices_of`` maps (namespace, service name) to its slices. ``node_address`` "" means that no
-    node ports are opened. ``zone`` is this node's.
+    node ports are opened. ``zone`` is this node's. ``balancers`` takes their addresses too.
     """
     routes: dict[Frontend, Route] = {}
     for service in sorted(services, key=lambda s: (s.namespace, s.name)):
         slices = slices_of.get((service.namespace, service.name), [])
         key = f"{service.namespace}/{service.name}"
         families = dict.fromkeys(map(ip_family, service.cluster_ips))
+        outer = service.external_ips + service.balancer_ips * balancers
         for port in service.ports:
             ways = [(each, port.port, service.internal_local) for each in service.cluster_ips]
             # Only the cluster itself asks for these, and kube-proxy gives that every endpoint.
-            ways += [(each, port.port, False) for each in service.external_ips]
+            ways += [(each, port.port, False) for each in outer]
             for family in families if port.node_port and node_address else ():
                 own = twin(node_address) if family == "IPv6" else node_address
                 ways.append((own, port.node_port, service.external_local))

@@ -22,10 +22,13 @@ def _zone(node: Object) -> tuple[str, str]:
 
 
 class RoutingTable:
-    """``start`` it, then take ``routes`` and wait until it has ``changed``, again and again."""
+    """``start`` it, then take ``routes`` and wait until it has ``changed``, again and again.
 
-    def __init__(self, client: Client, node: str, node_address: str) -> None:
-        self._node, self._address = node, node_address
+    Zones and load balancers matter to a node that is ``apart``, with a network of its own.
+    """
+
+    def __init__(self, client: Client, node: str, node_address: str, *, apart: bool) -> None:
+        self._node, self._address, self._apart = node, node_address, apart
         self._services = Informer(
             client,
             "services",
@@ -46,10 +49,10 @@ class RoutingTable:
         self._made: dict[tuple[str, str], dict[Frontend, Route]] = {}
         self._news = anyio.Event()
 
-    async def start(self, tasks: TaskGroup, *, zones: bool) -> None:
-        """Watch, and wait until all is known; zones matter where nodes have their own traffic."""
+    async def start(self, tasks: TaskGroup) -> None:
+        """Watch, and wait until all is known."""
         views: list[Informer[Any]] = [self._services, self._slices]
-        views += [self._nodes] * zones
+        views += [self._nodes] * self._apart
         for view in views:
             view.subscribe(self._heard)
             tasks.start_soon(view.run)
@@ -68,7 +71,12 @@ class RoutingTable:
             if (key := (service.namespace, service.name)) not in self._made:
                 slices = {key: self._slices.indexed("service", "/".join(key))}
                 self._made[key] = make_routes(
-                    (service,), slices, node=self._node, node_address=self._address, zone=zone
+                    (service,),
+                    slices,
+                    node=self._node,
+                    node_address=self._address,
+                    zone=zone,
+                    balancers=self._apart,
                 )
         routes: dict[Frontend, Route] = {}
         for key in sorted(self._made, reverse=True):

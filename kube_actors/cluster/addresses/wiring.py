@@ -21,7 +21,7 @@ from kube_actors.cluster.config import ClusterConfig, InvalidConfig
 from kube_actors.cluster.faults import Faults
 from kube_actors.dns import DnsSockets, Resolve
 from kube_actors.network import Fabric, NodeNetwork, carry_late
-from kube_actors.proxy import run_load_balancer
+from kube_actors.proxy import on_loopback, run_load_balancer
 from kube_actors.proxy.policies import USER, Peer, run_network_policies
 
 _API_PORT = 6443
@@ -155,9 +155,10 @@ async def _build(wiring: Wiring, config: ClusterConfig, stack: AsyncExitStack) -
         for each in (*stacked(fabric.address, config.dual_stack), plan.dns_address)
     )
     await fabric.run(fabric.number, "ip -batch -", ("link set lo up", *own))
+    balancers = on_loopback(plan.services)
     for number, spec in enumerate(config.nodes, 1):
         if spec.runtime != "simulated":
-            node = NodeNetwork(fabric, plan.node_address(number), plan.pod_cidr(number))
+            node = NodeNetwork(fabric, plan.node_address(number), plan.pod_cidr(number), balancers)
             await wiring.nodes.setdefault(spec.name, node).open()
     fabric.route(plan.nodes, fabric.number)
     fabric.route(plan.services, next(iter(wiring.nodes.values())).number)

@@ -4,6 +4,7 @@ import os
 import shutil
 import subprocess
 import sys
+from functools import partial
 from pathlib import Path
 
 import orjson
@@ -250,6 +251,30 @@ def test_a_service_leads_to_it_from_this_machine(site: Site) -> None:
     service = site.wait("service/s", "jsonpath={.status.loadBalancer.ingress}")
     address = service["status"]["loadBalancer"]["ingress"][0]["ip"]
     site.comes(lambda: subprocess.getoutput(f"busybox wget -Y off -qO- {address}:8080"), "hello")
+
+
+def test_it_reaches_services_and_the_api_by_their_names(site: Site) -> None:
+    script = "echo hello > /tmp/index.html; exec httpd -f -p $POD_IP:8080 -h /tmp"
+    site.running("a", script, "readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 1}")
+    spec = "spec: {type: LoadBalancer, selector: {app: a}, ports: [{port: 8080}]}"
+    site.make("Service", "s", spec)
+    service = site.wait("service/s", "jsonpath={.status.loadBalancer.ingress}")
+    site.running("b")
+    site.running("host", "exec sleep 999", "", "hostNetwork: true")
+    for who in ("a", "b", "host"):
+        for where in (
+            service["spec"]["clusterIP"],
+            service["status"]["loadBalancer"]["ingress"][0]["ip"],
+        ):
+            site.comes(partial(site.fetch, who, f"{where}:8080"), "hello")
+    with site.https() as api:
+        assert api.get(f"/api/v1/namespaces/{site.namespace}/pods/a:8080/proxy/").text == "hello\n"
+    if "loopback" in site.mode:
+        site.needs_root()
+    name = f"s.{site.namespace}.svc.cluster.local"
+    site.comes(lambda: service["spec"]["clusterIP"] in site.exec("b", f"nslookup {name}"), True)
+    assert site.exec("b", "nc $KUBERNETES_SERVICE_HOST 443 -e echo -n; echo $?") == "0"
+    assert site.exec("b", "grep b$ /etc/hosts").split()[0] == site.exec("b", "echo $POD_IP")
 
 
 def test_nodes_tell_a_load_balancer_where_it_is(site: Site) -> None:
