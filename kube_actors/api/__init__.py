@@ -6,7 +6,7 @@ dictionaries and are never changed in place: what comes out shares what did not 
 """
 
 from kube_actors.api import discovery, errors, names
-from kube_actors.api.addresses import ip_family, stacked, twin, untwinned, with_port
+from kube_actors.api.addresses import CNI_LABEL, ip_family, stacked, twin, untwinned, with_port
 from kube_actors.api.amounts import (
     Amounts,
     in_units,
@@ -63,6 +63,7 @@ from kube_actors.api.taints import (
 )
 
 __all__ = [
+    "CNI_LABEL",
     "HEALTHY_CONDITIONS",
     "untwinned",
     "with_port",

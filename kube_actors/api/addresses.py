@@ -6,6 +6,8 @@ Each address and block of a node or a pod has a twin: the same 32 bits below one
 
 from ipaddress import IPv4Address, IPv6Address
 
+CNI_LABEL = "kube-actors.dev/cni"
+"""Of a Node whose pods have their addresses from an engine's network, not from its ``podCIDR``."""
 _PREFIX = IPv6Address("fd00:6b61::")
 
 

@@ -10,7 +10,7 @@ import anyio
 import attrs
 
 from kube_actors.actor import Actor, ActorError, ActorSystem, Address, Child, Supervisor
-from kube_actors.api import StatusError
+from kube_actors.api import CNI_LABEL, StatusError
 from kube_actors.client import ShutDown, objects_of
 from kube_actors.cluster.addresses import SIMULATED_PLAN, Wiring, pods_dns
 from kube_actors.cluster.config import InvalidConfig, NodeSpec, Timings

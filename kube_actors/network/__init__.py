@@ -3,13 +3,15 @@
 Pods hang on their node by a veth pair, nodes on the ``Fabric``, where the API and DNS listen. All
 is routed, so every packet passes its node's nftables. The machine's network is not touched, and
 all ends with its last process. This process stays outside: ``connect_tcp`` takes its socket from
-inside when the address is in there.
+inside when the address is in there. ``tether`` is for the namespaces of a CRI engine.
 """
 
 from kube_actors.network.delays import carry_late
-from kube_actors.network.fabric import Fabric, NoNetwork, family_of, socket_family, table
+from kube_actors.network.fabric import Fabric, family_of, socket_family, table
 from kube_actors.network.node import HostPort, NodeNetwork
 from kube_actors.network.routes import connect_tcp, connect_udp
+from kube_actors.network.tether import tether
+from kube_actors.network.tools import NoNetwork
 
 __all__ = [
     "socket_family",
@@ -22,4 +24,5 @@ __all__ = [
     "connect_tcp",
     "connect_udp",
     "table",
+    "tether",
 ]

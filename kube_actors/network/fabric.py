@@ -3,7 +3,6 @@
 import errno
 import math
 import os
-import shutil
 import socket
 import subprocess
 import sys
@@ -18,21 +17,11 @@ import anyio
 
 from kube_actors.api import stacked
 from kube_actors.network.routes import ROUTES
+from kube_actors.network.tools import NoNetwork, find_tools, run_tool
 
-_TOOLS = {
-    "nsenter": "util-linux",
-    "ip": "iproute2",
-    "nft": "nftables",
-    "conntrack": "conntrack",
-    "tee": "coreutils",
-}
 _ANSWER_S_MAX = 120.0
 _BATCH_CHARACTERS = 10_000
 """Only root may send the kernel more than 208 kB at once, and a rule grows tenfold on its way."""
-
-
-class NoNetwork(OSError):
-    """This machine gives no network of pods; the message says what it lacks."""
 
 
 class Fabric:
@@ -43,10 +32,7 @@ class Fabric:
     """
 
     def __init__(self, address: str, *, dual_stack: bool = False) -> None:
-        path = f"{os.environ.get('PATH', os.defpath)}:/usr/sbin:/sbin"
-        self._tools = {name: shutil.which(name, path=path) or "" for name in _TOOLS}
-        if missing := [_TOOLS[name] for name, found in self._tools.items() if not found]:
-            raise NoNetwork(f"a network of pods needs the packages {', '.join(missing)}")
+        self._tools = find_tools()
         self.address, self.dual_stack = address, dual_stack
         self.has_ipv6 = dual_stack or ":" in address
         self._asking, self._making = threading.Lock(), anyio.CapacityLimiter(1)
@@ -113,13 +99,7 @@ class Fabric:
         """Run a tool in there, to its end even if cancelled; give its output. Raises OSError."""
         tool, *arguments = command.split()
         enter = (*(self.inside or (self._tools["nsenter"],)), f"--net={self.path(number)}")
-        argv, script = (*enter, self._tools[tool], *arguments), "\n".join((*lines, ""))
-        # Not our own environment: exec fails if another thread changes that meanwhile.
-        work = partial(subprocess.run, argv, env={}, input=script, capture_output=True, text=True)
-        done = await anyio.to_thread.run_sync(work)
-        if done.returncode:
-            raise OSError(f"{tool}: {' '.join(done.stderr.split())[:300]}")
-        return str(done.stdout)
+        return await run_tool(tool, (*enter, self._tools[tool], *arguments), lines)
 
     async def disturb(self, losses: Mapping[tuple[str, str], float]) -> None:
         """Lose so much of what goes from one node's ``link`` to another's, and nothing else."""

@@ -16,7 +16,7 @@ import anyio
 import attrs
 
 from kube_actors.actor import ActorError, MetricsText, ReadMetrics
-from kube_actors.api import Kind, Object, errors, with_port
+from kube_actors.api import CNI_LABEL, Kind, Object, errors, with_port
 from kube_actors.apiserver.aggregation import Away, Response, exchange
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.freshness import catch_up
@@ -117,6 +117,11 @@ def _belongs(address: str, node: Object) -> bool:
     if address in _addresses(node):
         return True
     try:
+        if CNI_LABEL in (node["metadata"].get("labels") or ()):
+            # Only the engine knows its range: all that is left is kube-apiserver's own check.
+            ip = ipaddress.ip_address(address)
+            ip = getattr(ip, "ipv4_mapped", None) or ip
+            return not (ip.is_loopback or ip.is_link_local or ip.is_multicast or ip.is_unspecified)
         cidr = ipaddress.ip_network((node.get("spec") or {}).get("podCIDR") or "")
         return ipaddress.ip_address(address) in cidr
     except ValueError:

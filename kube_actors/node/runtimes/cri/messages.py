@@ -57,8 +57,12 @@ message RunSandbox
   runtime_handler 2 string
 message SandboxStatus
   network 5 Word
+message AskSandbox
+  id 1 string
+  verbose 2 bool
 message AboutSandbox
   status 1 SandboxStatus
+  info 2 Pair repeated
 message ByLabels
   state 2 Number
   label_selector 3 Pair repeated

@@ -26,6 +26,7 @@ from kube_actors.node.runtimes.cri import configs
 from kube_actors.node.runtimes.cri.container import RUNNING, CriContainer
 from kube_actors.node.runtimes.cri.engine import CALL_S, Engine, EngineError
 from kube_actors.node.runtimes.cri.messages import pb
+from kube_actors.node.runtimes.cri.network import lead_to_services
 from kube_actors.node.runtimes.cri.session import streamed
 from kube_actors.node.runtimes.process import Volumes, read_log
 from kube_actors.node.runtimes.protocol import (
@@ -187,7 +188,9 @@ class CriRuntime:
         # What the engine has made must be on record here, whatever becomes of this kubelet.
         with anyio.CancelScope(shield=True):
             made = (await self._engine.call("RunPodSandbox", asked)).text
-            about = await self._engine.call("PodSandboxStatus", made, pb.AboutSandbox)
+            verbose = pb.AskSandbox(id=made, verbose=True)
+            about = await self._engine.call("PodSandboxStatus", verbose, pb.AboutSandbox)
+            await lead_to_services(config, about)
         config = evolve(config, ip=about.status.network.text or config.ip)
         who = (config.pod_uid, config.namespace, config.name, config.ip)
         status = protocol.SandboxStatus(*who, protocol.SandboxState.READY, now, configs.ENFORCED)

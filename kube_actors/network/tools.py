@@ -1,0 +1,41 @@
+"""The programs that build networks: where they are, and how one is run."""
+
+import os
+import shutil
+import subprocess
+from collections.abc import Iterable, Sequence
+from functools import partial
+
+import anyio
+
+_PACKAGES = {
+    "nsenter": "util-linux",
+    "ip": "iproute2",
+    "nft": "nftables",
+    "conntrack": "conntrack",
+    "tee": "coreutils",
+}
+
+
+class NoNetwork(OSError):
+    """This machine gives no network of pods; the message says what it lacks."""
+
+
+def find_tools(*names: str) -> dict[str, str]:
+    """Return the paths of these, or of all. Raises NoNetwork."""
+    path = f"{os.environ.get('PATH', os.defpath)}:/usr/sbin:/sbin"
+    tools = {name: shutil.which(name, path=path) or "" for name in names or _PACKAGES}
+    if missing := [_PACKAGES[name] for name, found in tools.items() if not found]:
+        raise NoNetwork(f"a network of pods needs the packages {', '.join(missing)}")
+    return tools
+
+
+async def run_tool(name: str, argv: Sequence[str], lines: Iterable[str]) -> str:
+    """Run one to its end even if cancelled, and give its output. Raises OSError."""
+    script = "\n".join((*lines, ""))
+    # Not our own environment: exec fails if another thread changes that meanwhile.
+    work = partial(subprocess.run, argv, env={}, input=script, capture_output=True, text=True)
+    done = await anyio.to_thread.run_sync(work)
+    if done.returncode:
+        raise OSError(f"{name}: {' '.join(done.stderr.split())[:300]}")
+    return str(done.stdout)

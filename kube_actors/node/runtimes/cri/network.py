@@ -1,0 +1,32 @@
+"""What a sandbox needs beside the engine's network: Services and DNS are on the node's loopback."""
+
+import logging
+from ipaddress import ip_address, ip_network
+from typing import Any
+
+import orjson
+
+from kube_actors.network import tether
+from kube_actors.node.runtimes.protocol import SandboxConfig
+
+logger = logging.getLogger(__name__)
+
+
+async def lead_to_services(config: SandboxConfig, about: Any) -> None:
+    """Give it the way to the block in which ``config.ip`` lies; say why if that cannot be.
+
+    ``about`` is its verbose status, in which containerd and CRI-O name its process.
+    """
+    if "net" in config.of_node or not ip_address(config.ip).is_loopback:
+        return
+    try:
+        pid = int(orjson.loads({each.key: each.value for each in about.info}["info"])["pid"])
+        block = ip_network(f"{config.ip}/16", strict=False)
+        await tether(pid, about.status.network.text, str(block))
+    except (LookupError, TypeError, ValueError):
+        why = "the engine does not name its process"
+    except OSError as error:
+        why = str(error)
+    else:
+        return
+    logger.warning("%s/%s reaches no Service and no DNS: %s", config.namespace, config.name, why)
