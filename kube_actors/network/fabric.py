@@ -20,8 +20,9 @@ from kube_actors.network.routes import ROUTES
 from kube_actors.network.tools import NoNetwork, find_tools, run_tool
 
 _ANSWER_S_MAX = 120.0
+_DIVIDE = ("Message too long", "libnftables")
 _BATCH_CHARACTERS = 10_000
-"""Only root may send the kernel more than 208 kB at once, and a rule grows tenfold on its way."""
+"""Anybody may send the kernel 208 kB at once, and a rule grows tenfold on its way."""
 
 
 class Fabric:
@@ -39,10 +40,9 @@ class Fabric:
         self._routed: list[IPv4Network | IPv6Network] = []
         self._orders, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         self._orders.settimeout(_ANSWER_S_MAX)
-        command = [sys.executable, "-I", "-S", str(Path(__file__).with_name("holder.py"))]
         with theirs:
             self._holder = subprocess.Popen(
-                command,
+                _script("holder"),
                 stdin=theirs.fileno(),
                 stdout=subprocess.DEVNULL,
                 cwd="/",
@@ -98,8 +98,7 @@ class Fabric:
     async def run(self, number: int, command: str, lines: Iterable[str] = ()) -> str:
         """Run a tool in there, to its end even if cancelled; give its output. Raises OSError."""
         tool, *arguments = command.split()
-        enter = (*(self.inside or (self._tools["nsenter"],)), f"--net={self.path(number)}")
-        return await run_tool(tool, (*enter, self._tools[tool], *arguments), lines)
+        return await run_tool(tool, (*self._enter(number), self._tools[tool], *arguments), lines)
 
     async def disturb(self, losses: Mapping[tuple[str, str], float]) -> None:
         """Lose so much of what goes from one node's ``link`` to another's, and nothing else."""
@@ -112,12 +111,24 @@ class Fabric:
         await self.nft(self.number, table("inet faults", {"links": (hook, *rules)}))
 
     async def nft(self, number: int, commands: Iterable[str]) -> None:
-        """Change nftables in there, in one transaction; without root in several, if it is long.
+        """Change nftables in there, in one transaction; without root in several, if it must be.
 
         The lines of one command stay together, unless they are too many by themselves.
         """
-        for batch in batched(commands, _BATCH_CHARACTERS) if self.inside else (commands,):
+        commands = list(commands)
+        long = bool(self.inside) and sum(map(len, commands)) > _BATCH_CHARACTERS
+        if long:
+            try:
+                await run_tool("nft", (*self._enter(number), *_script("transaction")), commands)
+                return
+            except OSError as error:
+                if not any(each in str(error) for each in _DIVIDE):
+                    raise
+        for batch in batched(commands, _BATCH_CHARACTERS) if long else (commands,):
             await self.run(number, "nft -f -", batch)
+
+    def _enter(self, number: int) -> tuple[str, ...]:
+        return (*(self.inside or (self._tools["nsenter"],)), f"--net={self.path(number)}")
 
     def _ask(self, order: str) -> int:
         with self._asking:
@@ -128,6 +139,10 @@ class Fabric:
         if not answer.isdigit():
             raise OSError(answer.decode() or "the process that held the pods' network has ended")
         return descriptors[0] if descriptors else int(answer)
+
+
+def _script(name: str) -> list[str]:
+    return [sys.executable, "-I", "-S", str(Path(__file__).with_name(f"{name}.py"))]
 
 
 def batched(commands: Iterable[str], characters: int) -> Iterator[list[str]]:

@@ -1,7 +1,9 @@
 """Pods in a network of the cluster's own: real packets through real nftables."""
 
 import subprocess
+import sys
 from functools import partial
+from pathlib import Path
 
 import pytest
 
@@ -153,3 +155,29 @@ def test_a_pod_is_kept_in_from_its_first_packet_and_may_ask_for_names(site: Site
 def test_a_long_sync_is_divided_between_services_and_within_one_only_if_need_be() -> None:
     batches = batched(["a\nb", "c\nd", "e", "fff\nggg"], 5)
     assert list(batches) == [["a\nb"], ["c\nd", "e"], ["fff"], ["ggg"]]
+
+
+WHOLE_OR_NOT = """
+import anyio, contextlib
+from kube_actors.network import Fabric, table
+
+async def main():
+    with contextlib.closing(Fabric("10.0.0.1")) as fabric:
+        rules = [f"tcp dport {port} ip saddr 10.0.0.2 counter accept" for port in range(1, 501)]
+        good = table("ip t", {"c": ("type filter hook input priority 0", *rules)})
+        with contextlib.suppress(OSError):
+            await fabric.nft(fabric.number, [*good, "delete table ip none"])
+        print((await fabric.run(fabric.number, "nft list ruleset")).count("dport"))
+        await fabric.nft(fabric.number, good)
+        print((await fabric.run(fabric.number, "nft list ruleset")).count("dport"))
+
+anyio.run(main)
+"""
+
+
+def test_without_root_a_long_change_is_made_whole_or_not_at_all(site: Site) -> None:
+    if int(Path("/proc/sys/net/core/wmem_max").read_text()) < 1 << 20:
+        pytest.skip("this kernel takes no long message without root")
+    nobody = ("unshare", "--map-user=1000", "--map-group=1000")
+    said = subprocess.check_output([*nobody, sys.executable, "-c", WHOLE_OR_NOT], text=True)
+    assert said.split() == ["0", "500"]

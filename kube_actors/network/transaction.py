@@ -1,0 +1,29 @@
+"""``nft -f -`` with as large a socket as anybody may have: a script that ``fabric`` runs.
+
+A transaction is one message to the kernel. nft before 1.0.8 enlarges its socket only in a way that
+takes root, and so stays at 208 kB where ``net.core.wmem_max`` allows megabytes.
+"""
+
+import ctypes
+import os
+import socket
+import sys
+
+
+def main() -> int:
+    """Carry out what comes on stdin; the library says on stderr why not."""
+    try:
+        library = ctypes.CDLL("libnftables.so.1")
+    except OSError:
+        sys.exit("there is no libnftables")
+    library.nft_ctx_new.restype = ctypes.c_void_p
+    # The library does not say which its socket is: it takes the lowest free number.
+    os.close(number := os.dup(0))
+    context = ctypes.c_void_p(library.nft_ctx_new(0))
+    with socket.socket(fileno=os.dup(number)) as its:
+        its.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 1 << 29)
+    return 1 if library.nft_run_cmd_from_buffer(context, sys.stdin.buffer.read()) else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
