@@ -25,6 +25,10 @@ _SOUND = (0.0, 0.0)
 class UnknownTarget(KeyError):
     """No part of the cluster has this name; the message lists what has."""
 
+    def __str__(self) -> str:
+        # A KeyError would quote its sentence.
+        return str(self.args[0])
+
 
 @attrs.define
 class Machine:
@@ -108,6 +112,8 @@ class Faults:
         ``Cluster.client`` and the cluster's own components are never struck. Raises ValueError, and
         adds none, for a name that another rule has and for labels that are no selector.
         """
+        for each in (rule for rule in rules if not isinstance(rule, FaultRule)):
+            raise TypeError(f"a rule is a FaultRule, as FaultRule('lose-answer'), not {each!r}")
         return AddedRules(self._api, self._api.add(*rules))
 
     @property

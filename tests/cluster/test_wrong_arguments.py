@@ -91,6 +91,10 @@ async def test_a_question_that_makes_no_sense_changes_nothing() -> None:
         for targets in (3, [3], None):
             with pytest.raises(ValueError, match="a target is a text"):
                 cluster.chaos("kill", targets)  # type: ignore[arg-type]
+        with pytest.raises(TypeError, match="a rule is a FaultRule"):
+            cluster.faults.add("lose-answer")  # type: ignore[arg-type]
+        with pytest.raises(KeyError, match=r"^nothing here is called 'x'"):
+            cluster.chaos("kill", "x")
         assert (await cluster.client.get("cm", "a"))["data"] == {"a": "b"}
 
 
