@@ -33,7 +33,10 @@ def write_report(verdict: Verdict, directory: str | Path, title: str = "operator
         (directory / f"{name}.jsonl").write_bytes(b"".join(lines))
         drawn = recording_of(record)
         (directory / f"{name}.html").write_text(
-            html.render(drawn, title=f"{title}: {name}", command=again), "utf-8"
+            html.render(
+                drawn, title=f"{title}: {name}", command=again and f"kube-actors test … {again}"
+            ),
+            "utf-8",
         )
         (directory / f"{name}.perfetto.json").write_text(perfetto.render(drawn), "utf-8")
     sheets = (html.ASSETS / "page.css", Path(__file__).with_suffix(".css"))
