@@ -42,6 +42,10 @@ def test_it_has_its_name_its_files_and_its_last_words(site: Site) -> None:
     assert (site.log("a"), ended["exitCode"], ended["message"]) == ("a text ro", 3, "bye\n")
 
 
+def test_it_needs_no_volume_at_all(site: Site) -> None:
+    assert site.says("echo runs", "", "automountServiceAccountToken: false") == "runs"
+
+
 @pytest.mark.parametrize("shared", [False, True])
 def test_containers_of_a_pod_share_memory_and_processes_if_they_say_so(
     site: Site, shared: bool

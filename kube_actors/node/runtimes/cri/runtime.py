@@ -180,6 +180,8 @@ class CriRuntime:
 
     async def run_sandbox(self, config: protocol.SandboxConfig, now: float) -> None:
         """Have it made, with the engine's network. Raises OSError."""
+        assert config.directory is not None
+        make_private_directory(config.directory)
         asked = pb.RunSandbox(
             config=configs.sandbox_config(config, self._labels), runtime_handler=config.handler
         )
