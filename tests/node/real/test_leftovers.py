@@ -2,6 +2,7 @@
 
 import os
 import shutil
+import threading
 from collections import Counter
 from contextlib import suppress
 from functools import partial
@@ -74,6 +75,20 @@ def test_pods_come_and_go_and_nothing_stays(site: Site, pods: int, rounds: int) 
         for n in range(pods):
             site.wait(f"pod/p-{n}", "delete")
         site.comes(lambda: {what: n for what, n in stock(site).items() if n > empty[what]}, {})
+
+
+def test_nobody_waits_while_the_files_of_a_pod_go(
+    site: Site, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    threads = []
+    monkeypatch.setattr(
+        "kube_actors.node.runtimes.process.runtime.remove_tree",
+        lambda _: threads.append(threading.get_ident()),
+    )
+    site.says("true")
+    site.cluster.run(site.client.delete_collection, "pods", site.namespace)
+    site.comes(lambda: len(threads), 1)
+    assert threads != [site.cluster.run(threading.get_ident)]
 
 
 def test_a_cluster_that_is_killed_takes_all_with_it(site: Site, ups: Any, tmp_path: Path) -> None:

@@ -242,7 +242,9 @@ class ProcessRuntime:
         for container in pod.containers:
             self._containers.pop(container.status.id, None)
         self._pods.pop(pod_uid, None)
-        remove_tree(pod.config.directory)
+        # The kernel may take a tenth of a second over it, and all masters are on this loop.
+        with anyio.CancelScope(shield=True):
+            await anyio.to_thread.run_sync(remove_tree, pod.config.directory)
 
     async def pull_image(
         self, pod_uid: str, image: ImageSpec, now: float, logins: Sequence[str] = ()
