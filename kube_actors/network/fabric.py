@@ -3,7 +3,6 @@
 import errno
 import math
 import os
-import shutil
 import socket
 import subprocess
 import sys
@@ -18,21 +17,12 @@ import anyio
 
 from kube_actors.api import stacked
 from kube_actors.network.routes import ROUTES
+from kube_actors.network.tools import NoNetwork, find_tools, run_tool
 
-_TOOLS = {
-    "nsenter": "util-linux",
-    "ip": "iproute2",
-    "nft": "nftables",
-    "conntrack": "conntrack",
-    "tee": "coreutils",
-}
 _ANSWER_S_MAX = 120.0
+_DIVIDE = ("Message too long", "libnftables")
 _BATCH_CHARACTERS = 10_000
-"""Only root may send the kernel more than 208 kB at once, and a rule grows tenfold on its way."""
-
-
-class NoNetwork(OSError):
-    """This machine gives no network of pods; the message says what it lacks."""
+"""Anybody may send the kernel 208 kB at once, and a rule grows tenfold on its way."""
 
 
 class Fabric:
@@ -43,20 +33,16 @@ class Fabric:
     """
 
     def __init__(self, address: str, *, dual_stack: bool = False) -> None:
-        path = f"{os.environ.get('PATH', os.defpath)}:/usr/sbin:/sbin"
-        self._tools = {name: shutil.which(name, path=path) or "" for name in _TOOLS}
-        if missing := [_TOOLS[name] for name, found in self._tools.items() if not found]:
-            raise NoNetwork(f"a network of pods needs the packages {', '.join(missing)}")
+        self._tools = find_tools()
         self.address, self.dual_stack = address, dual_stack
         self.has_ipv6 = dual_stack or ":" in address
         self._asking, self._making = threading.Lock(), anyio.CapacityLimiter(1)
         self._routed: list[IPv4Network | IPv6Network] = []
         self._orders, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         self._orders.settimeout(_ANSWER_S_MAX)
-        command = [sys.executable, "-I", "-S", str(Path(__file__).with_name("holder.py"))]
         with theirs:
             self._holder = subprocess.Popen(
-                command,
+                _script("holder"),
                 stdin=theirs.fileno(),
                 stdout=subprocess.DEVNULL,
                 cwd="/",
@@ -112,14 +98,7 @@ class Fabric:
     async def run(self, number: int, command: str, lines: Iterable[str] = ()) -> str:
         """Run a tool in there, to its end even if cancelled; give its output. Raises OSError."""
         tool, *arguments = command.split()
-        enter = (*(self.inside or (self._tools["nsenter"],)), f"--net={self.path(number)}")
-        argv, script = (*enter, self._tools[tool], *arguments), "\n".join((*lines, ""))
-        # Not our own environment: exec fails if another thread changes that meanwhile.
-        work = partial(subprocess.run, argv, env={}, input=script, capture_output=True, text=True)
-        done = await anyio.to_thread.run_sync(work)
-        if done.returncode:
-            raise OSError(f"{tool}: {' '.join(done.stderr.split())[:300]}")
-        return str(done.stdout)
+        return await run_tool(tool, (*self._enter(number), self._tools[tool], *arguments), lines)
 
     async def disturb(self, losses: Mapping[tuple[str, str], float]) -> None:
         """Lose so much of what goes from one node's ``link`` to another's, and nothing else."""
@@ -132,12 +111,24 @@ class Fabric:
         await self.nft(self.number, table("inet faults", {"links": (hook, *rules)}))
 
     async def nft(self, number: int, commands: Iterable[str]) -> None:
-        """Change nftables in there, in one transaction; without root in several, if it is long.
+        """Change nftables in there, in one transaction; without root in several, if it must be.
 
         The lines of one command stay together, unless they are too many by themselves.
         """
-        for batch in batched(commands, _BATCH_CHARACTERS) if self.inside else (commands,):
+        commands = list(commands)
+        long = bool(self.inside) and sum(map(len, commands)) > _BATCH_CHARACTERS
+        if long:
+            try:
+                await run_tool("nft", (*self._enter(number), *_script("transaction")), commands)
+                return
+            except OSError as error:
+                if not any(each in str(error) for each in _DIVIDE):
+                    raise
+        for batch in batched(commands, _BATCH_CHARACTERS) if long else (commands,):
             await self.run(number, "nft -f -", batch)
+
+    def _enter(self, number: int) -> tuple[str, ...]:
+        return (*(self.inside or (self._tools["nsenter"],)), f"--net={self.path(number)}")
 
     def _ask(self, order: str) -> int:
         with self._asking:
@@ -148,6 +139,10 @@ class Fabric:
         if not answer.isdigit():
             raise OSError(answer.decode() or "the process that held the pods' network has ended")
         return descriptors[0] if descriptors else int(answer)
+
+
+def _script(name: str) -> list[str]:
+    return [sys.executable, "-I", "-S", str(Path(__file__).with_name(f"{name}.py"))]
 
 
 def batched(commands: Iterable[str], characters: int) -> Iterator[list[str]]:

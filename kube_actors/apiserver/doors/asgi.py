@@ -20,7 +20,7 @@ from kube_actors.apiserver.doors.compression import compressed, takes_gzip
 from kube_actors.apiserver.doors.departure import Departure
 from kube_actors.apiserver.doors.frames import LastPieces, watch_pieces
 from kube_actors.apiserver.doors.impersonation import impersonated
-from kube_actors.apiserver.doors.messages import as_messages, offered_token
+from kube_actors.apiserver.doors.messages import as_messages, offered_token, without_token
 from kube_actors.apiserver.doors.relaying import relay
 from kube_actors.apiserver.doors.talks import hold
 from kube_actors.apiserver.doors.traffic import Traffic, Visit
@@ -110,7 +110,7 @@ def create_app(
                 gone = Departure(scope, receive)
                 await _send_watch(answer, request, visit, gone, send, rules, server, pieces, rota)
             elif isinstance(answer, ProxyAnswer):
-                await relay(answer, receive, send)
+                await relay(answer, scope["type"], receive, send)
             elif isinstance(answer, StreamAnswer):
                 await _send_stream(answer, visit, Departure(scope, receive), send)
             else:
@@ -164,10 +164,7 @@ def _read(scope: Scope, headers: Mapping[bytes, bytes]) -> Request:
         user_agent=headers.get(b"user-agent", b"").decode("latin-1"),
         source_ips=_source_ips(scope, headers),
         audit_id=headers.get(b"audit-id", b"").decode("latin-1"),
-        # Nobody behind a proxy is to see a token among the subprotocols.
-        headers=scope["headers"]
-        if scope["type"] == "http"
-        else [each for each in scope["headers"] if each[0] != b"sec-websocket-protocol"],
+        headers=scope["headers"] if scope["type"] == "http" else without_token(scope),
     )
 
 

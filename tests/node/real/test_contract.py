@@ -4,6 +4,7 @@ import os
 import shutil
 import subprocess
 import sys
+from functools import partial
 from pathlib import Path
 
 import orjson
@@ -39,6 +40,10 @@ def test_it_has_its_name_its_files_and_its_last_words(site: Site) -> None:
     site.pod("a", script, VOLUME, "volumes: [{name: v, configMap: {name: m}}]")
     ended = site.ended("a")
     assert (site.log("a"), ended["exitCode"], ended["message"]) == ("a text ro", 3, "bye\n")
+
+
+def test_it_needs_no_volume_at_all(site: Site) -> None:
+    assert site.says("echo runs", "", "automountServiceAccountToken: false") == "runs"
 
 
 @pytest.mark.parametrize("shared", [False, True])
@@ -177,7 +182,7 @@ def test_it_is_probed_talked_to_and_asked_to_end(site: Site, tmp_path: Path) -> 
     probe = "readinessProbe: {exec: {command: [cat, /tmp/x]}, periodSeconds: 1, timeoutSeconds: 60}"
     script = "trap 'exit 7' TERM; touch /tmp/x; sleep 999 & wait"
     site.running("a", script, probe, "terminationGracePeriodSeconds: 100")
-    command = ["sh", "-c", "read x; echo $x >&2; exit 4"]
+    command = ["sh", "-c", "timeout 60 cat >&2 && exit 4"]
     done = site.cluster.run(site.client.exec, site.namespace, "a", command, stdin=b"hello\n")
     assert (done.returncode, done.stdout, done.stderr) == (4, b"", b"hello\n")
     config = site.cluster.write_kubeconfig(tmp_path / "config")
@@ -250,6 +255,30 @@ def test_a_service_leads_to_it_from_this_machine(site: Site) -> None:
     service = site.wait("service/s", "jsonpath={.status.loadBalancer.ingress}")
     address = service["status"]["loadBalancer"]["ingress"][0]["ip"]
     site.comes(lambda: subprocess.getoutput(f"busybox wget -Y off -qO- {address}:8080"), "hello")
+
+
+def test_it_reaches_services_and_the_api_by_their_names(site: Site) -> None:
+    script = "echo hello > /tmp/index.html; exec httpd -f -p $POD_IP:8080 -h /tmp"
+    site.running("a", script, "readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 1}")
+    spec = "spec: {type: LoadBalancer, selector: {app: a}, ports: [{port: 8080}]}"
+    site.make("Service", "s", spec)
+    service = site.wait("service/s", "jsonpath={.status.loadBalancer.ingress}")
+    site.running("b")
+    site.running("host", "exec sleep 999", "", "hostNetwork: true")
+    for who in ("a", "b", "host"):
+        for where in (
+            service["spec"]["clusterIP"],
+            service["status"]["loadBalancer"]["ingress"][0]["ip"],
+        ):
+            site.comes(partial(site.fetch, who, f"{where}:8080"), "hello")
+    with site.https() as api:
+        assert api.get(f"/api/v1/namespaces/{site.namespace}/pods/a:8080/proxy/").text == "hello\n"
+    if "loopback" in site.mode:
+        site.needs_root()
+    name = f"s.{site.namespace}.svc.cluster.local"
+    site.comes(lambda: service["spec"]["clusterIP"] in site.exec("b", f"nslookup {name}"), True)
+    assert site.exec("b", "nc $KUBERNETES_SERVICE_HOST 443 -e echo -n; echo $?") == "0"
+    assert site.exec("b", "grep b$ /etc/hosts").split()[0] == site.exec("b", "echo $POD_IP")
 
 
 def test_nodes_tell_a_load_balancer_where_it_is(site: Site) -> None:
