@@ -3,6 +3,7 @@
 import asyncio
 import socket
 
+import sniffio
 from anyio.abc import TaskGroup
 
 from kube_actors.actor.tcp.events.events import Callback
@@ -36,6 +37,8 @@ class AsyncioEvents:
 
     def _guarded(self, callback: Callback) -> None:
         """End the tasks with what a callback raises, as on trio; the loop would only log it."""
+        # Outside of a task anyio cannot tell which loop runs, unless ``anyio.run`` began it.
+        sniffio.current_async_library_cvar.set("asyncio")
         try:
             callback()
         except Exception as error:

@@ -1,0 +1,23 @@
+"""Callbacks under plain ``asyncio.run``, where only a task tells anyio which loop runs."""
+
+import asyncio
+
+import anyio
+import pytest
+
+from kube_actors.actor.tcp.events import running_events
+
+
+def test_what_a_callback_raises_ends_the_tasks() -> None:
+    def failing() -> None:
+        anyio.current_time()
+        raise KeyError("of the callback")
+
+    async def main() -> None:
+        async with anyio.create_task_group() as tasks:
+            running_events(tasks).soon(failing)
+            with anyio.fail_after(30):
+                await anyio.sleep_forever()
+
+    with pytest.RaisesGroup(KeyError):
+        asyncio.run(main())
