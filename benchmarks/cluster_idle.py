@@ -38,7 +38,7 @@ async def measure(nodes: int, smoke: bool) -> list[Row]:
     return [
         Row("CPU time of the boot", boot_s, "s"),
         Row("share of a core while idle", 100 * cpu_s / wall_s, "%", goal),
-        Row("writes per node and period", writes / nodes * period_s / wall_s, ""),
+        Row("writes per node and period", writes / nodes * period_s / wall_s, "writes"),
         Row("CPU time per write", 1e3 * cpu_s / max(1, writes), "ms"),
         Row("resident", held / 1e6, "MB"),
     ]

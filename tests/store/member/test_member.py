@@ -64,9 +64,10 @@ async def test_only_one_of_many_rivals_creates_a_key() -> None:
 
 
 @pytest.mark.anyio
-async def test_members_share_the_bytes_of_a_value() -> None:
+async def test_members_share_the_bytes_of_a_value(anyio_backend_name: str) -> None:
     async with open_group() as group:
-        value = Blob(b"x" * 5000)
+        # Of its own: equal bytes that an earlier group of this process has stored would be shared.
+        value = Blob(anyio_backend_name.encode() * 1000)
         await group.at(2).txn(Txn((), (Put(b"a", value),)))
         await group.settled()
         for member in (1, 2, 3):
