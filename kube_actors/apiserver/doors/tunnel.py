@@ -1,9 +1,11 @@
 """A WebSocket through ``proxy``: whole messages both ways, for that is how ASGI has them.
 
 Each side's pings are answered by us. Whoever closes or vanishes ends the other's too, and so does
-a silence of hours.
+a silence of hours. Only reading says that a side has ended: one that cannot be written to any more
+may have last words on their way.
 """
 
+import math
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import suppress
 from typing import Any
@@ -21,6 +23,8 @@ Receive = Callable[[], Awaitable[Message]]
 Send = Callable[[Message], Awaitable[None]]
 
 MESSAGE_BYTES_MAX = 16 << 20
+PARTING_S = 5.0
+"""How long a tunnel stands once a side has left: closing on unread bytes would take ours along."""
 _AWAY, _TOO_BIG, _FAILED = 1001, 1009, 1011
 _NEVER_SENT = (1005, 1006)
 _GONE = (OSError, ProtocolError, anyio.BrokenResourceError, anyio.EndOfStream)
@@ -50,16 +54,31 @@ class _Way:
         self._write, self._writing, self._scope = say, anyio.Lock(), scope
         self._socket = Connection(ConnectionType.CLIENT)
         self.code, self.reason = _FAILED, ""
+        self._latest = math.inf
         self._used()
 
     def _used(self) -> None:
-        self._scope.deadline = anyio.current_time() + IDLE_S
+        self._scope.deadline = min(self._latest, anyio.current_time() + IDLE_S)
+
+    def _part(self) -> None:
+        self._latest = min(self._latest, anyio.current_time() + PARTING_S)
+        self._used()
 
     async def _say(self, event: events.Event) -> None:
-        async with self._writing:
-            await self._write(self._socket.send(event))
+        try:
+            async with self._writing:
+                await self._write(self._socket.send(event))
+        except _GONE:
+            self._part()
+
+    async def _tell(self, send: Send, said: Message) -> None:
+        try:
+            await send({"type": "websocket.send", **said})
+        except _GONE:
+            self._part()
 
     async def carry_up(self, receive: Receive) -> None:
+        message: Message = {}
         with suppress(*_GONE):
             while (message := await receive())["type"] == "websocket.receive":
                 self._used()
@@ -67,8 +86,8 @@ class _Way:
                     await self._say(events.BytesMessage(message["bytes"]))
                 else:
                     await self._say(events.TextMessage(text))
-            await self._say(events.CloseConnection(_sendable(message.get("code", _AWAY))))
-        self._scope.cancel()
+        self._part()
+        await self._say(events.CloseConnection(_sendable(message.get("code", _AWAY))))
 
     async def carry_down(self, pieces: AsyncIterator[bytes], send: Send) -> None:
         whole = bytearray()
@@ -79,6 +98,7 @@ class _Way:
                     await self._say(event.response())
                 elif isinstance(event, events.CloseConnection):
                     self.code, self.reason = _sendable(event.code), event.reason or ""
+                    self._part()
                     await self._say(event.response())
                     return
                 elif isinstance(event, events.Message):
@@ -90,7 +110,7 @@ class _Way:
                     if event.message_finished:
                         self._used()
                         said = {"text": whole.decode()} if is_text else {"bytes": bytes(whole)}
-                        await send({"type": "websocket.send", **said})
+                        await self._tell(send, said)
                         whole.clear()
 
 

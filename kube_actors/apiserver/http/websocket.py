@@ -7,6 +7,7 @@ ends its side of the connection, is a ``websocket.disconnect``.
 
 from collections import deque
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from typing import Any, Protocol
 
 import anyio
@@ -132,6 +133,11 @@ class WebSocket:
                 raise ClientGone("the WebSocket is closed") from None
             await self._put(data)
 
+    async def _answer(self, event: Event) -> None:
+        # A peer that no longer listens has still said what came with its ping or its close.
+        with suppress(ClientGone):
+            await self._say(event)
+
     async def _read(self) -> None:
         data = await self._wire.take()
         if not data:
@@ -150,11 +156,11 @@ class WebSocket:
             if count % _FRAMES_AT_ONCE == 0:
                 await anyio.lowlevel.checkpoint()
             if isinstance(event, Ping) and self._protocol.state is ConnectionState.OPEN:
-                await self._say(event.response())
+                await self._answer(event.response())
             elif isinstance(event, CloseConnection):
                 self._messages.append(_disconnect(int(event.code)))
                 if self._protocol.state is ConnectionState.REMOTE_CLOSING:
-                    await self._say(event.response())
+                    await self._answer(event.response())
                 elif self._protocol.state is ConnectionState.OPEN:
                     await self.close(_BROKEN, event.reason or "")
                 self._gone = True
