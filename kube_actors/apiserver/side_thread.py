@@ -25,7 +25,7 @@ HEAVY_VALUES = 1000
 HEAVY_BYTES = 32 * 1024
 # So short a text has 1400 values at most. Nearly all are shorter: counting is spared them.
 LIGHT_BYTES = 4 * 1024
-_MARKS = (b",", b"{", b"[")
+_MARKS = b",{["
 
 
 def is_heavy(data: bytes) -> bool:
@@ -38,7 +38,7 @@ def is_heavy(data: bytes) -> bool:
 # One write asks several times about the object that it found.
 @lru_cache(maxsize=16)
 def _values(data: bytes) -> int:
-    return sum(map(data.count, _MARKS))
+    return len(data) - len(data.translate(None, _MARKS))
 
 
 class SideThread:

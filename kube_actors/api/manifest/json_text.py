@@ -146,7 +146,7 @@ def decode_json(data: bytes, *, find_duplicates: bool = True) -> Decoded:
         where = f"line {error.lineno}, column {error.colno}"
         message = f"couldn't get version/kind; json parse error: {error.msg}: {where}"
         raise malformed(message, error.lineno, error.colno) from error
-    if data.count(b"{") + data.count(b"[") > DEPTH_MAX and nested_deeper(value):
+    if len(data) - len(data.translate(None, b"{[")) > DEPTH_MAX and nested_deeper(value):
         raise malformed("couldn't get version/kind; json parse error: exceeded max depth")
     if not find_duplicates or _is_canonical(data, value):
         return Decoded(value)

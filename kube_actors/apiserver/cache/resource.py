@@ -1,12 +1,13 @@
 """All objects of one resource in key order, its recent changes, and its watchers."""
 
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Hashable, Iterator
 from typing import Protocol
 
 from sortedcontainers import SortedDict
 
 from kube_actors.api import errors
+from kube_actors.apiserver.cache.audience import Audience, Listener, News
 from kube_actors.apiserver.cache.change import Bookmark, Change, Form
 from kube_actors.apiserver.cache.entry import Entry
 from kube_actors.apiserver.cache.index import Index
@@ -52,7 +53,7 @@ class ResourceCache:
         self._ring_max = ring_max
         self._buffer_max = buffer_max
         self._bytes_max = bytes_max
-        self._watchers: dict[Bucket, dict[Watcher, None]] = {}
+        self._audiences: dict[Bucket, dict[Hashable, Audience]] = {}
         self._watcher_count = 0
         self._followers: list[Follower] = []
         self._indexes: dict[str, Index] = {}
@@ -131,15 +132,17 @@ class ResourceCache:
 
     def end_watches(self) -> None:
         """Have every watcher read what it holds and then watch anew."""
-        for bucket in list(self._watchers.values()):
-            for watcher in list(bucket):
-                watcher.end()
+        for audience in self._everybody():
+            audience.dismiss()
+
+    def _everybody(self) -> list[Audience]:
+        return [each for bucket in self._audiences.values() for each in bucket.values()]
 
     def follow(self, follower: Follower) -> None:
         """Tell ``follower`` of every change from now on."""
         self._followers.append(follower)
 
-    def put(self, entry: Entry, woken: dict[Watcher, None]) -> None:
+    def put(self, entry: Entry, woken: dict[Listener, None]) -> None:
         """Take in a written object and offer the change to its watchers; who has news is added to
         ``woken``.
         """
@@ -149,13 +152,13 @@ class ResourceCache:
         if before is not None:
             before.superseded_by(entry)
 
-    def delete(self, key: bytes, revision: int, woken: dict[Watcher, None]) -> None:
+    def delete(self, key: bytes, revision: int, woken: dict[Listener, None]) -> None:
         """Take in a deletion; one of an object that is not here says nothing."""
         before = self._entries.pop(key, None)
         if before is not None:
             self._record(Change(revision, before, None), woken)
 
-    def _record(self, change: Change, woken: dict[Watcher, None]) -> None:
+    def _record(self, change: Change, woken: dict[Listener, None]) -> None:
         self.version += 1
         for follower in self._followers:
             follower.changed(change)
@@ -171,11 +174,10 @@ class ResourceCache:
         if len(ring) > _ENCODED_KEPT:
             ring[-_ENCODED_KEPT - 1].forget()
         if self._watcher_count:
-            plainly = (change.kind, change)
             for bucket in self._buckets(change):
-                for watcher in list(self._watchers.get(bucket, ())):
-                    if watcher.offer(plainly):
-                        woken[watcher] = None
+                if audiences := self._audiences.get(bucket):
+                    for audience in list(audiences.values()):
+                        audience.offer(change, woken)
 
     def _buckets(self, change: Change) -> list[Bucket]:
         subject = change.subject
@@ -221,39 +223,42 @@ class ResourceCache:
         ``then``, if that is given, which is the state at ``since``.
         """
         changes = self.since(since) if since is not None else []
-        watcher = Watcher(
-            selection,
-            form,
-            bookmarks=bookmarks,
-            buffer_max=self._buffer_max,
-            bytes_max=self._bytes_max,
-            leave=self._left,
+        audience = Audience(
+            selection, bookmarks=bookmarks, buffer_max=self._buffer_max, bytes_max=self._bytes_max
         )
-        initial: list[tuple[str, Change | Bookmark]] = []
+        initial: list[News] = []
         for change in changes:
             # Those that come later are from its bucket; these are from everywhere.
-            kind = watcher.kind_of(change) if selection.covers(change.subject) else None
+            kind = audience.kind_of(change) if selection.covers(change.subject) else None
             if kind is not None:
                 initial.append((kind, change))
         if initial_end is not None:
             initial.insert(0, ("BOOKMARK", initial_end))
         first = self if since is None else then
-        watcher.begin([] if first is None else first.within(selection), initial)
-        self._watchers.setdefault(selection.bucket(), {})[watcher] = None
+        present = [] if first is None else first.within(selection)
+        bucket = self._audiences.setdefault(selection.bucket(), {})
+        audience = bucket.setdefault(_wishes(audience), audience)
+        watcher = Watcher(audience, form, self._left)
         self._watcher_count += 1
+        watcher.begin(present, initial)
         return watcher
 
     def bookmark(self, bookmark: Bookmark) -> None:
         """Offer a bookmark to every watcher that asked for them, and wake it."""
-        for bucket in list(self._watchers.values()):
-            for watcher in list(bucket):
-                if watcher.offer_bookmark(bookmark):
-                    watcher.wake()
+        woken: dict[Listener, None] = {}
+        for audience in self._everybody():
+            audience.offer_bookmark(bookmark, woken)
+        for watcher in woken:
+            watcher.wake()
 
-    def _left(self, watcher: Watcher) -> None:
-        key = watcher.selection.bucket()
-        bucket = self._watchers[key]
-        del bucket[watcher]
-        if not bucket:
-            del self._watchers[key]
+    def _left(self, audience: Audience) -> None:
         self._watcher_count -= 1
+        if not audience:
+            key = audience.selection.bucket()
+            del self._audiences[key][_wishes(audience)]
+            if not self._audiences[key]:
+                del self._audiences[key]
+
+
+def _wishes(audience: Audience) -> Hashable:
+    return audience.selection, audience.selection.read, audience.bookmarks

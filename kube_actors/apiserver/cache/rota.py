@@ -8,7 +8,7 @@ from collections import OrderedDict
 
 from kube_actors.actor.loop import Parking
 
-AT_ONCE = 32
+AT_ONCE = 48
 
 
 class Rota:

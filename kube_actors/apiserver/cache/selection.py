@@ -30,7 +30,7 @@ class Selection:
     fields: FieldSelector = _NO_FIELDS
     read: Callable[[Entry], Mapping[str, str]] | None = attrs.field(default=None, eq=False)
 
-    @property
+    @cached_property
     def everything(self) -> bool:
         """Whether nothing but the namespace and name restricts it."""
         return self.labels.empty and self.fields.empty

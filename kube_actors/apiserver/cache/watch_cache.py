@@ -7,10 +7,10 @@ import anyio
 from sortedcontainers import SortedDict
 
 from kube_actors.api import errors
+from kube_actors.apiserver.cache.audience import Listener
 from kube_actors.apiserver.cache.change import Bookmark
 from kube_actors.apiserver.cache.entry import Entry, shared_entry
 from kube_actors.apiserver.cache.resource import ResourceCache
-from kube_actors.apiserver.cache.watcher import Watcher
 from kube_actors.apiserver.objects import split_key
 from kube_actors.store.messages import EventType, KeyValue, Watched
 
@@ -80,7 +80,7 @@ class WatchCache:
 
     def apply(self, watched: Watched) -> None:
         """Take in whole revisions, offer them to watchers, then wake who waited."""
-        woken: dict[Watcher, None] = {}
+        woken: dict[Listener, None] = {}
         now_s = self._now()
         if not self._moments or now_s >= self._moments[-1][0] + _MOMENT_S:
             self._moments.append((now_s, self.revision))

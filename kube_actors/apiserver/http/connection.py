@@ -81,6 +81,7 @@ class Endpoint:
 class _Connection:
     __slots__ = (
         "_app",
+        "_bare",
         "_behind",
         "_body_deadline_s",
         "_endpoint",
@@ -100,6 +101,7 @@ class _Connection:
     ) -> None:
         self._app = app
         self._stream = stream
+        self._bare = stream if isinstance(stream, BareStream) else None
         self._endpoint = endpoint
         self._limits = limits
         self._reader = RequestReader(limits)
@@ -298,17 +300,14 @@ class _Connection:
             size = size if len(data) > 2 * size else 2 * size
             for start in range(0, len(data), size):
                 piece = data[start : start + size]
-                if not isinstance(self._stream, BareStream):
-                    self._deadline(self._limits.send_timeout_s)
-                    await self._stream.send(piece)
-                elif not self._stream.send_nowait(piece):
+                if self._bare is None or not self._bare.send_nowait(piece):
                     # Only now: a deadline costs as much as the sending.
                     self._deadline(self._limits.send_timeout_s)
-                    await self._stream.flush()
+                    await (self._stream.send(piece) if self._bare is None else self._bare.flush())
+                    self._scope.deadline = math.inf
         except PEER_FAULTS as error:
             self.gone = True
             raise ClientGone(str(error)) from error
-        self._scope.deadline = math.inf
 
     async def take(self) -> bytes:
         """Return what a WebSocket's peer says next, b"" once it has ended its side."""

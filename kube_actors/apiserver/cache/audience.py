@@ -1,0 +1,147 @@
+"""Watchers that are to hear the same: one buffer, in which each has a place.
+
+A change is judged and kept once, however many listen: the proxies of all nodes ask alike. Nobody is
+waited for. A listener that lets its share fill up loses only itself.
+"""
+
+from collections.abc import Sequence
+from typing import Protocol
+
+from kube_actors.apiserver.cache.change import (
+    ADDED,
+    BOOKMARK,
+    DELETED,
+    MODIFIED,
+    Bookmark,
+    Change,
+    Form,
+)
+from kube_actors.apiserver.cache.selection import Selection
+from kube_actors.client import WatchEvent
+
+News = tuple[str, Change | Bookmark]
+"""The type of an event, and what it is about."""
+
+
+class Listener(Protocol):
+    """What an audience needs of a watcher."""
+
+    def wake(self) -> None:
+        """Hear that there is news, after it had taken all."""
+
+    def end(self) -> None:
+        """Hear that it is too far behind; it has to ``leave``."""
+
+
+class Audience:
+    """No listener is more than ``buffer_max`` behind, nor, but for the last, ``bytes_max``."""
+
+    __slots__ = (
+        "_buffer_max",
+        "_bytes_max",
+        "_encoded",
+        "_first",
+        "_idle",
+        "_news",
+        "_offsets",
+        "_places",
+        "bookmarks",
+        "selection",
+    )
+
+    def __init__(
+        self, selection: Selection, *, bookmarks: bool, buffer_max: int, bytes_max: int
+    ) -> None:
+        self.selection, self.bookmarks = selection, bookmarks
+        self._buffer_max, self._bytes_max = buffer_max, bytes_max
+        self._news: list[News] = []
+        # How many bytes came before each of them, and after the last.
+        self._offsets = [0]
+        self._first = 0
+        self._places: dict[Listener, int] = {}
+        self._idle: dict[Listener, None] = {}
+        self._encoded: tuple[Sequence[News], str, list[WatchEvent]] | None = None
+
+    def __len__(self) -> int:
+        return len(self._places)
+
+    def join(self, listener: Listener) -> None:
+        """Keep for it what comes from now on."""
+        self._places[listener] = self._first + len(self._news)
+        self._idle[listener] = None
+
+    def leave(self, listener: Listener) -> list[News]:
+        """Forget it, and return what it has not taken."""
+        rest = self._news[self._places.pop(listener) - self._first :]
+        self._idle.pop(listener, None)
+        self._drop_if_heard()
+        return rest
+
+    def dismiss(self) -> None:
+        """End all listeners."""
+        for listener in list(self._places):
+            listener.end()
+
+    def kind_of(self, change: Change) -> str | None:
+        """Return what a change at a place that they watch is to them, None if it is nothing."""
+        selection, before, after = self.selection, change.before, change.after
+        if selection.everything:
+            return change.kind
+        was = before is not None and selection.matches(before)
+        if after is not None and selection.matches(after):
+            return MODIFIED if was else ADDED
+        return DELETED if was else None
+
+    def offer(self, change: Change, woken: dict[Listener, None]) -> None:
+        """Keep a change if it concerns them; who had taken all is added to ``woken``."""
+        if (kind := self.kind_of(change)) is not None:
+            self._keep((kind, change), woken)
+
+    def offer_bookmark(self, bookmark: Bookmark, woken: dict[Listener, None]) -> None:
+        """Keep a bookmark if they asked for them; as ``offer``."""
+        if self.bookmarks:
+            self._keep((BOOKMARK, bookmark), woken)
+
+    def take(self, listener: Listener, count: int) -> list[News]:
+        """Return its next news, [] if there is none: then it is woken when there is."""
+        start = self._places[listener] - self._first
+        taken = self._news[start : start + count]
+        if taken:
+            self._places[listener] += len(taken)
+            if start + count >= len(self._news):
+                self._idle[listener] = None
+                self._drop_if_heard()
+        return taken
+
+    def encode(self, news: Sequence[News], form: Form) -> list[WatchEvent]:
+        """Return its events, not to be changed: who are served in a row often get the same."""
+        if self._encoded is not None and self._encoded[:2] == (news, form.name):
+            return self._encoded[2]
+        events = [item.event(kind, form) for kind, item in news]
+        if self._news and len(self._places) > 1:
+            self._encoded = news, form.name, events
+        return events
+
+    def _keep(self, news: News, woken: dict[Listener, None]) -> None:
+        if self._is_full(0):
+            for listener, place in list(self._places.items()):
+                if self._is_full(place - self._first):
+                    listener.end()
+            self._drop(min(self._places.values(), default=self._first) - self._first)
+        self._news.append(news)
+        self._offsets.append(self._offsets[-1] + news[1].size)
+        woken.update(self._idle)
+        self._idle.clear()
+
+    def _is_full(self, start: int) -> bool:
+        held = self._offsets[-1] - self._offsets[start]
+        return len(self._news) - start >= self._buffer_max or held > self._bytes_max
+
+    def _drop_if_heard(self) -> None:
+        if len(self._idle) == len(self._places):
+            self._drop(len(self._news))
+
+    def _drop(self, count: int) -> None:
+        del self._news[:count], self._offsets[:count]
+        self._first += count
+        self._encoded = None
