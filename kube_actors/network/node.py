@@ -20,6 +20,13 @@ _OWN_SOURCES = (
     'iifname "pod*" ip6 saddr != fe80::/10 fib saddr . iif oif missing drop',
 )
 
+_OWN_LOOPBACK = (
+    "rule add priority 1 table local",
+    "rule delete priority 0",
+    "rule add priority 0 iif eth0 to 127.0.0.0/8 blackhole",
+)
+"""A pod takes packets from loopback addresses, which are balancers', but none to its own."""
+
 
 def _loopback(balancers: str) -> list[str]:
     """Once the node routes its loopback addresses, others could reach them too (CVE-2020-8558)."""
@@ -148,6 +155,7 @@ class NodeNetwork:
         if family_of(self.address) == "ip":
             outside.append(f"route replace {below[1]} dev {link} src {above[1]}")
             inside += (
+                *(_OWN_LOOPBACK if above[0] == self.number else ()),
                 f"address add {below[1]}/32 dev eth0",
                 *(f"route add {above[1]} dev eth0", f"route add default via {above[1]}"),
                 f"route add {self._balancers} via {above[1]} src {below[1]} table local",

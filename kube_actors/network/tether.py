@@ -1,8 +1,8 @@
 """The way from a namespace that somebody else has made to this machine's loopback addresses.
 
 A pod of a CRI engine has a loopback of its own, where no Service is. It gets a second link, for the
-cluster's block alone. Routes and settings are the link's, and that ends with the namespace: nothing
-is left on the machine, and the engine's own network is not touched.
+cluster's block alone, whatever it forges. Routes, filter and settings are the link's, and that ends
+with the namespace: nothing is left on the machine, and the engine's own network is not touched.
 """
 
 import os
@@ -22,7 +22,7 @@ async def tether(pid: int, address: str, block: str) -> None:
     That namespace must have ``address``: an engine may number its processes otherwise than we.
     """
     _check(pid, address)
-    tools, link, source = find_tools("nsenter", "ip", "tee"), f"kube{pid}", _SOURCES[pid]
+    tools, link, source = find_tools("nsenter", "ip", "tc", "tee"), f"kube{pid}", _SOURCES[pid]
     outside = (
         f"link add name {link} up type veth peer name cluster0 netns {pid}",
         f"route add {source} dev {link}",
@@ -35,6 +35,7 @@ async def tether(pid: int, address: str, block: str) -> None:
     )
     enter = (tools["nsenter"], f"--net=/proc/{pid}/ns/net")
     await run_tool("ip", (tools["ip"], "-batch", "-"), outside)
+    await run_tool("tc", (tools["tc"], "-batch", "-"), _filter(link, IPv4Network(block)))
     _allow(link)
     await run_tool("tee", (*enter, tools["tee"], _LOCALNET.format("cluster0")), "1")
     await run_tool("ip", (*enter, tools["ip"], "-batch", "-"), inside)
@@ -44,6 +45,35 @@ def _check(pid: int, address: str) -> None:
     own = os.path.samefile(f"/proc/{pid}/ns/net", "/proc/self/ns/net")
     if own or f" {address}\n" not in Path(f"/proc/{pid}/net/fib_trie").read_text():
         raise OSError(f"process {pid} is not in the network of the pod at {address}")
+
+
+def _filter(link: str, block: IPv4Network) -> list[str]:
+    """Let in ARP, and IPv4 without options to ``block`` that does not claim to be from here.
+
+    Classic BPF (bpf(4)), for a table of nftables would outlive the link. An instruction is its
+    code, how far to jump if true, how far if false, and a constant.
+    """
+    load_word, load_half, load_byte, mask, equals, verdict = 0x20, 0x28, 0x30, 0x54, 0x15, 0x06
+    passes, dropped = 0, 2
+    program = (
+        (load_half, 0, 0, 12),  # EtherType
+        (equals, 8, 0, 0x0806),
+        (equals, 0, 8, 0x0800),
+        (load_byte, 0, 0, 14),  # version and length of the header
+        (equals, 0, 6, 0x45),
+        (load_byte, 0, 0, 26),  # source
+        (equals, 4, 0, 127),
+        (load_word, 0, 0, 30),  # destination
+        (mask, 0, 0, int(block.netmask)),
+        (equals, 0, 1, int(block.network_address)),
+        (verdict, 0, 0, passes),
+        (verdict, 0, 0, dropped),
+    )
+    code = ",".join(" ".join(map(str, each)) for each in program)
+    return [
+        f"qdisc add dev {link} clsact",
+        f'filter add dev {link} ingress bpf direct-action bytecode "{len(program)},{code}"',
+    ]
 
 
 def _allow(link: str) -> None:
