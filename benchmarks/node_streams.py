@@ -1,4 +1,7 @@
-"""Bytes a second through the real ``kubectl port-forward`` and ``exec``, each way, over TLS."""
+"""Bytes a second through the real ``kubectl port-forward`` and ``exec``, each way, over TLS.
+
+And by how much the cluster's process grows meanwhile: it must not depend on how much is carried.
+"""
 
 import argparse
 import socket
@@ -10,6 +13,7 @@ from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
+from memory import forget_peak, held_bytes, peak_bytes
 from report import Row, median, publish
 
 from kube_actors.testing import BlockingCluster
@@ -88,8 +92,13 @@ def main() -> None:
                 }
                 for name, carry in ways.items():
                     for way, sizes in (("to", (size, 0)), ("from", (0, size))):
+                        forget_peak()
+                        before = held_bytes()
                         taken_s = median([seconds(carry, *sizes) for _ in range(rounds)])
                         rows.append(Row(f"{name}, {way} the pod", size / taken_s, "MB/s", goal))
+                        rows.append(
+                            Row("  memory grew by", (peak_bytes() - before) / len(MB), "MB")
+                        )
             finally:
                 forward.kill()
     publish("node_streams", f"{size} MB, median of {rounds}", rows, as_json=options.json)

@@ -1,5 +1,6 @@
 """One node: its kubelet and its proxy under one supervisor, around a runtime that outlives both."""
 
+import shutil
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
@@ -128,6 +129,14 @@ async def open_runtime(
     )
 
 
+def _disk_size(directory: Path | None) -> str:
+    """Say how large the file system is on which a node's pods lie, as a kubelet does."""
+    if directory is None:
+        return "100Gi"
+    there = next(each for each in (directory, *directory.parents) if each.exists())
+    return f"{shutil.disk_usage(there).total >> 10}Ki"
+
+
 def _children(plan: NodePlan, runtime: ContainerRuntime) -> list[Child]:
     spec, timings, ours = plan.spec, plan.timings, isinstance(runtime, ProcessRuntime)
 
@@ -157,7 +166,7 @@ def _children(plan: NodePlan, runtime: ContainerRuntime) -> list[Child]:
                 "cpu": spec.cpu,
                 "memory": spec.memory,
                 "pods": str(spec.pods),
-                "ephemeral-storage": "100Gi",
+                "ephemeral-storage": _disk_size(runtime.root_dir),
             },
             lease_duration_s=timings.node_lease_duration_s,
             lease_renew_s=timings.node_heartbeat_s,

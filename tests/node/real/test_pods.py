@@ -1,6 +1,7 @@
 """A running pod as the API shows, changes and ends it; see docs/conformance.md."""
 
 import json
+import tempfile
 from collections.abc import Callable, Iterator
 
 import psutil
@@ -134,6 +135,8 @@ def test_a_taint_evicts_each_when_its_time_is_up_unless_it_is_gone(
 def test_a_node_offers_what_the_machine_has(site: Site) -> None:
     status = site.cluster.get("nodes", "node-1")["status"]
     assert status["capacity"]["cpu"] == str(psutil.cpu_count())
+    disk = psutil.disk_usage(tempfile.gettempdir())
+    assert parse_quantity(status["capacity"]["ephemeral-storage"]).value() >> 10 == disk.total >> 10
     assert parse_quantity(status["capacity"]["memory"]).value() >> 20 == (
         psutil.virtual_memory().total >> 20
     )
