@@ -1,6 +1,6 @@
 """Creates and gets over HTTPS of a cluster with three durable members, beside a kube-apiserver.
 
-    python benchmarks/apiserver_beside.py [--smoke] [--json] [--kube-apiserver PROGRAM]
+    python benchmarks/apiserver_beside.py [--smoke] [--json] [--rounds N] [--kube-apiserver PROGRAM]
 
 That one stands on a single etcd, the development package's, and uses every core. Ours is measured
 in one process, and with each master in a process of its own, connections spread over the three. All
@@ -152,8 +152,9 @@ def main() -> None:
     parser.add_argument("--smoke", action="store_true", help="a size that only shows it works")
     parser.add_argument("--json", action="store_true")
     parser.add_argument("--kube-apiserver", type=lambda text: Path(text).absolute())
+    parser.add_argument("--rounds", type=int, default=3, help="more where the machine is noisy")
     options = parser.parse_args()
-    rounds, seconds, sizes = (1, 0.1, [16]) if options.smoke else (3, 5.0, [16, 64])
+    rounds, seconds, sizes = (1, 0.1, [16]) if options.smoke else (options.rounds, 5.0, [16, 64])
     servers: dict[str, Server] = {"one process": together, "three processes": apart}
     if options.kube_apiserver:
         servers[THEIRS] = partial(theirs, options.kube_apiserver)

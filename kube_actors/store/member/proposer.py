@@ -63,7 +63,7 @@ class Proposer:
             self._pass_on(leader)
             return
         # What comes while the disk is busy waits and travels together.
-        while (self._proposals.queued or self._forwarded.commands) and not self._writer.busy:
+        while (self._proposals.queued or self._forwarded.commands) and self._writer.is_free:
             if not self._propose():
                 return
 
@@ -94,6 +94,7 @@ class Proposer:
             self._forwarded.commands[:0] = commands
             return False
         self._applier.proposed(index, raft.term, batch)
+        self._writer.proposed = len(commands)
         return True
 
     def _next_batch(self) -> list[Command]:

@@ -26,6 +26,12 @@ from kube_actors.store.member.raft_wire import SnapshotData
 
 IN_VAIN_BYTES = 8 << 20
 """What a snapshot or the log may hold beside twice what the state has."""
+CROWD, GATHERING_TURNS = 4, 12
+"""After an entry of so many requests, the next waits so many turns of the loop.
+
+Clients that wait for their answers else fall into groups which take turns, and each group pays for
+a round of Raft and three syncs. On an idle loop the turns take microseconds.
+"""
 
 
 class Outlet(Protocol):
@@ -65,7 +71,9 @@ class Writer:
         self._flush = replica.actor.flush
         self.freeze = applier.freeze
         self._waiting: list[tuple[Ready, bool]] = []
-        self._writing = False
+        self._writing = self._gathering = False
+        self.proposed = 0
+        """How many requests this member has put into the entry that is saved next."""
         self._began_tick = 0
         self._wake = anyio.Event()
         self._hard_state: HardState | None = None
@@ -81,6 +89,11 @@ class Writer:
     def busy(self) -> bool:
         """Say whether anything is not durable yet."""
         return self._writing or bool(self._waiting)
+
+    @property
+    def is_free(self) -> bool:
+        """Say whether it is time for the next entry."""
+        return not (self._gathering or self.busy)
 
     def held_up(self, ticks: int) -> bool:
         """Say whether the disk has been at one write for so long."""
@@ -155,7 +168,18 @@ class Writer:
                     self._outlet.send(ready.messages_after_persist)
             self._installing = any(later for _, later in self._waiting)
             self._replica.raft.advance(batch[-1][0])
+            self._gathering, self.proposed = self.proposed >= CROWD, 0
             self._outlet.pump()
+            if self._gathering:
+                await self._gather()
+
+    async def _gather(self) -> None:
+        for _ in range(GATHERING_TURNS):
+            if self._waiting:
+                break
+            await anyio.lowlevel.checkpoint()
+        self._gathering = False
+        self._outlet.pump()
 
     async def _save(self, readies: list[Ready], hard_state: HardState | None) -> None:
         """Make Readys durable together, in their order; return when they are. Raises DiskError."""
