@@ -1,7 +1,7 @@
 """Keeps the pauses of Python's garbage collector short, however much a process holds.
 
 A full collection walks over every object of the process in one piece, and nobody runs meanwhile:
-the more a store remembers, the longer. Here what has lived through two of the small ones is set
+the more a store remembers, the longer. Here what has lived through one of the small ones is set
 aside and not walked over again. What of that becomes garbage in a circle stays until twice as much
 is there as when all was looked at last; all the rest goes at once, as ever.
 """
@@ -12,7 +12,7 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 
-_SERVING, _GROWING = 5_000, 200_000
+_SERVING, _SHORT, _GROWING = 5_000, 10_000, 200_000
 BLOCKS_MIN = 1_000_000
 """Blocks of memory, about two to an object, below which it is not worth looking at all again."""
 
@@ -23,10 +23,10 @@ def short_collections() -> Iterator[None]:
     collector = _Collector()
     gc.callbacks.append(collector.collected)
     young, middle, _ = gc.get_threshold()
-    # The young are many: every second collection of them is the one that sets aside.
+    # While nothing is set aside, the collection that looks at all is to come soon.
     gc.set_threshold(young, 0)
     try:
-        with serving():
+        with _THRESHOLD.at_least(_SHORT):
             yield
     finally:
         gc.set_threshold(gc.get_threshold()[0], middle)
@@ -83,8 +83,7 @@ class _Collector:
 
     def collected(self, phase: str, info: dict[str, int]) -> None:
         """Hear from Python that a collection begins or has ended."""
-        generation = info["generation"]
-        if phase != "stop" or not generation or (self._at_all and generation < 2):
+        if phase != "stop" or (self._at_all and info["generation"] < 2):
             return
         gc.freeze()
         if self._at_all:

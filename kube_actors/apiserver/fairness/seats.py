@@ -53,6 +53,7 @@ class Seats:
         self._used = 0
         # Of the seats that nobody uses, those that are kept for the level they belong to.
         self._kept = 0
+        self._waiting = 0
 
     def configure(self, limits: Mapping[str, Limits]) -> None:
         """Change the levels. One that is gone lives on until its last request is served."""
@@ -92,6 +93,7 @@ class Seats:
             return turn
         if not limits.length or not level.queues.join(turn, flow.hand, limits.length):
             return None
+        self._waiting += 1
         return turn
 
     def leave(self, turn: Turn) -> None:
@@ -99,6 +101,7 @@ class Seats:
         level: _Level = turn.level
         if not turn.seated:
             level.queues.give_up(turn)
+            self._waiting -= 1
         else:
             self._take(level, -turn.width)
             if turn.queue is not None:
@@ -124,7 +127,8 @@ class Seats:
 
     def _call(self) -> None:
         """Serve who waits, those levels first that have least of what is theirs."""
-        while waiting := [level for level in self._levels.values() if level.queues]:
+        while self._waiting:
+            waiting = [level for level in self._levels.values() if level.queues]
             for level in sorted(waiting, key=_load):
                 turn = level.queues.next()
                 if self._fits(level, turn.width):
@@ -132,6 +136,7 @@ class Seats:
             else:
                 return
             level.queues.begin(turn, self._clock())
+            self._waiting -= 1
             self._take(level, turn.width)
             turn.seated = True
             assert turn.called is not None, "who waits says how he is called"

@@ -144,7 +144,7 @@ def _unless_new_terms(namespace: str, revision: int) -> _Judged:
 def _judged(
     call: Call, new: Object, old: Object | None = None, *, known: Mapping[str, Entry] | None = None
 ) -> _Judged:
-    cache, now_s = call.server.cache, call.server.clock.now()
+    cache = call.server.cache
     quotas = cache.resource("", _QUOTAS)
     if not len(quotas) and call.kind.plural != _QUOTAS:
         return _FREE if old is not None else _unless_new_terms(call.namespace, cache.revision)
@@ -153,7 +153,7 @@ def _judged(
         if name in seen and entry.revision > seen[name].revision:
             seen[name] = entry
     # Most updates use no more than before, and have no quota decoded.
-    trees = (entry.decode() for entry in seen.values())
+    trees, now_s = (entry.decode() for entry in seen.values()), call.server.clock.now()
     changed = charged(trees, call.kind, new, old, subresource=call.target.subresource, now_s=now_s)
     if not changed and old is not None:
         return _FREE

@@ -54,5 +54,5 @@ def test_the_process_has_its_threshold_back_in_whatever_order_blocks_end() -> No
         first.close()
         assert gc.get_threshold()[0] == 200_000
     with short_collections(), collector.serving():
-        assert gc.get_threshold()[:2] == (5_000, 0)
+        assert gc.get_threshold()[:2] == (10_000, 0)
     assert gc.get_threshold() == own
