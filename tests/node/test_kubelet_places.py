@@ -95,3 +95,45 @@ async def test_a_node_says_once_that_its_kernel_refuses(
         assert event["type"] == "Warning"
         assert "Operation not permitted" in event["message"]
         assert event.get("count", 1) == 1
+
+
+async def test_without_namespaces_a_pod_is_told_that_its_names_are_the_machines(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(launching, "_SCRIPT", "import os; os.write(0, b'refused: no')")
+    async with open_process_node(tmp_path) as node:
+        node.add_pod(
+            "web",
+            dnsConfig={"searches": ["corp"]},
+            hostAliases=[{"ip": "1.2.3.4", "hostnames": ["old"]}],
+            containers=shell("exec sleep 100"),
+        )
+        await node.wait(lambda: "NotEnforced" in node.events())
+        stored = node.world.store.objects.values()
+        told = [each["message"] for each in stored if each.get("reason") == "NotEnforced"]
+        assert told == ["this node does not enforce dnsConfig, hostAliases"]
+
+
+@pytest.mark.usefixtures("isolated")
+async def test_nobody_is_asked_for_what_another_pod_has_mounted(tmp_path: Path) -> None:
+    spec: dict[str, Any] = {
+        "volumes": [{"name": "m", "configMap": {"name": "web"}}],
+        "restartPolicy": "Never",
+    }
+    mounts = [{"name": "m", "mountPath": "/m"}]
+    async with open_process_node(tmp_path) as node:
+        node.world.add(config_map("web", message="old"))
+        probe = {"exec": {"command": ["grep", "-q", "new", "/m/message"]}, "periodSeconds": 1}
+        node.add_pod(
+            "a",
+            containers=shell("exec sleep 100", volumeMounts=mounts, readinessProbe=probe),
+            **spec,
+        )
+        await node.wait(lambda: node.status("a").get("phase") == "Running")
+        node.world.change("configmaps", "default", "web", data={"message": "new"})
+        await node.wait_ready("a")
+        node.world.store.requests.clear()
+        node.add_pod("b", containers=shell("cat /m/message", volumeMounts=mounts), **spec)
+        await node.wait(lambda: node.status("b").get("phase") == "Succeeded")
+        assert await said(node, "b") == "new"
+        assert not [each for each in node.world.store.requests if "configmaps" in each.path]

@@ -11,7 +11,7 @@ from kube_actors.node.runtimes import Limits, SandboxConfig, Security
 _SAID_PLAINLY = (
     *("appArmorProfile", "capabilities", "fsGroup", "hostPID", "localhostProfile", "privileged"),
     *("readOnlyRootFilesystem", "resourceClaims", "seLinuxOptions", "supplementalGroups"),
-    *("ephemeral-storage", "volumeDevices"),
+    *("dnsConfig", "ephemeral-storage", "hostAliases", "volumeDevices"),
 )
 _SAID_BY_VALUE = (
     ("recursiveReadOnly", "Enabled", "recursiveReadOnly"),

@@ -115,7 +115,7 @@ class VolumeMounter:
         self, entry: PodEntry, pod: Object, volume: dict[str, Any]
     ) -> dict[str, File]:
         config, referenced = self._config, self._referenced
-        objects = await referenced.objects(entry, references(volume))
+        objects = await referenced.mounted(entry, references(volume))
         bundles = await referenced.bundles(entry) if has_bundles(volume) else ()
         known = Sources(objects, (), config.capacity, config.node_ip, entry.ip, bundles=bundles)
         asked = tokens(volume)
@@ -186,9 +186,9 @@ class VolumeMounter:
     def managed(
         self, entry: PodEntry, pod: Object, container: dict[str, Any], ip: str
     ) -> tuple[Mount, ...]:
-        """Write the kubelet's own files for a container. Raises OSError."""
-        directory = self.pod_directory(entry)
-        if directory is None:
+        """Write the kubelet's own files for a container, if it can see them. Raises OSError."""
+        directory, sandbox = self.pod_directory(entry), self._config.runtime.sandbox(entry.uid)
+        if directory is None or sandbox is None or "hostAliases" not in sandbox.enforces:
             return ()
         return managed_mounts(directory, pod, container, ip, self._config)
 

@@ -2,7 +2,8 @@
 
 Every container start reads them afresh; when no apiserver answers, what the pod was last given is
 good enough, so a crashed container restarts while the control plane is away. Objects mounted as
-volumes are watched, and a change calls ``changed`` with the uids of the pods that mount them.
+volumes are watched, and a change calls ``changed`` with the uids of the pods that mount them; as
+in kubelets, volumes are then filled from what the watch has brought.
 """
 
 from collections.abc import Callable, Iterable
@@ -31,7 +32,8 @@ class ReferencesUnavailable(Exception):
 class _Mounted:
     """A watched object and the pods that mount it."""
 
-    scope: anyio.CancelScope
+    view: Informer[str]
+    scope: anyio.CancelScope = field(factory=anyio.CancelScope)
     pods: dict[str, None] = field(factory=dict)
 
 
@@ -65,6 +67,19 @@ class ReferencedObjects:
             except ActorError as error:
                 obj = self._remembered(entry, reference, error)
             found[reference] = known[reference] = obj
+        return found
+
+    async def mounted(
+        self, entry: PodEntry, references: Iterable[Reference]
+    ) -> dict[Reference, Object]:
+        """As ``objects``, but nobody is asked for one that a watch shows."""
+        found: dict[Reference, Object] = {}
+        for reference in references:
+            mounted = self._mounted.get((entry.namespace, reference))
+            if mounted and (shown := mounted.view.stored(entry.namespace, reference.name)):
+                found[reference] = shown
+            else:
+                found |= await self.objects(entry, (reference,))
         return found
 
     async def services(self) -> tuple[Object, ...]:
@@ -104,8 +119,7 @@ class ReferencedObjects:
             key = (entry.namespace, reference)
             mounted = self._mounted.get(key)
             if mounted is None:
-                mounted = self._mounted[key] = _Mounted(anyio.CancelScope())
-                self._tasks.start_soon(self._watch, key, mounted)
+                mounted = self._mounted[key] = self._watch(*key)
             mounted.pods[entry.uid] = None
 
     def unmount(self, entry: PodEntry) -> None:
@@ -118,23 +132,28 @@ class ReferencedObjects:
                 del self._mounted[key]
                 mounted.scope.cancel()
 
-    async def _watch(self, key: tuple[str, Reference], mounted: _Mounted) -> None:
-        namespace, reference = key
+    def _watch(self, namespace: str, reference: Reference) -> _Mounted:
+        view = Informer(
+            self._client,
+            reference.kind,
+            namespace=namespace,
+            field_selector=f"metadata.name={reference.name}",
+            project=lambda obj: str(obj["metadata"]["resourceVersion"]),
+            keep_stored=True,
+        )
+        mounted = _Mounted(view)
 
         def notify(old: object, new: object) -> None:
             for uid in list(mounted.pods):
                 self._changed(uid)
 
-        with mounted.scope:
-            informer = Informer(
-                self._client,
-                reference.kind,
-                namespace=namespace,
-                field_selector=f"metadata.name={reference.name}",
-                project=lambda obj: str(obj["metadata"]["resourceVersion"]),
-            )
-            informer.subscribe(notify)
-            await informer.run()
+        async def follow() -> None:
+            with mounted.scope:
+                await view.run()
+
+        view.subscribe(notify)
+        self._tasks.start_soon(follow)
+        return mounted
 
     def _remembered(self, entry: PodEntry, reference: Reference, error: Exception) -> Object:
         known = (entry.resolved or {}).get(reference)

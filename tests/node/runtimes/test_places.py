@@ -243,3 +243,18 @@ async def test_where_the_kernel_refuses_it_says_so_and_goes_on_without(
     async with open_bench(tmp_path / "node") as bench:
         assert "(Operation not permitted)" in bench.runtime.shortcoming()
         assert (await said(bench, "pwd"))[0].startswith(str(tmp_path / "node"))
+
+
+@pytest.mark.usefixtures("isolated")
+async def test_what_a_pod_has_by_ipc_outlasts_its_runs_and_not_the_pod(tmp_path: Path) -> None:
+    queues = "tail -n +2 /proc/sysvipc/msg | wc -l"
+    async with open_bench(tmp_path) as bench:
+        name, made = await said(bench, f"readlink /proc/self/ns/ipc; ipcmk -Q >/dev/null; {queues}")
+        assert (made, await said(bench, queues, attempt=1)) == ("1", ["1"])
+        assert name in held_here()
+        await bench.runtime.stop_sandbox(UID, 0)
+        assert name not in held_here()
+
+
+def held_here() -> list[str]:
+    return [os.readlink(each) for each in Path("/proc/self/fd").iterdir() if each.is_symlink()]

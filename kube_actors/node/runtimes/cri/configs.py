@@ -19,7 +19,7 @@ ENFORCED = frozenset(
         *("allowPrivilegeEscalation", "capabilities", "fsGroup", "hostPID", "hostPort"),
         *("kernel sysctls", "limits", "net sysctls", "privileged", "readOnlyRootFilesystem"),
         *("seccompProfile", "supplementalGroups", "Bidirectional mountPropagation"),
-        "mountPropagation out of the pod",
+        *("dnsConfig", "hostAliases", "mountPropagation out of the pod"),
     )
 )
 _POD, _CONTAINER, _NODE, _TARGET = range(4)

@@ -115,6 +115,8 @@ class ProcessPod:
             container.cgroup.remove()
         while self.images:
             self.images.pop()[1].close()
+        if self.namespaces is not None:
+            self.namespaces.close()
 
     def _located(self, mount: Mount) -> Mount:
         if not mount.image:

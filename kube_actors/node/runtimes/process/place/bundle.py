@@ -105,7 +105,7 @@ class BundlePlace:
         terminal = ("--tty",) * (stdin is Stdin.TERMINAL)
         order = self._order("exec", *terminal, "--process", name, "container")
         order["argv"][:0] = _ONCE_MADE
-        joined = (*self._pod.beside(running), (running, ("user",) * self._rootless))
+        joined = (*self._pod.beside(running), (running.pidfd, ("user",) * self._rootless))
         group = self._pod.launcher.start(order, stdin, joined)
         group.stands_in = True
         return group

@@ -8,7 +8,9 @@ ISOLATIONS = ("auto", "none")
 _ISOLATED = (
     "allowPrivilegeEscalation",
     "capabilities",
+    "dnsConfig",
     "emptyDir.medium",
+    "hostAliases",
     "kernel sysctls",
     "readOnlyRootFilesystem",
     "recursiveReadOnly",

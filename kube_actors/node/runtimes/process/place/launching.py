@@ -32,8 +32,8 @@ package.__path__ = [{str(Path(__file__).with_name("launcher"))!r}]
 from {_PACKAGE}.orders import main
 main()
 """
-Joined = Sequence[tuple[ProcessGroup, tuple[str, ...]]]
-"""Processes, each with the namespaces that are to be shared with it."""
+Joined = Sequence[tuple[int, tuple[str, ...]]]
+"""Descriptors of processes or of namespaces, each with the namespaces that are to be shared."""
 _ANSWER_S_MAX = 30.0
 
 
@@ -91,11 +91,11 @@ class Launcher:
 
     def start(self, order: Mapping[str, Any], stdin: Stdin, joined: Joined = ()) -> ProcessGroup:
         """Start a program behind its gate. Raises RuntimeRefused, OSError."""
-        joined = [(group, names) for group, names in joined if names]
+        joined = [(descriptor, names) for descriptor, names in joined if names]
 
         def spawn(streams: Streams) -> "LaunchedProcess":
             more = {"terminal": streams.terminal, "join": [names for _, names in joined]}
-            return self._launch({**order, **more}, streams, [group.pidfd for group, _ in joined])
+            return self._launch({**order, **more}, streams, [each for each, _ in joined])
 
         return ProcessGroup(spawn, stdin)
 

@@ -1,13 +1,13 @@
-"""The namespaces of one pod, each held by a process that waits for the end of a pipe from here.
+"""The namespaces of one pod, held by processes that wait for the end of a pipe from here.
 
-That is the first process of a container, too, as with ``docker run --init``: the program takes
+Such a holder is the first process of a container, as with ``docker run --init``: the program takes
 signals as anywhere else, and when the pipe ends, however that comes, the kernel kills all in there.
+What outlasts a run needs no process: a descriptor holds the IPC namespace, a path the network.
 """
 
 import os
 from contextlib import suppress
 from pathlib import Path
-from typing import Any
 
 from kube_actors.node.runtimes.process.group import ProcessGroup, Stdin
 from kube_actors.node.runtimes.process.place.launching import Joined, Launcher
@@ -27,8 +27,9 @@ class PodNamespaces:
         self.launcher, self._config, self._network = launcher, config, network
         self.has_pids = "pid" in launcher.can and "pid" not in config.of_node
         self._ipc = ("ipc",) * ("ipc" not in config.of_node)
-        self._shared = (*self._ipc, *("net",) * bool(network))
+        self._held = (*self._ipc, *("net",) * bool(network), *("pid",) * self.has_pids)
         self._holders: dict[str, ProcessGroup] = {}
+        self._ipc_descriptor = -1
         self.unwatched: list[ProcessGroup] = []
         assert config.directory is not None
         self.hostname = config.hostname or config.name
@@ -70,13 +71,13 @@ class PodNamespaces:
                 and self._config.directory in each.volume.parents
             ):
                 self.launcher.ask({"share": str(each.volume)})
-        pod = self._living("") or self._hold("", self._pod_order())
-        first = pod
         if self.has_pids and not self._config.shares_processes:
             runs = [name for name in self._holders if name.startswith(f"{config.target}/")]
             target = self._living(runs[-1]) if runs else None
-            first = target or self._hold(_run(config), {"new": ("pid",)})
-        return (pod, self._shared), (first, ("pid",) * self.has_pids)
+            holder = target or self._hold(_run(config))
+        else:
+            holder = self._living("") or self._hold("")
+        return ((holder.pidfd, self._held),)
 
     def is_alone(self, config: ContainerConfig) -> bool:
         """Say whether a container is to see no processes but its own."""
@@ -84,35 +85,52 @@ class PodNamespaces:
 
     def beside(self, running: ProcessGroup) -> Joined:
         """Return what a program joins that is to run beside a container's own."""
-        return ((running, ("mnt", "uts", *self._shared, *("pid",) * self.has_pids)),)
+        return ((running.pidfd, ("mnt", "uts", *self._held)),)
 
     def end(self, config: ContainerConfig | None = None) -> None:
         """Kill whatever is left of a run, or of the whole pod."""
         for name, holder in list(self._holders.items()):
             if config is None or name == _run(config):
                 holder.kill()
+        if config is None:
+            self.close()
 
-    def _pod_order(self) -> dict[str, Any]:
-        config = self._config
-        own_net = bool(self._network) and "net" not in config.of_node
-        sysctls = config.sysctls
-        return {
-            "new": (*self._ipc, *("pid",) * (self.has_pids and config.shares_processes)),
-            # Never those of the machine.
-            "sysctls": [e for e in sysctls if (own_net if e[0].startswith("net.") else self._ipc)],
-            **({"network": self._network} if self._network else {}),
-        }
+    def close(self) -> None:
+        """Let the IPC namespace end with the last process in it."""
+        if self._ipc_descriptor >= 0:
+            os.close(self._ipc_descriptor)
+            self._ipc_descriptor = -1
+
+    def _sysctls(self) -> list[tuple[str, str]]:
+        """Never those of the machine."""
+        own_net = bool(self._network) and "net" not in self._config.of_node
+        asked = self._config.sysctls
+        return [each for each in asked if (own_net if each[0].startswith("net.") else self._ipc)]
 
     def _living(self, name: str) -> ProcessGroup | None:
         holder = self._holders.get(name)
         return holder if holder is not None and holder.pidfd >= 0 else None
 
-    def _hold(self, name: str, order: dict[str, Any]) -> ProcessGroup:
-        holder = self.launcher.start(_HOLDER | order, Stdin.PIPE)
+    def _hold(self, name: str) -> ProcessGroup:
+        """The pod's first holder makes what all later ones join."""
+        is_first = not self._holders
+        order = {
+            "new": (*self._ipc * is_first, *("pid",) * self.has_pids),
+            "sysctls": self._sysctls() * is_first,
+            **({"network": self._network} if self._network else {}),
+        }
+        joined = () if is_first else ((self._ipc_descriptor, self._ipc),)
+        holder = self.launcher.start(_HOLDER | order, Stdin.PIPE, joined)
         for end in list(holder.outputs):
             holder.close_output(end)
-        self._holders = {n: h for n, h in self._holders.items() if h.pidfd >= 0} | {name: holder}
         self.unwatched.append(holder)
+        if is_first and self._ipc:
+            try:
+                self._ipc_descriptor = os.open(f"/proc/{holder.pid}/ns/ipc", os.O_RDONLY)
+            except OSError:
+                holder.kill()
+                raise
+        self._holders = {n: h for n, h in self._holders.items() if h.pidfd >= 0} | {name: holder}
         return holder
 
 

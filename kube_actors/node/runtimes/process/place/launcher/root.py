@@ -22,6 +22,8 @@ from kube_actors.node.runtimes.process.place.launcher.kernel import (
 )
 
 _DEVICES = ("full", "null", "ptmx", "pts", "random", "tty", "urandom", "zero")
+# As runc has it.
+_DEV_OPTIONS = "mode=0755,size=65536k"
 _DEVICE_LINKS = {"fd": "", "stdin": "/0", "stdout": "/1", "stderr": "/2"}
 
 
@@ -59,15 +61,18 @@ def furnish(order: dict[str, Any]) -> None:
     # there would wait for every processor.
     mount(root, "/", "", MS_MOVE)
     os.chroot(".")
+    os.mkdir("/dev")
+    mount("tmpfs", "/dev", "tmpfs", MS_NOSUID, _DEV_OPTIONS)
     for path, tree in own:
-        _attach(tree, path)
+        _make(path, _is_directory(tree))
+        move_tree(tree, path)
     for name, target in _DEVICE_LINKS.items():
         os.symlink(f"/proc/self/fd{target}", f"/dev/{name}")
     for path, mode in (("/", 0o755), ("/run", 0o755), ("/tmp", 0o1777)):
         os.makedirs(path, exist_ok=True)
         os.chmod(path, mode)
     for path in filter(os.path.exists, order["protected"]):
-        _attach(clone_tree(path, True), path)
+        move_tree(clone_tree(path, True), path)
     for path in order["hidden"]:
         if os.path.isdir(path):
             mount("tmpfs", path, "tmpfs", MS_RDONLY, "mode=0,size=4k")
@@ -164,18 +169,15 @@ _ESCAPES = {ord(each): f"\\{each}" for each in "\\:,"}
 
 def _source(path: str, volume: str, read_only: bool, propagation: str) -> int:
     """Clone what is to be mounted, unless a link planted in the volume leads out of it."""
-    if (
-        volume
-        and os.path.realpath(path).startswith(f"{os.path.realpath(volume)}/")
-        and not os.path.lexists(path)
-    ):
+    inside = volume and f"{os.path.realpath(volume)}/"
+    if volume and not os.path.lexists(path) and os.path.realpath(path).startswith(inside):
         # The node has made it below what is mounted there now.
         os.makedirs(path)
         os.chmod(path, stat.S_IMODE(os.stat(volume).st_mode))
     found = os.open(path, os.O_PATH | os.O_CLOEXEC)
     try:
         real = os.readlink(f"/proc/self/fd/{found}")
-        if volume and not f"{real}/".startswith(f"{os.path.realpath(volume)}/"):
+        if volume and not f"{real}/".startswith(inside):
             raise Refused(0, f"{os.path.relpath(path, volume)!r} leads out of its volume")
         return clone_tree(f"/proc/self/fd/{found}", read_only, propagation)
     finally:
