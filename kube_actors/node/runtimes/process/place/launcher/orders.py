@@ -41,6 +41,7 @@ def main() -> None:
     except (OSError, KeyError) as error:
         orders.send(f"refused: {error}".encode())
         return
+    home = _way_home()
     while True:
         data, ancillary, _, _ = orders.recvmsg(1, 256, _socket.MSG_CMSG_CLOEXEC)
         if not data:
@@ -48,7 +49,7 @@ def main() -> None:
         received = memoryview(b"".join(part for _, _, part in ancillary)).cast("i").tolist()
         order = marshal.loads(os.pread(received[-1], os.fstat(received[-1]).st_size, 0))
         try:
-            answer: Any = _carry_out(order, received[:-1])
+            answer: Any = _carry_out(order, received[:-1], home)
         except OSError as error:
             answer = str(error)
         for descriptor in received:
@@ -84,7 +85,17 @@ def _leave_host() -> list[str]:
         return ["users"] * ("allow" in groups.read()) + ["pid"] * (os.wait()[1] == 0)
 
 
-def _carry_out(order: dict[str, Any], received: list[int]) -> list[int]:
+def _way_home() -> int | None:
+    """Open our own pid namespace, if we may come back to it from another: it takes root."""
+    try:
+        home = os.open("/proc/self/ns/pid", os.O_RDONLY)
+        join(home, ("pid",))
+    except OSError:
+        return None
+    return home
+
+
+def _carry_out(order: dict[str, Any], received: list[int], home: int | None) -> list[int]:
     """Return the ids of the processes that it took; the last becomes the program."""
     if "memory" in order:
         place, options = order["memory"]
@@ -96,15 +107,32 @@ def _carry_out(order: dict[str, Any], received: list[int]) -> list[int]:
     if "share" in order:
         share(order["share"])
         return []
+    joined = zip(received[5:], order["join"], strict=True)
+    among = next((descriptor for descriptor, names in joined if "pid" in names), None)
+    if among is None or home is None:
+        return _fork(order, received, by_heir=among is not None)
+    join(among, ("pid",))
+    try:
+        return _fork(order, received, by_heir=False)
+    finally:
+        join(home, ("pid",))
+
+
+def _fork(order: dict[str, Any], received: list[int], *, by_heir: bool) -> list[int]:
+    """Nobody changes his own number: only children are in a pid namespace that was joined."""
+    if not by_heir:
+        if (child := fork_sibling(*order.get("new", ()))) == 0:
+            _become(order, received, None)
+        return [child]
     heard, told = os.pipe()
     with open(heard, "rb") as heirs, open(told, "wb") as ours:
-        if (child := fork_sibling(*order.get("new", ()))) == 0:
+        if (child := fork_sibling()) == 0:
             _become(order, received, told)
         ours.close()
         return [child, *map(int, heirs.read().split())]
 
 
-def _become(order: dict[str, Any], received: list[int], heirs: int) -> None:
+def _become(order: dict[str, Any], received: list[int], heirs: int | None) -> None:
     """Turn this new process into the program; tell why it cannot be, or "+" once it can."""
     gate, report, *streams = received[:5]
     try:
@@ -133,14 +161,14 @@ def _become(order: dict[str, Any], received: list[int], heirs: int) -> None:
         os._exit(126)
 
 
-def _enter(order: dict[str, Any], others: list[int], heirs: int) -> None:
+def _enter(order: dict[str, Any], others: list[int], heirs: int | None) -> None:
     for descriptor, names in zip(others, order["join"], strict=True):
         join(descriptor, names)
-    # Nobody changes his own number: only children are in the namespace that was joined.
-    if any("pid" in names for names in order["join"]) and (heir := fork_sibling()):
-        os.write(heirs, b"%d" % heir)
-        os._exit(0)
-    os.close(heirs)
+    if heirs is not None:
+        if heir := fork_sibling():
+            os.write(heirs, b"%d" % heir)
+            os._exit(0)
+        os.close(heirs)
     os.setsid()
     if "pid" in order.get("new", ()):
         # Orphans come to the first process, and are reaped by the kernel if that does not care.
