@@ -14,8 +14,6 @@ import pytest
 
 ROOT = Path(__file__).parent.parent
 FILES_MAX = 16
-FLAT = {"kube_actors/raft"}
-"""Each file is a noun of the paper there."""
 ROOMS = sorted(
     each.name for each in (ROOT / "kube_actors").iterdir() if (each / "__init__.py").exists()
 )
@@ -194,7 +192,7 @@ def test_a_folder_is_no_hall(room: str) -> None:
     root = ROOT / "kube_actors" / room
     for folder in (root, *(each for each in root.rglob("*") if each.is_dir())):
         files = len(list(folder.glob("*.py")))
-        if files > FILES_MAX and folder.relative_to(ROOT).as_posix() not in FLAT:
+        if files > FILES_MAX:
             crowded[folder.name] = files
     assert crowded == {}
 

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from random import Random
 
 from kube_actors.raft import Append, Entry, HardState, Message, Raft, RaftConfig, RaftState
-from kube_actors.raft import replication as rules
+from kube_actors.raft.rules import replication
 
 MEMBERS = (1, 2, 3, 4, 5)
 Lose = Callable[[Message], bool]
@@ -107,11 +107,11 @@ def main() -> None:
     print("with the rule:")
     print("the promise was", "kept" if figure_8() else "broken")
     print("\nwithout the rule:")
-    right, rules.maybe_commit = rules.maybe_commit, commit_by_counting_alone
+    right, replication.maybe_commit = replication.maybe_commit, commit_by_counting_alone
     try:
         print("the promise was", "kept" if figure_8() else "broken")
     finally:
-        rules.maybe_commit = right
+        replication.maybe_commit = right
 
 
 if __name__ == "__main__":

@@ -91,15 +91,6 @@ from kube_actors.raft.errors import (
 from kube_actors.raft.frozen_quickly import quickly
 from kube_actors.raft.handover import has_ready
 from kube_actors.raft.log import LogStorage, MemoryLog
-from kube_actors.raft.membership import (
-    LEAVE_JOINT,
-    ChangeType,
-    ConfigChange,
-    MemberChange,
-    Transition,
-    changed,
-    decode_config,
-)
 from kube_actors.raft.messages import (
     MESSAGE_TYPES,
     NOBODY,
@@ -131,6 +122,15 @@ from kube_actors.raft.messages import (
 from kube_actors.raft.quorum import Quorum, VoteResult
 from kube_actors.raft.raft import Raft
 from kube_actors.raft.ready import ReadState, Ready, Role, SoftState
+from kube_actors.raft.rules import (
+    LEAVE_JOINT,
+    ChangeType,
+    ConfigChange,
+    MemberChange,
+    Transition,
+    changed,
+    decode_config,
+)
 from kube_actors.raft.sessions import ClientRequest, Sessions
 from kube_actors.raft.snapshots import (
     ChunkRefusal,

@@ -7,10 +7,10 @@ vote for itself, and what may be applied.
 
 from collections.abc import Sequence
 
-from kube_actors.raft import election, membership, reads, replication
 from kube_actors.raft.log import Write
 from kube_actors.raft.messages import Entry, HardState
 from kube_actors.raft.ready import LEADER, Ready, SoftState
+from kube_actors.raft.rules import election, membership, reads, replication
 from kube_actors.raft.state import RaftState
 
 

@@ -8,21 +8,10 @@ from collections.abc import Callable, Iterable, Sequence
 from random import Random
 from typing import Any, Final
 
-from kube_actors.raft import (
-    departing,
-    election,
-    following,
-    membership,
-    proposals,
-    reads,
-    replication,
-    transfer,
-)
 from kube_actors.raft.config import RaftConfig
 from kube_actors.raft.errors import LogCompacted, TransferRefused, UnknownMessage
 from kube_actors.raft.handover import acknowledge, has_ready, take_ready
 from kube_actors.raft.log import MemoryLog
-from kube_actors.raft.membership import ConfigChange
 from kube_actors.raft.messages import (
     Append,
     AppendReply,
@@ -51,10 +40,21 @@ from kube_actors.raft.messages import (
 )
 from kube_actors.raft.progress import REPLICATE
 from kube_actors.raft.ready import LEADER, Ready, Role
-from kube_actors.raft.roles import become_follower
+from kube_actors.raft.rules import (
+    ConfigChange,
+    become_follower,
+    departing,
+    election,
+    following,
+    membership,
+    proposals,
+    reads,
+    replication,
+    settle_term,
+    transfer,
+)
 from kube_actors.raft.state import RaftState
 from kube_actors.raft.status import Status, describe
-from kube_actors.raft.terms import settle_term
 
 # What is asked for often returns its number as it is: calling Index or Term costs more than that.
 _NORMAL: Final = EntryType.NORMAL

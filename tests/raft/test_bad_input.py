@@ -37,7 +37,7 @@ from kube_actors.raft import (
     UnknownMessage,
     decode_config,
 )
-from kube_actors.raft.membership import encode_config
+from kube_actors.raft.rules.membership import encode_config
 from tests.raft.raft_group import Group
 
 NUMBERS = st.one_of(

@@ -17,7 +17,7 @@ from kube_actors.raft import (
     changed,
     decode_config,
 )
-from kube_actors.raft.membership import encode_config
+from kube_actors.raft.rules.membership import encode_config
 from tests.raft.raft_group import Group
 
 ADD, REMOVE, LEARN = ChangeType.ADD_VOTER, ChangeType.REMOVE, ChangeType.ADD_LEARNER

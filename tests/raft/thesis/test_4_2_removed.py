@@ -5,7 +5,8 @@ from contextlib import contextmanager
 
 import pytest
 
-from kube_actors.raft import ChangeType, ConfigChange, Heartbeat, MemberChange, Message, departing
+from kube_actors.raft import ChangeType, ConfigChange, Heartbeat, MemberChange, Message
+from kube_actors.raft.rules import departing
 from tests.raft.raft_group import Group
 
 REMOVE_3 = ConfigChange((MemberChange(ChangeType.REMOVE, 3),))
@@ -54,7 +55,7 @@ def untold(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     """Who was removed is forgotten at once, and a stranger is not noticed."""
     with monkeypatch.context() as planted:
         planted.setattr(departing, "note_stranger", lambda *_: None)
-        planted.setattr("kube_actors.raft.membership.note_leaving", lambda *_: None)
+        planted.setattr("kube_actors.raft.rules.membership.note_leaving", lambda *_: None)
         yield
 
 

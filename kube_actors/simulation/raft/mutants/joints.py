@@ -5,9 +5,9 @@ from typing import Any
 from kube_actors.raft import EntryType, Quorum, RaftState
 from kube_actors.simulation.mutant import Patch, inside
 
-following = inside("kube_actors.raft.following")
-membership = inside("kube_actors.raft.membership")
-reads = inside("kube_actors.raft.reads")
+following = inside("kube_actors.raft.rules.following")
+membership = inside("kube_actors.raft.rules.membership")
+reads = inside("kube_actors.raft.rules.reads")
 
 
 def leads_by_half(patch: Patch) -> None:

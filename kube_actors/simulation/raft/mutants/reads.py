@@ -12,12 +12,12 @@ from kube_actors.raft import (
 )
 from kube_actors.simulation.mutant import Patch, inside
 
-election = inside("kube_actors.raft.election")
+election = inside("kube_actors.raft.rules.election")
 lease = inside("kube_actors.raft.lease")
 raft_module = inside("kube_actors.raft.raft")
-reads = inside("kube_actors.raft.reads")
-replication = inside("kube_actors.raft.replication")
-roles = inside("kube_actors.raft.roles")
+reads = inside("kube_actors.raft.rules.reads")
+replication = inside("kube_actors.raft.rules.replication")
+roles = inside("kube_actors.raft.rules.roles")
 state = inside("kube_actors.raft.state")
 
 

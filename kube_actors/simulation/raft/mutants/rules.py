@@ -20,14 +20,14 @@ from kube_actors.raft import (
 )
 from kube_actors.simulation.mutant import Patch, inside
 
-election = inside("kube_actors.raft.election")
-following = inside("kube_actors.raft.following")
-membership = inside("kube_actors.raft.membership")
-proposals = inside("kube_actors.raft.proposals")
+election = inside("kube_actors.raft.rules.election")
+following = inside("kube_actors.raft.rules.following")
+membership = inside("kube_actors.raft.rules.membership")
+proposals = inside("kube_actors.raft.rules.proposals")
 quorum = inside("kube_actors.raft.quorum")
 raft_module = inside("kube_actors.raft.raft")
-reads = inside("kube_actors.raft.reads")
-replication = inside("kube_actors.raft.replication")
+reads = inside("kube_actors.raft.rules.reads")
+replication = inside("kube_actors.raft.rules.replication")
 
 
 def commits_old_terms(patch: Patch) -> None:

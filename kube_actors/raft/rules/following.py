@@ -9,7 +9,6 @@ from typing import Final
 
 from kube_actors.raft.errors import InvalidChange, SafetyViolation, UnknownMessage
 from kube_actors.raft.log import MemoryLog
-from kube_actors.raft.membership import decode_config, follow_entries
 from kube_actors.raft.messages import (
     Append,
     AppendReply,
@@ -20,7 +19,8 @@ from kube_actors.raft.messages import (
 )
 from kube_actors.raft.quorum import Quorum
 from kube_actors.raft.ready import FOLLOWER, LEADER
-from kube_actors.raft.roles import become_follower
+from kube_actors.raft.rules.membership import decode_config, follow_entries
+from kube_actors.raft.rules.roles import become_follower
 from kube_actors.raft.state import RaftState
 
 NORMAL: Final = EntryType.NORMAL

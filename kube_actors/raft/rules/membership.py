@@ -12,13 +12,13 @@ from typing import Final
 
 from attrs import evolve, frozen
 
-from kube_actors.raft.departing import note_leaving
 from kube_actors.raft.errors import DropReason, InvalidChange, LogCompacted, ProposalDropped
 from kube_actors.raft.log import ENTRY_OVERHEAD_BYTES
 from kube_actors.raft.messages import ConfigState, Entry, EntryType, TimeoutNow
 from kube_actors.raft.quorum import Quorum
-from kube_actors.raft.replication import maybe_commit
-from kube_actors.raft.roles import add_progress, become_follower
+from kube_actors.raft.rules.departing import note_leaving
+from kube_actors.raft.rules.replication import maybe_commit
+from kube_actors.raft.rules.roles import add_progress, become_follower
 from kube_actors.raft.state import RaftState
 
 _MEMBER_BYTES: Final = 8

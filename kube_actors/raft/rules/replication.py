@@ -17,8 +17,8 @@ from kube_actors.raft.messages import (
     TimeoutNow,
 )
 from kube_actors.raft.progress import PROBE, REPLICATE, SNAPSHOT, Progress
-from kube_actors.raft.reads import answered_round, begin_round, number_round
-from kube_actors.raft.roles import become_follower
+from kube_actors.raft.rules.reads import answered_round, begin_round, number_round
+from kube_actors.raft.rules.roles import become_follower
 from kube_actors.raft.state import RaftState
 
 Slices = dict[int, tuple[tuple[Entry, ...], int]]

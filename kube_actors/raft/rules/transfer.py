@@ -4,7 +4,7 @@ successor and tells it to campaign at once; it gives up after an election timeou
 
 from kube_actors.raft.errors import TransferRefused
 from kube_actors.raft.messages import TransferLeader
-from kube_actors.raft.replication import hand_over
+from kube_actors.raft.rules.replication import hand_over
 from kube_actors.raft.state import RaftState
 
 

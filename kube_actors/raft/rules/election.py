@@ -9,7 +9,7 @@ from kube_actors.raft.config import ReadOnly
 from kube_actors.raft.messages import PreVote, PreVoteReply, TimeoutNow, Vote, VoteReply
 from kube_actors.raft.quorum import VoteResult
 from kube_actors.raft.ready import CANDIDATE, FOLLOWER, LEADER, PRE_CANDIDATE
-from kube_actors.raft.roles import (
+from kube_actors.raft.rules.roles import (
     become_candidate,
     become_follower,
     become_leader,

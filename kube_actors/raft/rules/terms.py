@@ -7,7 +7,6 @@ candidates and that pre-votes only ask. An older term is refused, and an old lea
 
 from typing import Final
 
-from kube_actors.raft.election import hears_a_leader
 from kube_actors.raft.errors import UnknownMessage
 from kube_actors.raft.messages import (
     Append,
@@ -19,7 +18,8 @@ from kube_actors.raft.messages import (
     PreVoteReply,
     Vote,
 )
-from kube_actors.raft.roles import become_follower
+from kube_actors.raft.rules.election import hears_a_leader
+from kube_actors.raft.rules.roles import become_follower
 from kube_actors.raft.state import RaftState
 
 TERM_MAX: Final = (1 << 63) - 2

@@ -4,9 +4,9 @@ from collections.abc import Sequence
 
 from kube_actors.raft.errors import DropReason, InvalidChange, ProposalDropped, UnknownMessage
 from kube_actors.raft.log import ENTRY_OVERHEAD_BYTES
-from kube_actors.raft.membership import config_entry_data, follow_entries
 from kube_actors.raft.messages import Entry, EntryType, Propose
 from kube_actors.raft.ready import LEADER
+from kube_actors.raft.rules.membership import config_entry_data, follow_entries
 from kube_actors.raft.state import RaftState
 
 

@@ -8,9 +8,9 @@ belonging, for as long. They count for nothing. A member that has heard everythi
 committed configuration and asks no more.
 """
 
-from kube_actors.raft.election import hears_a_leader
 from kube_actors.raft.messages import Message, PreVote, Vote
-from kube_actors.raft.roles import add_progress
+from kube_actors.raft.rules.election import hears_a_leader
+from kube_actors.raft.rules.roles import add_progress
 from kube_actors.raft.state import RaftState
 
 
