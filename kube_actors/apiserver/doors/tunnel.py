@@ -87,7 +87,8 @@ class _Way:
                 else:
                     await self._say(events.TextMessage(text))
         self._part()
-        await self._say(events.CloseConnection(_sendable(message.get("code", _AWAY))))
+        code = _sendable(message.get("code", _AWAY))
+        await self._say(events.CloseConnection(code, message.get("reason")))
 
     async def carry_down(self, pieces: AsyncIterator[bytes], send: Send) -> None:
         whole = bytearray()

@@ -158,7 +158,7 @@ class WebSocket:
             if isinstance(event, Ping) and self._protocol.state is ConnectionState.OPEN:
                 await self._answer(event.response())
             elif isinstance(event, CloseConnection):
-                self._messages.append(_disconnect(int(event.code)))
+                self._messages.append(_disconnect(int(event.code), event.reason or ""))
                 if self._protocol.state is ConnectionState.REMOTE_CLOSING:
                     await self._answer(event.response())
                 elif self._protocol.state is ConnectionState.OPEN:
@@ -204,5 +204,5 @@ def as_request(receive: Receive, send: Send) -> tuple[Receive, Send]:
     return hear, say
 
 
-def _disconnect(code: int) -> Message:
-    return {"type": "websocket.disconnect", "code": code}
+def _disconnect(code: int, reason: str = "") -> Message:
+    return {"type": "websocket.disconnect", "code": code, "reason": reason}

@@ -16,7 +16,7 @@ pytestmark = pytest.mark.anyio
 
 LAST_WORDS = [
     {"type": "websocket.receive", "text": "farewell"},
-    {"type": "websocket.disconnect", "code": 4001},
+    {"type": "websocket.disconnect", "code": 4001, "reason": "bye"},
 ]
 
 
@@ -63,7 +63,7 @@ class Ends:
 async def test_a_greeting_that_finds_the_client_gone_does_not_cost_its_last_words() -> None:
     ends = Ends(LAST_WORDS, [events.TextMessage("hello")], deaf="client")
     await ends.run()
-    assert ends.pod_heard == [events.TextMessage("farewell"), events.CloseConnection(4001, "")]
+    assert ends.pod_heard == [events.TextMessage("farewell"), events.CloseConnection(4001, "bye")]
 
 
 async def test_a_message_that_finds_the_pod_gone_does_not_cost_its_last_words() -> None:

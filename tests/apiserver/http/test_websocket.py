@@ -21,6 +21,8 @@ from wsproto.events import (
     TextMessage,
 )
 
+from kube_actors.apiserver.http.exchange import ClientGone
+from kube_actors.apiserver.http.websocket import WebSocket
 from tests.apiserver.http.loopback import converse, dial, served, until
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
@@ -132,3 +134,27 @@ async def test_who_ends_only_their_side_has_left() -> None:
         with anyio.fail_after(30):
             await left.wait()
         await until(peer.stream, lambda _: False)
+
+
+async def test_who_can_no_longer_be_answered_is_still_heard_to_the_end(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    heard: list[Any] = []
+
+    async def deaf(*_: object) -> None:
+        raise ClientGone("broken pipe")
+
+    async def listen(scope: Any, receive: Any, send: Any) -> None:
+        await receive()
+        await send({"type": "websocket.accept"})
+        monkeypatch.setattr(WebSocket, "_say", deaf)
+        heard.extend([await receive(), await receive()])
+
+    async with served(listen) as port, connected(port) as peer:
+        await peer.hear()
+        await peer.say(Ping(), TextMessage("farewell"), CloseConnection(4001, "bye"))
+        await until(peer.stream, lambda _: False)
+    assert heard == [
+        {"type": "websocket.receive", "text": "farewell"},
+        {"type": "websocket.disconnect", "code": 4001, "reason": "bye"},
+    ]
