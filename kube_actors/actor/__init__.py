@@ -21,6 +21,7 @@ from kube_actors.actor.event_log import event_of, log_event, spell
 from kube_actors.actor.life import (
     Actor,
     ActorSystem,
+    Answering,
     Child,
     ChildStatistics,
     Escalated,
@@ -52,6 +53,7 @@ __all__ = [
     "ActorError",
     "ActorSystem",
     "Address",
+    "Answering",
     "Blob",
     "Child",
     "ChildStatistics",

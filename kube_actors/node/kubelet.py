@@ -1,9 +1,9 @@
 """The actor ``kubelet/<node>``: makes the pods bound to its node happen, and reports on them.
 
 It owns the node's pods in memory and nothing else: the runtime outlives it, so an actor that
-crashes and starts again finds its containers running and goes on. One task waits for its mailbox
-and one for the view of its pods; a pod or a timer costs a task only while something is being done
-for it. Its mailbox answers ``ReadLog``, ``ReadUsage``, ``ReadMetrics`` and ``ShutDown``.
+crashes and starts again finds its containers running and goes on. Its one task keeps the view of
+its pods; a message, a pod or a timer costs a task only while something is being done for it.
+Its mailbox answers ``ReadLog``, ``ReadUsage``, ``ReadMetrics`` and ``ShutDown``.
 """
 
 from functools import partial
@@ -11,7 +11,7 @@ from functools import partial
 import anyio
 from anyio.abc import TaskGroup
 
-from kube_actors.actor import Actor, Delivery, Metrics
+from kube_actors.actor import Actor, Answering, Delivery, Metrics
 from kube_actors.api import Object
 from kube_actors.client import Client, EventRecorder, Informer, Record, ShutDown
 from kube_actors.node.addresses import Addresses
@@ -86,26 +86,32 @@ class Kubelet:
         )
         self._usage = UsageMeter(config.runtime, self._pods, actor.clock)
         self._evictor = Evictor(context, self._usage)
+        self._server = LogServer(
+            actor, config.runtime, self._pods, tasks, self._metrics.message, self._usage
+        )
 
     async def run(self) -> None:
         """Make the node's pods happen, and answer what is asked meanwhile."""
         self._runtime.attach(self._queue.look, self._clock.now)
         self._tasks.start_soon(self._runtime.run)
-        self._tasks.start_soon(self._begin)
-        await self._answer()
+        with Answering(self._actor, self._answer):
+            await self._register()
+            view: Informer[Record] = Informer(
+                self._client, "pods", field_selector=f"spec.nodeName={self._config.node_name}"
+            )
+            view.subscribe(self._seen)
+            self._tasks.start_soon(self._begin, view)
+            await view.run()
 
-    async def _begin(self) -> None:
-        """Register, and see which pods are ours."""
+    async def _register(self) -> None:
         await self._reporter.register()
         name = self._config.node_name
         about = {"kind": "Node", "apiVersion": "v1", "name": name, "uid": name}
         self._events.tell(about, "Normal", "Starting", "Starting kubelet.")
         self._plan_report()
-        view: Informer[Record] = Informer(
-            self._client, "pods", field_selector=f"spec.nodeName={self._config.node_name}"
-        )
-        view.subscribe(self._seen)
-        self._tasks.start_soon(view.run)
+
+    async def _begin(self, view: Informer[Record]) -> None:
+        """Decide on pods once it is known which are ours."""
         await view.wait_synced()
         await self._clear_orphans()
         self._queue.open(self._worker.step)
@@ -114,16 +120,11 @@ class Kubelet:
         """Hear no more of a runtime that goes on without this kubelet."""
         self._queue.close()
 
-    async def _answer(self) -> None:
-        server = LogServer(
-            self._actor, self._runtime, self._pods, self._tasks, self._metrics.message, self._usage
-        )
-        while True:
-            delivery = await self._actor.receive()
-            if isinstance(delivery.message, ShutDown):
-                self._tasks.start_soon(self._shut_down, delivery)
-            else:
-                server.answer(delivery)
+    def _answer(self, delivery: Delivery) -> None:
+        if isinstance(delivery.message, ShutDown):
+            self._tasks.start_soon(self._shut_down, delivery)
+        else:
+            self._server.answer(delivery)
 
     async def _shut_down(self, delivery: Delivery) -> None:
         self._troubles.add("Ready")

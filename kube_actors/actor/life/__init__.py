@@ -6,6 +6,7 @@ network, a clock, a seed and the timers. It decides nothing about messages.
 """
 
 from kube_actors.actor.life.actor import Actor
+from kube_actors.actor.life.answering import Answering
 from kube_actors.actor.life.child import (
     Child,
     ChildStatistics,
@@ -24,6 +25,7 @@ __all__ = [
     "Workers",
     "Actor",
     "ActorSystem",
+    "Answering",
     "Child",
     "ChildStatistics",
     "Escalated",

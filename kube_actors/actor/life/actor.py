@@ -110,6 +110,15 @@ class Actor:
             raise anyio.WouldBlock
         return delivery
 
+    def on_arrival(self, tell: Callable[[], None] | None) -> None:
+        """Have ``tell`` called when messages wait, now and in the midst of their sending.
+
+        It must be quick and raise nothing; None takes it back. See ``Answering``.
+        """
+        self._port.on_arrival = tell
+        if tell is not None and len(self._port.mailbox):
+            tell()
+
     @property
     def sleep(self) -> Callable[[float], Awaitable[None]]:
         """Waits for a number of seconds above 0: cheaper than ``anyio.sleep``, for tickers."""

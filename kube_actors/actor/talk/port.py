@@ -6,6 +6,7 @@ whoever waits for that incarnation and tells those it was waiting for, at once. 
 holds what comes and what goes, as the kernel does for a stopped process.
 """
 
+from collections.abc import Callable
 from itertools import count
 from typing import Any, Protocol
 
@@ -77,6 +78,7 @@ class Port:
         self.closed = False
         self.malformed = 0
         self.readers: dict[int, StreamReader] = {}
+        self.on_arrival: Callable[[], None] | None = None
         self._network = host.network
         self._host = host
         self._numbers = host.numbers
@@ -232,7 +234,7 @@ class Port:
             self._requests[delivery.key] = delivery
         given_up = self.mailbox.put(delivery)
         if given_up is not delivery:
-            self._parking.wake()
+            (self.on_arrival or self._parking.wake)()
         if given_up is not None:
             given_up.fail(Overloaded(str(self.address)))
 
@@ -299,7 +301,7 @@ class Port:
         for envelope in leaving:
             self.send(envelope)
         if len(self.mailbox):
-            self._parking.wake_all()
+            (self.on_arrival or self._parking.wake_all)()
 
     @property
     def paused(self) -> bool:
