@@ -1,5 +1,6 @@
 """The channel door: ``ApiRequest`` in, ``ApiResponse`` or batches of watch events out."""
 
+from collections.abc import Awaitable
 from functools import lru_cache
 
 import anyio
@@ -61,7 +62,7 @@ class Door:
 
     def __init__(self, actor: Actor, server: Server) -> None:
         self._actor = actor
-        self._callers = Workers(actor, self._answer_call)
+        self._callers = Workers(actor, self._answer)
         self._server = server
         self._in_flight = 0
         self._streams: dict[int, tuple[Delivery, anyio.CancelScope]] = {}
@@ -77,7 +78,7 @@ class Door:
         if not isinstance(delivery.message, ApiRequest) or delivery.expects == "nothing":
             return
         if delivery.expects == "stream":
-            self._actor.spawn(self._answer_stream, delivery)
+            self._callers.give(delivery)
         elif self._in_flight >= self._server.config.in_flight_max:
             refusal = answer_error(_BUSY)
             delivery.reply(ApiResponse(refusal.status, Blob(refusal.body)))
@@ -93,6 +94,10 @@ class Door:
             for delivery, scope in list(self._streams.values()):
                 if delivery.cancelled:
                     scope.cancel()
+
+    def _answer(self, delivery: Delivery) -> Awaitable[None]:
+        streamed = delivery.expects == "stream"
+        return self._answer_stream(delivery) if streamed else self._answer_call(delivery)
 
     async def _answer_call(self, delivery: Delivery) -> None:
         try:
