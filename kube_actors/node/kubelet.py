@@ -100,8 +100,7 @@ class Kubelet:
                 self._client, "pods", field_selector=f"spec.nodeName={self._config.node_name}"
             )
             view.subscribe(self._seen)
-            self._tasks.start_soon(self._begin, view)
-            await view.run()
+            await view.run(synced=self._synced)
 
     async def _register(self) -> None:
         await self._reporter.register()
@@ -110,9 +109,11 @@ class Kubelet:
         self._events.tell(about, "Normal", "Starting", "Starting kubelet.")
         self._plan_report()
 
-    async def _begin(self, view: Informer[Record]) -> None:
-        """Decide on pods once it is known which are ours."""
-        await view.wait_synced()
+    def _synced(self) -> None:
+        self._tasks.start_soon(self._begin)
+
+    async def _begin(self) -> None:
+        """Decide on pods, now that it is known which are ours."""
         await self._clear_orphans()
         self._queue.open(self._worker.step)
 

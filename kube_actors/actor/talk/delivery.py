@@ -86,6 +86,11 @@ class Delivery:
         """Decode; raises MalformedMessage."""
         self._message = decode(self._envelope.frame)
 
+    def forget_message(self) -> None:
+        """Let go of what was said: for a stream that stays open long after it was understood."""
+        self._message = None
+        self._envelope = self._envelope._replace(frame=EMPTY)
+
     def reply(self, message: Any) -> None:
         """Answer a call; no-op when nothing is expected or the caller is gone."""
         if self._envelope.kind == STREAM:

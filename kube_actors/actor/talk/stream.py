@@ -68,7 +68,8 @@ class StreamReader:
         self.number = self._port.open_stream(self)
         if self._port.closed:
             self._error = ActorEnded(str(self._port.address))
-        self._send(STREAM, self._credit, self._frame)
+        frame, self._frame = self._frame, EMPTY
+        self._send(STREAM, self._credit, frame)
         if self._error is not None:
             await self._port.let_others_run(always=True)
             self._leave()

@@ -52,6 +52,7 @@ class ChannelWatches:
         watch = _Watch(answer, delivery)
         self._open[watch] = None
         delivery.open()
+        delivery.forget_message()
         watch.timeout = self._timers.after(answer.timeout_s, partial(self._close, watch))
         answer.watcher.wake = partial(self._wake, watch)
         self._wake(watch)

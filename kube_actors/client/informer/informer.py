@@ -22,7 +22,7 @@ from kube_actors.client.backoff import Backoff
 from kube_actors.client.client import Client
 from kube_actors.client.informer.record import Record, record_of
 from kube_actors.client.informer.view import Key, View
-from kube_actors.client.messages import STORED, WatchEvent
+from kube_actors.client.messages import STORED, WatchBatch, WatchEvent
 from kube_actors.client.watch import INITIAL_EVENTS_END
 
 T = TypeVar("T")
@@ -85,6 +85,7 @@ class Informer(Generic[T]):
         self._handlers: list[Handler[T]] = []
         self._synced = False
         self._syncing: anyio.Event | None = None
+        self._tell_synced: Callable[[], None] | None = None
         self._revision = 0
         self._unseen: dict[Key, None] | None = None
         self._relists = self._watches = self._failures = 0
@@ -146,8 +147,12 @@ class Informer(Generic[T]):
             handler(None, value)
         self._handlers.append(handler)
 
-    async def run(self) -> None:
-        """Keep the view until cancelled."""
+    async def run(self, synced: Callable[[], None] | None = None) -> None:
+        """Keep the view until cancelled.
+
+        ``synced`` is called when it is complete for the first time: that takes no task that waits.
+        """
+        self._tell_synced = synced
         actor = self._client.actor
         backoff = Backoff(lambda: actor.random)
         while True:
@@ -193,7 +198,8 @@ class Informer(Generic[T]):
             async with watch:
                 while True:
                     try:
-                        batch = await watch.next_batch()
+                        # Not through a name, which would keep a batch until the next one.
+                        self._accept_all(await watch.next_batch())
                     except StopAsyncIteration:
                         await self._ended(taking_stock)
                         return
@@ -201,8 +207,6 @@ class Informer(Generic[T]):
                     # To move a deadline costs as much as to take in a change.
                     if idle_until_s > patience.deadline + _IDLE_STEP_S:
                         patience.deadline = idle_until_s
-                    for event in batch.events:
-                        self._accept(event)
                     if self._unseen is None:
                         backoff.reset()
         if patience.cancelled_caught:
@@ -217,6 +221,10 @@ class Informer(Generic[T]):
         if taking_stock and self._unseen is not None:
             # Ended before everything had come: the server lost its store or us.
             await anyio.sleep(0.05)
+
+    def _accept_all(self, batch: WatchBatch) -> None:
+        for event in batch.events:
+            self._accept(event)
 
     def _accept(self, event: WatchEvent) -> None:
         if event.type == "ERROR":
@@ -264,6 +272,9 @@ class Informer(Generic[T]):
         if self._syncing is not None:
             self._syncing.set()
             self._syncing = None
+        if self._tell_synced is not None:
+            tell, self._tell_synced = self._tell_synced, None
+            tell()
 
     def _projected(self, obj: Object, blob: Blob) -> T:
         if self._project is None:

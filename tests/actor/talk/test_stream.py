@@ -188,3 +188,15 @@ async def test_a_quiet_stream_on_a_sound_network_lives_for_ever() -> None:
         await anyio.sleep(80_000)
         source.writers[0].send_nowait(Item(1))
         assert (await anext(items)).number == 1
+
+
+async def test_a_stream_goes_on_when_its_message_is_forgotten() -> None:
+    source = Source()
+    async with world(Child("a", source.run)) as (_, actor), actor.stream("a", Items()) as items:
+        await anyio.wait_all_tasks_blocked()
+        [delivery], [writer] = source.deliveries, source.writers
+        delivery.forget_message()
+        assert delivery.message is None
+        writer.send_nowait(Item(1))
+        writer.close()
+        assert [item.number async for item in items] == [1]

@@ -230,3 +230,17 @@ async def test_a_partition_is_survived() -> None:
         network.heal()
         await anyio.sleep(30)
         assert informer.get("default", "a") is not None
+
+
+@pytest.mark.anyio
+async def test_who_runs_it_is_told_once_when_the_view_is_complete() -> None:
+    async with open_world() as world, world.system.client("client/a") as actor:
+        world.add(pod("a", "n1"))
+        informer = Informer(Client(actor, world.apiservers), "pods", project=project)
+        told: list[list[Place]] = []
+        actor.spawn(informer.run, lambda: told.append(informer.values()))
+        await settle()
+        world.add(pod("b", "n1"))
+        # Long enough for bookmarks, and for the watch to be opened anew.
+        await anyio.sleep(1000)
+        assert told == [[Place("a", "n1")]]
