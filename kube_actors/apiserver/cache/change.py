@@ -36,19 +36,16 @@ STORED = Form("stored", lambda value, _: value, splice)
 
 
 class Change:
-    """``before`` is None for a creation, ``after`` for a deletion; never both.
+    """``before`` is None for a creation, ``after`` for a deletion; never both."""
 
-    ``size`` are the bytes of the object that it shows.
-    """
-
-    __slots__ = ("_memo", "after", "before", "revision", "size")
+    __slots__ = ("_memo", "after", "before", "revision")
 
     def __init__(self, revision: int, before: Entry | None, after: Entry | None) -> None:
         self.revision = revision
         self.before = before
         self.after = after
-        self.size = len(self.subject.value)
-        self._memo: dict[tuple[str, str], WatchEvent] | None = None
+        # Events with the names of their forms: one or two, for which a dict is too large.
+        self._memo: tuple[tuple[str, WatchEvent], ...] = ()
 
     @property
     def subject(self) -> Entry:
@@ -56,6 +53,11 @@ class Change:
         subject = self.after or self.before
         assert subject is not None
         return subject
+
+    @property
+    def size(self) -> int:
+        """The bytes of the object that it shows."""
+        return len(self.subject.value)
 
     @property
     def kind(self) -> str:
@@ -70,18 +72,17 @@ class Change:
 
     def event(self, kind: str, form: Form) -> WatchEvent:
         """Return the event to deliver; a DELETED one shows the last state, newly numbered."""
-        key = (kind, form.name)
-        if self._memo is None:
-            self._memo = {}
-        event = self._memo.get(key)
-        if event is None:
-            body = form.encode(self.shown(kind).value, self.revision)
-            event = self._memo[key] = WatchEvent(kind, Blob(body), self.revision)
+        for name, event in self._memo:
+            if name == form.name and event.type == kind:
+                return event
+        body = form.encode(self.shown(kind).value, self.revision)
+        event = WatchEvent(kind, Blob(body), self.revision)
+        self._memo += ((form.name, event),)
         return event
 
     def forget(self) -> None:
         """Drop the encoded bytes; they are made again if somebody still asks."""
-        self._memo = None
+        self._memo = ()
 
 
 @attrs.frozen
