@@ -73,7 +73,8 @@ class StatusWriter:
             entry.wanted = None
             self._written(entry.uid)
             return True
-        pod["status"] = orjson.loads(wanted)
+        # Not as a tree, which would be held for as long as the answer takes.
+        pod["status"] = orjson.Fragment(wanted)
         try:
             written = await self._client.update_status(pod)
         except StatusError as error:
