@@ -65,8 +65,9 @@ def _spelled(shape: Shape, element: Any) -> str:
     return "k:" + orjson.dumps(keys, option=orjson.OPT_SORT_KEYS).decode()
 
 
-# The same few names of containers, ports and conditions come in nearly every write.
-@lru_cache(maxsize=2048, typed=True)
+# The same few names of containers, ports and conditions come in nearly every write. Every pod's
+# address comes too, and would fill whatever room there is.
+@lru_cache(maxsize=256, typed=True)
 def _by_keys(names: tuple[str, ...], *values: Any) -> str:
     return "k:" + orjson.dumps(dict(zip(names, values, strict=True))).decode()
 

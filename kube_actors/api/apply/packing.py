@@ -78,7 +78,8 @@ def _around_time(
     return orjson.dumps(before)[:-1] + b",", orjson.dumps(after)[1:]
 
 
-@lru_cache(_KNOWN_MAX)
+# For templates. A running pod has a set of its own, by its address, of a kilobyte.
+@lru_cache(128)
 def _compressed(tree: bytes) -> str:
     making = zlib.compressobj(9, zlib.DEFLATED, -15, zdict=_typical())
     return base64.b85encode(making.compress(tree) + making.flush()).decode() + "."

@@ -16,6 +16,8 @@ from kube_actors.store.member.proposals import size_of
 from kube_actors.store.messages import Command, LeaseKeepAlive, LeaseTimeToLive, OutcomeUnknown
 
 FORWARD_TIMEOUT_S = 5.0
+_SWEPT_MIN = 64
+"""So many names of commands are not worth looking through for those that were applied."""
 
 
 @message("store.forward")
@@ -37,7 +39,7 @@ class Forwarded:
         self._commands_max = commands_max
         self._has_applied = has_applied
         self._taken: dict[tuple[int, int, int], None] = {}
-        self._sweep_at = commands_max
+        self._sweep_at = _SWEPT_MIN
 
     def accept(self, commands: Sequence[Command]) -> None:
         """Take what is new, unless too much waits already."""
@@ -50,7 +52,7 @@ class Forwarded:
                 self.commands.append(command)
         if len(self._taken) >= self._sweep_at:
             self._taken = {name: None for name in self._taken if not self._has_applied(*name)}
-            self._sweep_at = 2 * len(self._taken) + self._commands_max
+            self._sweep_at = 2 * len(self._taken) + _SWEPT_MIN
 
     def next_batch(self, count_max: int, bytes_max: int) -> list[Command]:
         """Remove and return what may travel together, at least one if there is any."""
