@@ -8,7 +8,7 @@ at hand answered within a grace period.
 import logging
 import ssl
 from collections.abc import Awaitable, Callable
-from functools import partial
+from functools import lru_cache, partial
 from importlib import import_module
 from importlib.util import find_spec
 from typing import Any
@@ -169,19 +169,28 @@ def describe(stream: AnyByteStream, *, secure: bool) -> Endpoint:
     extensions: dict[str, dict[str, Any]] = {}
     if secure:
         certificate = stream.extra(TLSAttribute.peer_certificate, None)
-        extensions["tls"] = {
-            "tls_version": stream.extra(TLSAttribute.tls_version, None),
-            "cipher_suite": None,
-            "client_cert_name": subject_name(certificate),
-        }
-        if certificate:
-            extensions["kube_actors.client_certificate"] = subject_of(certificate)
+        subject = certificate.get("subject", ()) if certificate else None
+        extensions = _of_tls(stream.extra(TLSAttribute.tls_version, None), subject)
     return Endpoint(
         scheme="https" if secure else "http",
         client=_pair(stream.extra(SocketAttribute.remote_address, None)),
         server=_pair(stream.extra(SocketAttribute.local_address, None)),
         extensions=extensions,
     )
+
+
+# One user's connections are many, and say the same.
+@lru_cache(maxsize=64)
+def _of_tls(version: str | None, subject: Any) -> dict[str, dict[str, Any]]:
+    """Return the ASGI extensions of a connection; ``subject`` is None without a certificate."""
+    certificate = None if subject is None else {"subject": subject}
+    name = subject_name(certificate)
+    made: dict[str, dict[str, Any]] = {
+        "tls": {"tls_version": version, "cipher_suite": None, "client_cert_name": name}
+    }
+    if certificate:
+        made["kube_actors.client_certificate"] = subject_of(certificate)
+    return made
 
 
 def subject_of(certificate: Any) -> dict[str, Any]:
