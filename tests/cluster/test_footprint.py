@@ -12,15 +12,15 @@ def simulated(nodes: int) -> Cluster:
     return Cluster(nodes=nodes, masters=1, runtime="simulated", listen=None)
 
 
-async def test_an_idle_node_has_a_task_for_each_of_its_actors_and_one_for_its_view() -> None:
+async def test_an_idle_node_has_a_task_for_each_of_its_actors_and_no_other() -> None:
     counts = []
     for nodes in (1, 6):
         async with simulated(nodes):
             await anyio.sleep(1)
-            # An apiserver keeps as many as it once needed together.
+            # An apiserver keeps a few of those that it once needed together.
             names = [task.name or "" for task in anyio.get_running_tasks()]
             counts.append(sum(not name.startswith("apiserver/") for name in names))
-    assert counts[1] - counts[0] == 5 * 4
+    assert counts[1] - counts[0] == 5 * 3
 
 
 async def test_many_nodes_end_in_as_many_turns_of_the_loop_as_few() -> None:
