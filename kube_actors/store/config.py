@@ -117,6 +117,10 @@ class MemberConfig:
         """Return the shortest lease: less could end before a new leader is there (etcd's rule)."""
         return ceil(1.5 * self.election_ticks * self.tick_s)
 
+    def comes_round(self, every_ticks: int, tick: int) -> bool:
+        """Say whether a multiple of ``every_ticks`` lies in the beat that ends with ``tick``."""
+        return tick % every_ticks < self.heartbeat_ticks
+
     def address(self, member: int) -> Address:
         """Return where a member is reached by configuration: ``addresses``, else ``store/N``."""
         return self.addresses.get(member) or member_address(member)

@@ -168,13 +168,12 @@ class Greetings:
 
     def greet(self) -> None:
         """Ask those who have been silent whether they are there."""
-        own = self._incarnation
+        missing, config = self._incarnation.missing, self._replica.config
         # Before it begins only the founders count, and each must answer this life.
-        asked = own.missing or self._peers.to_greet()
-        for number in asked:
+        for number in missing or self._peers.to_greet():
             self._replica.actor.tell(self._addresses.address(number), self._greeting())
-        if own.missing and self._peers.ticks == self._replica.config.election_ticks:
-            names = ", ".join(f"store/{number}" for number in own.missing)
+        if missing and 0 <= self._peers.ticks - config.election_ticks < config.heartbeat_ticks:
+            names = ", ".join(f"store/{number}" for number in missing)
             logger.warning(
                 "%s founds the group as soon as it has heard from %s: at the very first start all "
                 "founders must be there",

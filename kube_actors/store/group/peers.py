@@ -56,8 +56,8 @@ class Peers:
         self._member = member
         self._lost_ticks = lost_ticks
         self._greet_ticks = max(1, lost_ticks // 2)
-        self._ticks = 0
-        self._met_tick = -1
+        self.ticks = 0
+        """The member's time since its start, in ticks of its own."""
         self._heard: dict[int, int] = {}
         self._asked: dict[int, int] = {}
         self._greeted: dict[int, int] = {}
@@ -66,10 +66,10 @@ class Peers:
     def follow(self, config: ConfigState) -> None:
         """Count by another configuration."""
         self._quorum = Quorum.of(config)
-        self._met_tick = -1
+        self._met_until_tick = -1
         others = [member for member in belonging(config) if member != self._member]
         # Nobody is missed before they had the time to answer once.
-        self._heard = {member: self._heard.get(member, self._ticks) for member in others}
+        self._heard = {member: self._heard.get(member, self.ticks) for member in others}
         self._asked = {member: self._asked.get(member, -self._greet_ticks) for member in others}
         self._greeted = {
             member: leader for member, leader in self._greeted.items() if member in others
@@ -77,12 +77,7 @@ class Peers:
 
     def tick(self) -> None:
         """Let a tick pass: who was not heard for ``lost_ticks`` no longer answers."""
-        self._ticks += 1
-
-    @property
-    def ticks(self) -> int:
-        """The member's time since its start, in ticks of its own."""
-        return self._ticks
+        self.ticks += 1
 
     @property
     def voters(self) -> int:
@@ -92,7 +87,7 @@ class Peers:
     def hear(self, member: int) -> None:
         """Note that a member was heard just now; no-op for one that does not belong."""
         if member in self._heard:
-            self._heard[member] = self._ticks
+            self._heard[member] = self.ticks
 
     def greeted(self, member: int, leader: int) -> None:
         """Note what a member said about the leader."""
@@ -110,12 +105,12 @@ class Peers:
         due = [
             member
             for member, heard in self._heard.items()
-            if self._ticks - max(heard, self._asked[member])
+            if self.ticks - max(heard, self._asked[member])
             >= wait + (wait // 2 if member < self._member else 0)
             or self._asked[member] < 0
         ]
         for member in due:
-            self._asked[member] = self._ticks
+            self._asked[member] = self.ticks
         return due
 
     def answers(self, member: int) -> bool:
@@ -123,7 +118,7 @@ class Peers:
         if member == self._member:
             return True
         heard = self._heard.get(member)
-        return heard is not None and self._ticks - heard <= self._lost_ticks
+        return heard is not None and self.ticks - heard <= self._lost_ticks
 
     @property
     def answering(self) -> int:
@@ -133,14 +128,14 @@ class Peers:
     @property
     def has_quorum(self) -> bool:
         """Say whether a majority of the voters answers; of both groups in a joint configuration."""
-        if self._met_tick != self._ticks:
-            since = self._ticks - self._lost_ticks
-            answering = [member for member, heard in self._heard.items() if heard >= since]
-            answering.append(self._member)
+        if self._met_until_tick < self.ticks:
+            since = self.ticks - self._lost_ticks
+            answering = {member: heard for member, heard in self._heard.items() if heard >= since}
+            answering[self._member] = self.ticks
             if not self._quorum.members or not self._quorum.is_met(answering):
                 return False
-            # Within a tick members are only heard, never lost.
-            self._met_tick = self._ticks
+            # Nothing changes for the worse before the first of them is missed.
+            self._met_until_tick = min(answering.values()) + self._lost_ticks
         return True
 
     def quorum_without_leader(self, answered: Iterable[int]) -> bool:

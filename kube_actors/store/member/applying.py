@@ -184,7 +184,7 @@ class Applier:
 
     def tick(self, tick: int) -> None:
         """Tell watchers now and then how far they are, and give back what was compacted."""
-        if tick % self._config.progress_ticks == 0:
+        if self._config.comes_round(self._config.progress_ticks, tick):
             self.watches.progress()
         self._trim()
 

@@ -217,11 +217,11 @@ class Member:
         self.requests = Requests(replica, peers, addresses, *waiting, self.upkeep)
         self.proposer = Proposer(replica, peers, addresses, *waiting, self.writer)
         self.ticker = Ticker(
-            replica, peers, incarnation, self.writer, self._at_each_tick(), self.pump
+            replica, peers, incarnation, self.writer, self._at_each_beat(), self.pump
         )
         self.restored()
 
-    def _at_each_tick(self) -> Sequence[Callable[[], None]]:
+    def _at_each_beat(self) -> Sequence[Callable[[], None]]:
         """Return what time means to each part, in the order in which it is done."""
         return (
             self.applier.rested,

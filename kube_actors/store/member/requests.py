@@ -199,6 +199,8 @@ class Requests:
 
     def tick(self) -> None:
         """Give up what has waited too long, or all of it without a majority; ask again."""
+        if not len(self._proposals) and not self._reads.count:
+            return
         config, now = self._replica.config, self._peers.ticks
         if not self._peers.has_quorum:
             self._give_up(now)
@@ -206,8 +208,6 @@ class Requests:
         self._reads.ask_again(now - max(2, config.election_ticks // 2))
 
     def _give_up(self, taken_before: int) -> None:
-        if not len(self._proposals) and not self._reads.count:
-            return
         answering, members = self._peers.answering, self._peers.voters
         self._proposals.give_up(taken_before, answering, members)
         self._reads.fail(taken_before, NoQuorum(answering, members))

@@ -22,16 +22,16 @@ class Retention:
     def __init__(self, config: MemberConfig) -> None:
         self._half_bytes = config.history_bytes_max // 2
         self._revisions = config.retention_revisions
-        self._every_ticks = config.progress_ticks
+        self._config = config
         self._mark = self._marked_bytes = 0
         """Where the half to keep begins, and how much history there was then."""
         self._asked = 0
 
     def due(self, keyspace: Keyspace, tick: int) -> int:
-        """Return the revision to compact at now, 0 for none; called at every tick."""
+        """Return the revision to compact at now, 0 for none; called at every beat."""
         revision = self._too_large(keyspace) if self._half_bytes else 0
         keep = self._revisions
-        if keep and tick % self._every_ticks == 0:
+        if keep and self._config.comes_round(self._config.progress_ticks, tick):
             newest = keyspace.revision
             if newest - keyspace.compact_revision > 2 * keep:
                 revision = max(revision, newest - keep)

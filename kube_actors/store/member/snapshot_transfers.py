@@ -173,13 +173,16 @@ class SnapshotTransfers:
 
     def tick(self) -> None:
         """Send again what was lost, give up whom nothing reaches, forget what nobody needs."""
-        replica = self._replica
+        if not self._outgoing and self._encoded is None:
+            return
+        replica, ticks = self._replica, self._replica.config.heartbeat_ticks
         if not replica.raft.is_leader or replica.raft.term != self._term:
             self._outgoing.clear()
         for outgoing in list(self._outgoing.values()):
-            outgoing.sending.tick()
+            for _ in range(ticks):
+                outgoing.sending.tick()
             self._settle(outgoing)
-        self._idle_ticks = 0 if self._outgoing else self._idle_ticks + 1
+        self._idle_ticks = 0 if self._outgoing else self._idle_ticks + ticks
         if self._idle_ticks > 10 * replica.config.election_ticks:
             self._encoded = None
 

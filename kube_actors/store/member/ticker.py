@@ -1,8 +1,9 @@
-"""A member's time: a tick for every ``tick_s``, in which each part does what is due, in one order.
+"""A member's time: a tick for every ``tick_s``, and a beat in which each part does what is due.
 
 Everything in a member is measured in these ticks, so a loop that was held up makes few of them and
 no stall looks like a loss: it ticks for one heartbeat, not for as many as it should have had.
-Between two heartbeats nothing is due that could not wait for the next, so nobody wakes for it.
+Between two heartbeats nothing is due that could not wait for the next, so nobody wakes for it,
+and only Raft is told of each tick.
 """
 
 from collections.abc import Callable, Sequence
@@ -42,15 +43,15 @@ class Ticker:
             await sleep(beat_s)
             for _ in ticks:
                 self._tick()
+            for part in self._parts:
+                part()
             self._pump()
 
     def _tick(self) -> None:
         raft, config = self._replica.raft, self._replica.config
         self._peers.tick()
-        if self._peers.voters > 1 and self._writer.held_up(DISK_PATIENCE * config.election_ticks):
+        if self._writer.held_up(DISK_PATIENCE * config.election_ticks) and self._peers.voters > 1:
             # It could lead for ever and decide nothing: it is as good as silent.
             raft.step_down()
         elif self._incarnation.begun:
             raft.tick()
-        for part in self._parts:
-            part()

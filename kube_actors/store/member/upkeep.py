@@ -94,7 +94,7 @@ class Upkeep:
         replica, number, own = self._replica, self._replica.number, self._incarnation
         state = replica.applied.state
         if (
-            self._peers.ticks % replica.config.election_ticks == 0
+            replica.config.comes_round(replica.config.election_ticks, self._peers.ticks)
             and replica.raft.leader
             and number in state.roster
             and state.sessions.incarnation(number) != own.life
