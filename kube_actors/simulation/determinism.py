@@ -267,8 +267,13 @@ def run(
 
 
 def collect() -> None:
-    """Collect garbage now: to be called at points that are the same in every run."""
+    """Collect garbage now: to be called inside a run, at points that are the same in every one.
+
+    What is alive then is not looked at again before the run ends, or each collection would walk the
+    whole history of the store once more.
+    """
     gc.collect()
+    gc.freeze()
 
 
 @contextmanager
