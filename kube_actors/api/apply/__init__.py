@@ -8,7 +8,7 @@ Built-in and custom kinds go one way: their schema says how they merge.
 
 from kube_actors.api.apply.migration import LAST_APPLIED
 from kube_actors.api.apply.ownership import Writer
-from kube_actors.api.apply.packing import packed, unpacked
+from kube_actors.api.apply.packing import packed, restamped, unpacked
 from kube_actors.api.apply.scaling import REPLICAS, SCALE, of_scale, of_workload
 from kube_actors.api.apply.unowned import Unmergeable, merged
 from kube_actors.api.apply.versions import Convert, unconverted
@@ -28,6 +28,7 @@ __all__ = [
     "of_scale",
     "of_workload",
     "packed",
+    "restamped",
     "unconverted",
     "unpacked",
     "updated",

@@ -8,6 +8,7 @@ ends with a newline to say so. A set that is large is left as it is.
 """
 
 import base64
+import string
 import zlib
 from functools import cache, lru_cache
 from importlib import resources
@@ -23,6 +24,8 @@ _OPEN = b'"managedFields":[['
 _CLOSE = b'."]]'
 _KNOWN_MAX = 1024
 _USUAL_BYTES = 1024
+_ALPHABET = (string.digits + string.ascii_uppercase + string.ascii_lowercase).encode()
+_DIGITS = bytes.maketrans(_ALPHABET + b"!#$%&()*+-;<=>?@^_`{|}~", bytes(range(85)))
 
 
 def packed(managed: list[Any]) -> list[list[str]] | None:
@@ -40,6 +43,11 @@ def packed(managed: list[Any]) -> list[list[str]] | None:
             each = [*head, each.get("subresource", ""), each.get("time", ""), _compressed(tree)]
         made.append(each)
     return made
+
+
+def restamped(entry: Any, time: str) -> Any:
+    """Return an entry, packed or not, as if it had been written at another time."""
+    return {**entry, "time": time} if type(entry) is dict else [*entry[:4], time, *entry[5:]]
 
 
 def unpacked(value: bytes) -> bytes:
@@ -87,7 +95,21 @@ def _compressed(tree: bytes) -> str:
 
 def _tree(fields: str) -> bytes:
     reading = zlib.decompressobj(-15, zdict=_typical())
-    return reading.decompress(base64.b85decode(fields[:-1]))
+    return reading.decompress(_from_base85(fields[:-1]))
+
+
+def _from_base85(text: str) -> bytes:
+    """Do what ``base64.b85decode`` does, for all groups at once: each is 32 bits of one number.
+
+    That one goes digit by digit, and no two nodes have the same sets for a cache to keep.
+    """
+    missing = -len(text) % 5
+    digits = (text + "~" * missing).encode().translate(_DIGITS)
+    groups, number = bytearray(len(digits) // 5 * 4), 0
+    for place in range(5):
+        groups[3::4] = digits[place::5]
+        number = number * 85 + int.from_bytes(groups)
+    return number.to_bytes(len(groups))[: len(groups) - missing]
 
 
 @cache

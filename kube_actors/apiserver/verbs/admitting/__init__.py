@@ -11,8 +11,9 @@ from kube_actors.apiserver.verbs.admitting.way import (
     changed,
     changed_as_sent,
     connected,
+    is_extended,
     judged,
     judged_as_sent,
 )
 
-__all__ = ["changed", "changed_as_sent", "connected", "judged", "judged_as_sent"]
+__all__ = ["changed", "changed_as_sent", "connected", "is_extended", "judged", "judged_as_sent"]

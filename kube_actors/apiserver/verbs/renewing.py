@@ -1,0 +1,60 @@
+"""The update of a Lease that only says a new ``renewTime``: nearly all that an idle cluster writes.
+
+What was admitted and valid stays so, and who held the fields still does. So the stored bytes get
+two new times, and are what the long way would have made. Whatever is not exactly this goes the
+long way, as all does once a policy or a webhook may want to see it.
+"""
+
+import orjson
+
+from kube_actors.api import Object
+from kube_actors.api.apply import restamped
+from kube_actors.apiserver.admission import restrict_update
+from kube_actors.apiserver.call import Call
+from kube_actors.apiserver.objects import encode_value
+from kube_actors.apiserver.transaction import Plan
+from kube_actors.apiserver.verbs import admitting, managing
+
+_LEASES = ("coordination.k8s.io", "leases")
+_KEPT = ("uid", "creationTimestamp", "managedFields")
+"""What stays as it is stored when an update leaves it out."""
+
+
+def plan_renewal(call: Call, given: Object, old: Object, stored: bytes) -> Plan | None:
+    """Return what to store if ``given`` renews the Lease ``old`` and does nothing else.
+
+    ``stored`` is ``old`` as it is stored. Raises ``StatusError`` 403 for another node's.
+    """
+    if (call.kind.group, call.kind.plural) != _LEASES or not _only_renews(given, old):
+        return None
+    writer = managing.writer(call)
+    if call.heavy or admitting.is_extended(call) or not _holds_alone(writer.manager, old):
+        return None
+    restrict_update(call.user, call.kind, "", given, old)
+    new = orjson.loads(stored)
+    (entry,) = new["metadata"]["managedFields"]
+    new["metadata"]["managedFields"] = [restamped(entry, writer.time)]
+    new["spec"] = given["spec"]
+    return Plan(value=encode_value(new))
+
+
+def _only_renews(given: Object, old: Object) -> bool:
+    spec, was, metadata = given.get("spec") or {}, old.get("spec") or {}, old["metadata"]
+    renewed = spec.get("renewTime")
+    kept = {name: metadata.get(name) for name in _KEPT}
+    return (
+        renewed not in (None, was.get("renewTime"))
+        and spec == {**was, "renewTime": renewed}
+        and {**kept, **given["metadata"]} == metadata
+    )
+
+
+def _holds_alone(manager: str, old: Object) -> bool:
+    """Say whether the only entry is the one that this update would make, but for its time."""
+    entry, *others = old["metadata"]["managedFields"]
+    key = entry["manager"], entry["operation"], entry["apiVersion"], entry.get("subresource")
+    return (
+        not others
+        and key == (manager, "Update", old["apiVersion"], None)
+        and "f:renewTime" in entry["fieldsV1"].get("f:spec", ())
+    )
