@@ -2,7 +2,7 @@
 
 A pod is decided on by one task at a time, which goes round once more for whatever happened
 meanwhile. No task waits here: the first timer of the node or its runtime is one among those of the
-actor's system, and a task is made when it is due.
+actor's system.
 """
 
 from collections.abc import Awaitable, Callable, Mapping
@@ -90,10 +90,13 @@ class PodQueue:
         await step(entry)
 
     def _rung(self) -> None:
-        # In a task, so that what it raises is the kubelet's crash and not the system's.
-        self._tasks.start_soon(self._turn)
+        try:
+            self._turn()
+        except Exception as error:
+            # In a task, so that it is the kubelet's crash and not the system's.
+            self._tasks.start_soon(_crash, error)
 
-    async def _turn(self) -> None:
+    def _turn(self) -> None:
         now = self._actor.clock.now()
         self._runtime.advance(now)
         self._timers.fire(now)
@@ -105,3 +108,7 @@ class PodQueue:
         if entry is not None and entry.timer_at == when:
             entry.timer_at = inf
             self.look(uid)
+
+
+async def _crash(error: Exception) -> None:
+    raise error
