@@ -56,6 +56,7 @@ from kube_actors.cluster.readiness import master_states, node_states, wait_ready
 from kube_actors.cluster.store_administration import StoreAdministration
 from kube_actors.debug import REQUESTS, ChaosVerb, ClusterStatus, Nothing
 from kube_actors.dns import Resolve
+from kube_actors.node import HEARTBEAT_SLOTS
 from kube_actors.node.images import Image
 from kube_actors.scheduler import SchedulerConfiguration
 from kube_actors.store import Disk, Store, StoreClient, disks_from_snapshot
@@ -234,7 +235,8 @@ class Cluster(Life):
 
     @asynccontextmanager
     async def _live(self) -> AsyncIterator["Cluster"]:
-        with cluster_directory(self.config.data_dir) as self._files, serving():
+        beating = len(self.config.nodes) // HEARTBEAT_SLOTS
+        with cluster_directory(self.config.data_dir) as self._files, serving(beating):
             if self._keeps_store:
                 keep_masters(self.config.data_dir, self.config.masters)
             listener, host, port = await listen(self.config.listen)

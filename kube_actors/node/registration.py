@@ -6,6 +6,7 @@ put on the node are left alone.
 
 from collections.abc import Container, Mapping
 from typing import Any
+from zlib import crc32
 
 from kube_actors.api import HEALTHY_CONDITIONS, Object, stacked
 from kube_actors.node.config import KUBELET_VERSION, KubeletConfig
@@ -13,6 +14,7 @@ from kube_actors.node.images import ARCHITECTURE
 from kube_actors.node.timestamps import format_micro_timestamp, format_timestamp
 
 LEASE_NAMESPACE = "kube-node-lease"
+HEARTBEAT_SLOTS = 40
 _TROUBLES = {
     "MemoryPressure": (
         "True",
@@ -151,11 +153,11 @@ def node_lease(config: KubeletConfig, node_uid: str, now: float, version: str = 
 
 
 def slot_after(now: float, period_s: float, name: str) -> float:
-    """When the next heartbeat is due: on a grid of forty slots a period, by the node's name.
+    """When the next heartbeat is due: on a grid of slots in a period, by the node's name.
 
     Nodes that share a slot beat in the same instant, so their writes share a store entry; the
     slots spread a large cluster over the period.
     """
-    slot = period_s / 40
-    phase = (sum(name.encode()) * 7 % 40) * slot
+    slot = period_s / HEARTBEAT_SLOTS
+    phase = crc32(name.encode()) % HEARTBEAT_SLOTS * slot
     return ((now - phase) // period_s + 1) * period_s + phase

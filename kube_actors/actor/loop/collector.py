@@ -13,6 +13,8 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 
 _SERVING, _SHORT, _GROWING = 5_000, 10_000, 200_000
+_OF_A_REQUEST = 300
+"""Objects that there are for a request while it is under way, and some more."""
 BLOCKS_MIN = 1_000_000
 """Blocks of memory, about two to an object, below which it is not worth looking at all again."""
 
@@ -39,12 +41,13 @@ def growing() -> AbstractContextManager[None]:
     return _THRESHOLD.at_least(_GROWING)
 
 
-def serving() -> AbstractContextManager[None]:
+def serving(at_once: int = 0) -> AbstractContextManager[None]:
     """Let a batch of requests end before it is looked at.
 
     Else it grows old in a moment, and brings on full collections: a fifth of a busy cluster's time.
+    ``at_once`` is how many requests are known to come in one moment.
     """
-    return _THRESHOLD.at_least(_SERVING)
+    return _THRESHOLD.at_least(max(_SERVING, at_once * _OF_A_REQUEST))
 
 
 class _Threshold:
