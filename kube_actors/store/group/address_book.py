@@ -15,7 +15,7 @@ class AddressBook:
 
     def __init__(self, replica: Replica) -> None:
         self._replica = replica
-        self._said: dict[int, Address] = {}
+        self._known: dict[int, Address] = {}
         self._met_at: dict[int, Address] = {}
 
     def address(self, number: int) -> Address:
@@ -24,7 +24,7 @@ class AddressBook:
         One that joins knows nobody's address before it has their state, and those that were
         rebuilt are not where their numbers say: it answers where it is spoken to from.
         """
-        known = self._said.get(number)
+        known = self._known.get(number)
         if known is None:
             met = self._met_at.get(number) if self._replica.roster.identity < 0 else None
             known = met or self._replica.config.address(number)
@@ -45,5 +45,6 @@ class AddressBook:
         entries = raft.log.entries[max(0, self._replica.applied.index - raft.log.offset) :]
         changes = [change_of(entry)[1] for entry in entries if entry.type is EntryType.CONFIG]
         added = [change.info for change in changes if change is not None and change.info]
-        known = (*roster.members().members, *added)
-        self._said = {one.id: Address(one.address) for one in known if one.address}
+        members = roster.members().members
+        self._known = {one.id: self._replica.config.address(one.id) for one in members}
+        self._known |= {one.id: Address(one.address) for one in (*members, *added) if one.address}

@@ -116,6 +116,8 @@ class Membership:
     def tick(self) -> None:
         """Promote who was added to vote and may by now; give up what takes too long."""
         self._promote_ready()
+        if not self._waiting and not self._proposed:
+            return
         replica = self._replica
         late = self._peers.ticks - replica.config.request_timeout_ticks
         while self._waiting and self._waiting[0].tick <= late:
@@ -257,7 +259,7 @@ class Membership:
 
     def _promote_ready(self) -> None:
         raft, roster = self._replica.raft, self._replica.roster
-        if not roster.to_promote or not raft.is_leader or not self._is_settled():
+        if not raft.is_leader or not roster.to_promote or not self._is_settled():
             return
         for number in roster.to_promote:
             # Nobody waits for an answer: what is refused now is tried again.

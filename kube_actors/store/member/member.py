@@ -338,7 +338,8 @@ class Member:
             self.writer.accept(ready)
             if self.notices is not None and ready.committed_entries and own.is_leader:
                 self.notices.committed(self.applier.elsewhere)
-        self.requests.serve()
+        if self.reads.count:
+            self.requests.serve()
         self.writer.snapshot_if_due()
         if self.membership.ended and not own.is_leader and not self._ended:
             self._ended = True

@@ -54,6 +54,8 @@ class Proposer:
 
     def submit(self) -> None:
         """Hand requests to Raft, or to the leader; nothing while nobody leads."""
+        if not (self._proposals.queued or self._forwarded.commands or self._reads.unasked):
+            return
         leader = self._replica.raft.leader
         if not leader:
             return

@@ -16,7 +16,7 @@ from typing import Protocol
 import anyio
 
 from kube_actors import raft
-from kube_actors.actor.loop import run_aside
+from kube_actors.actor.loop import run_aside, running_library
 from kube_actors.raft import Entry, HardState, Message, Ready
 from kube_actors.store.allocator import give_back
 from kube_actors.store.disk import Disk, DiskError, Recovered, SavesAtOnce, StateSnapshot
@@ -75,7 +75,7 @@ class Writer:
         self.proposed = 0
         """How many requests this member has put into the entry that is saved next."""
         self._began_tick = 0
-        self._wake = anyio.Event()
+        self._idle = running_library().parking()
         self._hard_state: HardState | None = None
         self._installing = False
         self._saving_snapshot = False
@@ -116,7 +116,7 @@ class Writer:
             if not (self.busy or apply_later) and self._saved_at_once(ready):
                 return
             if not self.busy:
-                self._wake.set()
+                self._idle.wake()
             self._waiting.append((ready, apply_later))
         else:
             if ready.messages_after_persist:
@@ -146,9 +146,8 @@ class Writer:
     async def run(self) -> None:
         """Save what waits, for as long as the member lives."""
         while True:
-            if not self._waiting:
-                self._wake = anyio.Event()
-                await self._wake.wait()
+            while not self._waiting:
+                await self._idle.wait()
             batch, self._waiting = self._waiting, []
             self._writing = True
             self._began_tick = self._peers.ticks
