@@ -21,6 +21,7 @@ import time
 from collections.abc import Awaitable, Callable, Iterable, Iterator
 from contextlib import ExitStack, contextmanager
 from contextvars import copy_context
+from functools import partial
 from typing import Any, TypeVar
 
 import anyio
@@ -116,20 +117,6 @@ class OrderedSet(dict[Any, None]):
         return OrderedSet(self)
 
 
-class _Call(asyncio.Handle):
-    """Something to be called: what asyncio keeps of it but for its debugging."""
-
-    __slots__ = ()
-
-    def __init__(self, callback: Any, args: Any, loop: Any, context: Any = None) -> None:
-        self._context = copy_context() if context is None else context
-        self._loop = loop
-        self._callback = callback
-        self._args = args
-        self._cancelled = False
-        self._repr = self._source_traceback = None
-
-
 class ShuffledLoop(VirtualTimeLoop):
     """An asyncio loop on virtual time that runs ready tasks in the order of a seed.
 
@@ -147,19 +134,26 @@ class ShuffledLoop(VirtualTimeLoop):
         return False
 
     def __init__(self, seed: int, turns: _Turns) -> None:
-        self._dice = random.Random(f"{seed}/schedule")
+        self._draw = partial(next, iter(random.Random(f"{seed}/schedule").random, None))
+        """A key for sorting that is drawn, whatever it is given."""
         self._turns = turns
         self._timers: list[tuple[float, int, Any]] = []
         self._timer_number = 0
         super().__init__()
+        # Each future would call these two methods: so it runs no Python.
+        vars(self).update(get_debug=bool, create_future=partial(asyncio.Future, loop=self))
 
     def call_soon(  # type: ignore[override]
         self, callback: Any, *args: Any, context: Any = None
     ) -> asyncio.Handle:
-        """Call something in the next turn."""
-        handle = _Call(callback, args, self, context)
+        """Call something in the next turn; the handle is asyncio's but for its debugging."""
+        handle: Any = object.__new__(asyncio.Handle)
+        handle._context = copy_context() if context is None else context
+        handle._loop, handle._callback, handle._args = self, callback, args
+        handle._cancelled = False
+        handle._repr = handle._source_traceback = None
         self._ready.append(handle)
-        return handle
+        return handle  # type: ignore[no-any-return]
 
     def call_at(  # type: ignore[override]
         self, when: float, callback: Any, *args: Any, context: Any = None
@@ -213,15 +207,14 @@ class ShuffledLoop(VirtualTimeLoop):
         return bool(timers)
 
     def _shuffle(self) -> None:
-        ready, dice = self._ready, self._dice
+        ready = self._ready
         places = [
             place
             for place, handle in enumerate(ready)
             if type(getattr(handle._callback, "__self__", None)) is asyncio.Task
         ]
         if len(places) > 1:
-            drawn = sorted([(dice.random(), place) for place in places])
-            handles = [ready[place] for _, place in drawn]
+            handles = sorted(map(ready.__getitem__, places), key=self._draw)
             for place, handle in zip(places, handles, strict=True):
                 ready[place] = handle
 

@@ -5,6 +5,7 @@ others must agree. Objects are decoded once, and who listens hears every change 
 """
 
 from collections.abc import Callable, Mapping
+from functools import cached_property
 from typing import Any
 
 import orjson
@@ -30,7 +31,7 @@ class Change:
     object: Object | None
     before: Object | None
 
-    @property
+    @cached_property
     def resource(self) -> str:
         """``core/pods`` of ``/registry/core/pods/default/web``; empty for other keys."""
         parts = self.key.split("/")
