@@ -16,7 +16,7 @@ def _second(moment: int) -> str:
 
 def format_micro_timestamp(moment: float) -> str:
     """``2026-01-01T00:00:00.000000Z``: a metav1.MicroTime."""
-    return datetime.fromtimestamp(moment, UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+    return datetime.fromtimestamp(moment, UTC).isoformat("T", "microseconds")[:26] + "Z"
 
 
 def format_log_timestamp(moment: float) -> str:

@@ -72,4 +72,4 @@ class Clock:
 
     def micro_timestamp(self) -> str:
         """Kubernetes' ``MicroTime``: ``2026-01-01T00:00:00.000000Z``."""
-        return datetime.fromtimestamp(self.now(), UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+        return datetime.fromtimestamp(self.now(), UTC).isoformat("T", "microseconds")[:26] + "Z"

@@ -226,7 +226,7 @@ def _time(layout: str, *, micro: bool) -> Node:
         except (ValueError, OverflowError):
             return None
         fraction = found[3] if micro else ""
-        return f"{moment:%Y-%m-%dT%H:%M:%S}{fraction}Z".rjust(20, "0")
+        return f"{moment.isoformat()[:19]}{fraction}Z"
 
     def clean(value: Any) -> bool:
         return type(value) is str and parsed(value) == value
