@@ -1,6 +1,7 @@
 """One seed, one run: the canary that notices when a library moved a hook that we rely on."""
 
 import asyncio
+import gc
 import os
 import random
 import socket
@@ -9,6 +10,7 @@ import sys
 import threading
 import time
 import uuid
+import weakref
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -151,3 +153,22 @@ def test_a_cluster_sends_the_same_bytes_in_every_run_of_one_seed(backend: str) -
     digests = [*canary(backend, 0, "1"), *canary(backend, 54_321, "2")]
     assert len(digests) == 3
     assert len(set(digests)) == 1
+
+
+def test_garbage_goes_when_a_run_collects_and_what_lived_then_after_the_run(backend: str) -> None:
+    class Circle:
+        def __init__(self) -> None:
+            self.itself = self
+
+    async def main() -> "weakref.ref[Circle]":
+        kept = Circle()
+        young, old = weakref.ref(Circle()), weakref.ref(kept)
+        determinism.collect()
+        del kept
+        determinism.collect()
+        assert (young(), bool(old())) == (None, True)
+        return old
+
+    old = determinism.run(main, backend=backend)
+    gc.collect()
+    assert old() is None

@@ -56,3 +56,8 @@ def test_the_process_has_its_threshold_back_in_whatever_order_blocks_end() -> No
     with short_collections(), collector.serving():
         assert gc.get_threshold()[:2] == (10_000, 0)
     assert gc.get_threshold() == own
+
+
+def test_the_threshold_grows_with_what_comes_at_once() -> None:
+    with collector.serving(at_once=100):
+        assert gc.get_threshold()[0] == 30_000

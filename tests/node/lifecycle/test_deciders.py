@@ -1,5 +1,6 @@
 """Back-off, probes, expansion, admission, quality of service: small pure things."""
 
+from collections import Counter
 from typing import Any
 
 import pytest
@@ -11,7 +12,7 @@ from kube_actors.node.backoff import Backoff, BackoffPolicy, grow, retry_at
 from kube_actors.node.env import expand
 from kube_actors.node.lifecycle import Offer, Rejection, Room, share_of, unsuited
 from kube_actors.node.probes import ProbeTrack, ProbeView, is_settled, probe_of, record, view
-from kube_actors.node.registration import slot_after
+from kube_actors.node.registration import HEARTBEAT_SLOTS, slot_after
 from kube_actors.node.runtimes import ProbeKind
 from tests.node.objects import a_pod
 
@@ -159,3 +160,8 @@ def test_a_pod_for_other_nodes_is_rejected(spec: dict[str, Any], reason: str | N
 def test_the_next_heartbeat_is_within_one_period(now: float, period: float, name: str) -> None:
     due = slot_after(now, period, name)
     assert now - 1e-3 < due <= now + period + 1e-3
+
+
+def test_nodes_with_numbers_for_names_beat_in_all_slots_alike() -> None:
+    slots = Counter(slot_after(0.0, 10.0, f"node-{number}") for number in range(4000))
+    assert max(slots.values()) < 1.4 * 4000 / HEARTBEAT_SLOTS

@@ -76,3 +76,14 @@ async def test_timers_ring_in_the_order_of_their_times_whichever_was_set_first()
             it.queue.at(began + delay_s, lambda: rung.append(it.advanced_to - began))
         await anyio.sleep(40)
     assert rung == pytest.approx([10, 20, 30], abs=0.01)
+
+
+async def test_what_a_timer_raises_is_the_crash_of_its_node_alone() -> None:
+    async with ActorSystem() as system, system.client("kubelet/a") as actor:
+        with pytest.RaisesGroup(ZeroDivisionError):
+            async with anyio.create_task_group() as tasks:
+                it = Node()
+                queue = PodQueue({}, cast(Any, it), actor, tasks)
+                queue.open(it.step)
+                queue.at(actor.clock.now() + 1, cast(Any, lambda: 1 / 0))
+                await anyio.sleep(2)

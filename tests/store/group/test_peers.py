@@ -57,3 +57,15 @@ def test_of_two_who_hear_nothing_from_each_other_only_one_asks() -> None:
                 other.greeted(own, 1)
                 peers.greeted(5 - own, 1)
     assert asked == {2: 20, 3: 0}
+
+
+def test_a_majority_is_lost_with_the_first_whom_it_needs_however_often_it_is_counted() -> None:
+    peers = Peers(1, ConfigState((1, 2, 3, 4, 5)), lost_ticks=10)
+    had = []
+    for tick in range(1, 31):
+        peers.tick()
+        peers.hear(2)
+        if tick == 7:
+            peers.hear(3)
+        had += [tick] if peers.has_quorum else []
+    assert had == list(range(1, 7 + 10 + 1))
