@@ -24,7 +24,6 @@ from kube_actors.apiserver.transaction import Plan, Stored, change
 from kube_actors.apiserver.verbs import admitting, allocation, charging, granting, managing
 from kube_actors.apiserver.verbs.creation import check_namespace, create_instead
 from kube_actors.apiserver.verbs.deletion import delete_now, finished
-from kube_actors.apiserver.verbs.renewing import plan_renewal
 
 APPLY = "application/apply-patch+yaml"
 PATCH_TYPES = (
@@ -44,7 +43,7 @@ async def update(call: Call) -> Answer:
         await call.prepare(stored.value)
         old = await call.aside(partial(call.served, stored), stored.value)
         check_versions(call.kind, given, old)
-        renewal = plan_renewal(call, given, old, stored.value)
+        renewal = admitting.plan_renewal(call, managing.writer(call), given, old, stored.value)
         return renewal or await plan_update(call, given, old, stored.value)
 
     try:

@@ -178,13 +178,15 @@ async def test_a_quiet_watch_reports_progress_when_asked_to() -> None:
 
 @pytest.mark.anyio
 async def test_what_is_due_between_two_beats_is_done_with_the_second() -> None:
-    async with open_group(heartbeat_ticks=3, progress_ticks=20) as group:
-        async with group.client.watch(Watch(b"mine", progress_notify=True)) as items:
-            await anext(items)
-            for _ in range(6):
-                await group.client.txn(put(b"other"))
-                with anyio.fail_after((20 + 3) * group.configs[0].tick_s):
-                    await anext(items)
+    async with (
+        open_group(heartbeat_ticks=3, progress_ticks=20) as group,
+        group.client.watch(Watch(b"mine", progress_notify=True)) as items,
+    ):
+        await anext(items)
+        for _ in range(6):
+            await group.client.txn(put(b"other"))
+            with anyio.fail_after((20 + 3) * group.configs[0].tick_s):
+                await anext(items)
 
 
 @pytest.mark.anyio

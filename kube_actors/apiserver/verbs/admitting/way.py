@@ -56,17 +56,6 @@ async def connected(call: Call, kind: Kind, options: Object) -> Object:
     return made
 
 
-def is_extended(call: Call) -> bool:
-    """Say whether there is any policy or webhook beside the cluster's own rules."""
-    cache, bound, hooks = call.server.cache, call.server.policies, call.server.admission_webhooks
-    return bool(
-        bound.mutating.current(cache)
-        or bound.validating.current(cache)
-        or hooks.mutating.current(cache)
-        or hooks.validating.current(cache)
-    )
-
-
 def _as_it_is(obj: Object) -> Object:
     return obj
 

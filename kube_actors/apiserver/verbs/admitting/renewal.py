@@ -8,27 +8,27 @@ long way, as all does once a policy or a webhook may want to see it.
 import orjson
 
 from kube_actors.api import Object
-from kube_actors.api.apply import restamped
+from kube_actors.api.apply import Writer, restamped
 from kube_actors.apiserver.admission import restrict_update
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.objects import encode_value
 from kube_actors.apiserver.transaction import Plan
-from kube_actors.apiserver.verbs import admitting, managing
 
 _LEASES = ("coordination.k8s.io", "leases")
 _KEPT = ("uid", "creationTimestamp", "managedFields")
 """What stays as it is stored when an update leaves it out."""
 
 
-def plan_renewal(call: Call, given: Object, old: Object, stored: bytes) -> Plan | None:
+def plan_renewal(
+    call: Call, writer: Writer, given: Object, old: Object, stored: bytes
+) -> Plan | None:
     """Return what to store if ``given`` renews the Lease ``old`` and does nothing else.
 
     ``stored`` is ``old`` as it is stored. Raises ``StatusError`` 403 for another node's.
     """
     if (call.kind.group, call.kind.plural) != _LEASES or not _only_renews(given, old):
         return None
-    writer = managing.writer(call)
-    if call.heavy or admitting.is_extended(call) or not _holds_alone(writer.manager, old):
+    if call.heavy or _is_extended(call) or not _holds_alone(writer.manager, old):
         return None
     restrict_update(call.user, call.kind, "", given, old)
     new = orjson.loads(stored)
@@ -36,6 +36,17 @@ def plan_renewal(call: Call, given: Object, old: Object, stored: bytes) -> Plan 
     new["metadata"]["managedFields"] = [restamped(entry, writer.time)]
     new["spec"] = given["spec"]
     return Plan(value=encode_value(new))
+
+
+def _is_extended(call: Call) -> bool:
+    """Say whether there is any policy or webhook beside the cluster's own rules."""
+    cache, bound, hooks = call.server.cache, call.server.policies, call.server.admission_webhooks
+    return bool(
+        bound.mutating.current(cache)
+        or bound.validating.current(cache)
+        or hooks.mutating.current(cache)
+        or hooks.validating.current(cache)
+    )
 
 
 def _only_renews(given: Object, old: Object) -> bool:
