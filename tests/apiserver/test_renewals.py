@@ -98,6 +98,14 @@ CASES: dict[str, tuple[Any, Callable[[Any], Any], Any, bool]] = {
         {},
         False,
     ),
+    "of a holder without a name": (
+        {"metadata": {"managedFields": [ENTRY | HELD | {"manager": ""}]}},
+        later,
+        {},
+        False,
+    ),
+    "of a holder of nothing": ({"metadata": {"managedFields": [ENTRY]}}, later, {}, True),
+    "of no holder": ({"metadata": {"managedFields": [{}]}}, later, {}, False),
     "of a time that nobody holds": (
         {"metadata": {"managedFields": [ENTRY | HELD]}},
         later,
