@@ -6,6 +6,8 @@ from typing import Any
 
 import anyio
 
+from kube_actors.actor.loop import loop_time
+
 Message = dict[str, Any]
 Scope = dict[str, Any]
 Receive = Callable[[], Awaitable[Message]]
@@ -31,7 +33,7 @@ class Line:
         self._used()
 
     def _used(self) -> None:
-        deadline = anyio.current_time() + IDLE_S
+        deadline = loop_time() + IDLE_S
         # Moving a deadline costs more than a message.
         if abs(deadline - self._scope.deadline) > 1:
             self._scope.deadline = deadline
