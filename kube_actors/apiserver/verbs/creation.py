@@ -59,6 +59,9 @@ async def create_object(call: Call, given: Object, *, applied: bool = False) -> 
         detail = "create not allowed while custom resource definition is terminating"
         raise errors.forbidden(call.kind, given["metadata"].get("name", ""), detail)
     await granting.catch_up(call)
+    if call.namespace and not _namespace_guards(call):
+        # It may have been made a moment ago, through another master or before the cache heard.
+        await call.server.read_index.wait()
     generated = not given["metadata"].get("name") and bool(given["metadata"].get("generateName"))
     for _ in range(_ATTEMPTS):
         obj = changeable(given)
