@@ -5,7 +5,7 @@ from typing import TypeVar
 
 import attrs
 
-from kube_actors.api import Kind, Object
+from kube_actors.api import Kind, Object, errors
 from kube_actors.api.cel import Lengthy, in_one_piece
 from kube_actors.apiserver.cache import Form, ResourceCache, as_of
 from kube_actors.apiserver.custom import Conversion
@@ -90,6 +90,27 @@ class Call:
         """Raise ``KindChanged`` if a read that has caught up with the store sees another kind."""
         if self.kind.custom and unchanged(*self.server.served.pin(self.kind)) != self.pins[0]:
             raise KindChanged(self.server.cache.revision)
+
+    async def caught_up(self, judged_at: int) -> bool:
+        """Let the cache hold all that was acknowledged; say whether it is past ``judged_at``.
+
+        What it lacks may have been written a moment ago, through another master or before it
+        heard: nobody is refused by the cache before this.
+        """
+        await self.server.read_index.wait()
+        return self.server.cache.revision > judged_at
+
+    async def confirmed(self, decide: Callable[[], T]) -> T:
+        """Return what is decided by the cache; a refusal is believed once it has ``caught_up``.
+
+        ``decide`` leaves no trace when it raises ``StatusError``.
+        """
+        try:
+            return decide()
+        except errors.StatusError:
+            if not await self.caught_up(self.server.cache.revision):
+                raise
+        return decide()
 
     async def prepare(self, *values: bytes) -> None:
         """Wait until stored objects can be shown at the version that was asked for.

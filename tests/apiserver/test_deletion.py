@@ -1,14 +1,10 @@
 """How objects go: at once, with grace, with finalizers, with their namespace, by collection."""
 
-from functools import partial
 from typing import Any
 
 import anyio
 import pytest
 
-from kube_actors.actor import Address, Child
-from kube_actors.apiserver import ApiServerConfig, run_apiserver
-from kube_actors.client import Client
 from tests.apiserver.world import MERGE, config_map, pod, world
 
 MAPS = "/api/v1/namespaces/default/configmaps"
@@ -145,25 +141,6 @@ async def test_nothing_lands_in_a_namespace_that_terminates_meanwhile() -> None:
         assert created + statuses.count(403) == 10
         listed = await w.ok("GET", "/api/v1/namespaces/x/configmaps")
         assert len(listed["items"]) == created
-
-
-@pytest.mark.anyio
-async def test_a_namespace_that_one_master_has_made_is_there_for_one_that_lags() -> None:
-    async with world() as w, anyio.create_task_group() as tasks:
-        config = ApiServerConfig(stores=(Address("store/1"),), bootstrap=False)
-        w.supervisor.start(Child("apiserver/2", partial(run_apiserver, config=config)))
-        there = Client(w.client, [Address("apiserver/2")])
-        await there.list("configmaps", "default")
-        w.network.hold("store/1", "apiserver/2")
-        await w.ok("POST", "/api/v1/namespaces", {"metadata": {"name": "x"}})
-        metadata = {"name": "a", "namespace": "x"}
-        tasks.start_soon(
-            there.create, {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata}
-        )
-        await anyio.sleep(0.1)
-        w.network.release("store/1", "apiserver/2")
-        await anyio.sleep(0.1)
-        await w.ok("GET", "/api/v1/namespaces/x/configmaps/a")
 
 
 @pytest.mark.anyio

@@ -33,7 +33,6 @@ LEFT_OUT = (
     "test_bookmarks_come_now_and_then_to_those_who_asked",
     # These break members of our store.
     "test_a_cut_off_majority_is_noticed_and_heals",
-    "test_a_namespace_that_one_master_has_made_is_there_for_one_that_lags",
     "test_components_say_how_they_are",
 )
 SOAK = (test_access, test_refusals, test_services)

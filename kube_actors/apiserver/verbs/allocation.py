@@ -82,12 +82,13 @@ def _ports(spec: dict[str, Any]) -> list[int]:
 
 def _place(call: "Call", new: Object, old: Object) -> Placed:
     before = old.get("spec") or {}
-    spec = new["spec"] = dict(new.get("spec") or {})
+    spec = dict(new.get("spec") or {})
     guards: list[Compare] = []
     writes: list[Put | DeleteRange] = []
     had_ips, had_ports = _ips(before), _ports(before)
     _place_ip(call, new, spec, had_ips)
     _place_ports(call, new, spec, had_ports)
+    new["spec"] = spec
     for ip in _ips(spec):
         if ip not in had_ips:
             guards.append(absent(_ip_key(ip)))

@@ -12,7 +12,6 @@ from kube_actors.api.validation import warnings_on_write
 from kube_actors.apiserver.admission import (
     Admission,
     admit_update,
-    changeable,
     restrict_signing,
     restrict_update,
 )
@@ -102,7 +101,7 @@ async def plan_change(call: Call, given: Object, old: Object, stored: bytes) -> 
         old,
     )
     admit = partial(admit_update, admission)
-    new = await admitting.changed(call, "UPDATE", admit, changeable(given), old)
+    new = await admitting.changed(call, "UPDATE", admit, given, old)
     checked_name(call, new)
     granting.check(call, new, old)
     new = await call.aside(partial(rules.updated, call.kind, new, old, subresource), stored)
@@ -112,12 +111,12 @@ async def plan_change(call: Call, given: Object, old: Object, stored: bytes) -> 
             await call.aside(partial(warnings_on_write, call.kind, new, old), stored)
         )
     await admitting.judged(call, "UPDATE", new, old)
-    placed = allocation.on_update(call, new, old)
+    placed = await call.confirmed(partial(allocation.on_update, call, new, old))
     if finished(call.kind, new):
         return delete_now(call, old)
     if not placed.writes and call.is_current(stored) and is_same(call.kind, old, new):
         return None
-    charge = charging.on_update(call, new, old)
+    charge = await call.confirmed(partial(charging.on_update, call, new, old))
     return Plan(
         value=await call.value(new, stored),
         also=(*placed.writes, *charge.writes),

@@ -7,7 +7,7 @@ a new one. Whatever makes less use is left to the controller, which counts.
 """
 
 from collections.abc import Awaitable, Callable, Mapping
-from functools import lru_cache
+from functools import lru_cache, partial
 
 import anyio
 import attrs
@@ -52,7 +52,7 @@ async def stored_within_quotas(
     """
     if not call.namespace or not is_counted(call.kind):
         return await store(NOTHING)
-    found = await _confirmed(call, obj)
+    found = await call.confirmed(partial(_judged, call, obj))
     if not found.quotas:
         return await store(found.placed)
     async with call.server.turns.of(call.namespace) as known:
@@ -67,22 +67,13 @@ async def stored_within_quotas(
     raise errors.conflict(errors.Resource("", _QUOTAS, "ResourceQuota"), found.quotas[0].name)
 
 
-async def _confirmed(call: Call, obj: Object) -> "_Judged":
-    """Judge a new object; a refusal is believed when the cache has all that was there before."""
-    try:
-        return _judged(call, obj)
-    except errors.StatusError:
-        await call.server.read_index.wait()
-        return _judged(call, obj)
-
-
 async def _learned(call: Call, found: "_Judged", done: TxnDone, known: dict[str, Entry]) -> bool:
     """Take in how the quotas are at a failure; say whether any is not as it was seen."""
     changed = False
     for quota, answer in zip(found.quotas, done.responses[1:], strict=False):
         assert isinstance(answer, Ranged)
         if not answer.kvs:
-            await caught_up(call, done.revision)
+            await hear_of(call, done.revision)
             changed = True
         elif answer.kvs[0].mod_revision != quota.revision:
             known[quota.name] = _at(quota, answer.kvs[0].mod_revision, bytes(answer.kvs[0].value))
@@ -99,10 +90,10 @@ def _at(entry: Entry, revision: int, value: bytes | None = None) -> Entry:
 async def check(call: Call, obj: Object) -> None:
     """Raise ``StatusError`` 403 for a new object that exceeds a quota; a dry run stores nothing."""
     if call.namespace and is_counted(call.kind):
-        await _confirmed(call, obj)
+        await call.confirmed(partial(_judged, call, obj))
 
 
-async def caught_up(call: Call, revision: int) -> None:
+async def hear_of(call: Call, revision: int) -> None:
     """Let the cache see why a guard failed before deciding again."""
     with anyio.move_on_after(call.server.config.read_timeout_s):
         await call.server.cache.wait_revision(revision)

@@ -59,9 +59,6 @@ async def create_object(call: Call, given: Object, *, applied: bool = False) -> 
         detail = "create not allowed while custom resource definition is terminating"
         raise errors.forbidden(call.kind, given["metadata"].get("name", ""), detail)
     await granting.catch_up(call)
-    if call.namespace and not _namespace_guards(call):
-        # It may have been made a moment ago, through another master or before the cache heard.
-        await call.server.read_index.wait()
     generated = not given["metadata"].get("name") and bool(given["metadata"].get("generateName"))
     for _ in range(_ATTEMPTS):
         obj = changeable(given)
@@ -69,7 +66,7 @@ async def create_object(call: Call, given: Object, *, applied: bool = False) -> 
         if not applied:
             obj = await call.aside(partial(_tracked, call, obj, managing.writer(call)))
         obj = await _prepared(call, obj)
-        placed = allocation.on_create(call, obj)
+        placed = await call.confirmed(partial(allocation.on_create, call, obj))
         value = await call.value(obj)
         key = object_key(
             call.storage.group, call.storage.plural, call.namespace, obj["metadata"]["name"]
@@ -91,7 +88,7 @@ async def create_object(call: Call, given: Object, *, applied: bool = False) -> 
         if exists and not generated:
             raise errors.already_exists(call.kind, obj["metadata"]["name"])
         if not exists:
-            await charging.caught_up(call, done.revision)
+            await charging.hear_of(call, done.revision)
     if generated:
         raise errors.no_name_left(call.kind, given["metadata"]["generateName"])
     raise errors.server_timeout(call.kind, "create")
@@ -153,11 +150,12 @@ async def _prepared(call: Call, obj: Object) -> Object:
 
 def _namespace_guards(call: Call) -> tuple[Compare, ...]:
     """Guard the namespace as it is now, before admission looks at it: what follows may wait."""
-    if call.namespace:
-        namespace = call.server.cache.resource("", "namespaces").get("", call.namespace)
-        if namespace is not None:
-            return (unchanged(namespace.key, namespace.revision),)
-    return ()
+    if not call.namespace:
+        return ()
+    entry = call.server.cache.resource("", "namespaces").get("", call.namespace)
+    if entry is None:
+        return (absent(object_key("", "namespaces", "", call.namespace)),)
+    return (unchanged(entry.key, entry.revision),)
 
 
 async def _commit(

@@ -118,6 +118,11 @@ class Verdict:
     _denied: list[tuple[str, str]] = field(factory=list)
     _published: dict[str, list[str]] = field(factory=dict)
 
+    @property
+    def denies(self) -> bool:
+        """Whether the request is refused."""
+        return bool(self._denied)
+
     def check(self) -> None:
         """Raise the ``StatusError`` of the first refusal."""
         if self._denied:

@@ -37,6 +37,8 @@ async def judged(call: Call, obj: Object, old: Object | None) -> None:
     key = kind.group, kind.plural
     if key == ("", "pods") and subresource in _SUBRESOURCES:
         judgement = judge_pod(_labels(call), obj, old)
+        if judgement.refusal and await call.caught_up(call.server.cache.revision):
+            judgement = judge_pod(_labels(call), obj, old)
     elif subresource:
         return
     elif key in _TEMPLATES:

@@ -19,6 +19,7 @@ from kube_actors.apiserver.admission.policies import (
     Invocation,
     Misconfigured,
     Refusal,
+    Verdict,
     check,
     invocations,
     judge,
@@ -76,10 +77,21 @@ async def mutated(
 
     ``again`` asks only those in ``invoked``, which the first time fills. Raises ``StatusError``.
     """
+    judged_at = call.server.cache.revision
+    made, refusals = await _mutation(call, request, invoked, again)
+    if refusals and await call.caught_up(judged_at):
+        made, refusals = await _mutation(call, request, invoked, again)
+    check(made, refusals)
+    return made
+
+
+async def _mutation(
+    call: Call, request: AdmissionRequest, invoked: Invoked, again: bool
+) -> tuple[AdmissionRequest, list[Refusal]]:
     server = call.server
     bound = server.policies.mutating.current(server.cache)
     if not bound or request.is_exempt or request.obj is None:
-        return request
+        return request, []
     refusals: list[Refusal] = []
     for each in list(invocations(bound, request, server.kinds, server.cache)):
         if isinstance(each, Misconfigured):
@@ -100,8 +112,7 @@ async def mutated(
         if made.obj != obj:
             back = await at_version(call, call.kind, made.obj, each.kind)
             request = attrs.evolve(request, obj=back)
-    check(request, refusals)
-    return request
+    return request, refusals
 
 
 async def judged(call: Call, operation: str, obj: Object | None, old: Object | None = None) -> None:
@@ -109,22 +120,29 @@ async def judged(call: Call, operation: str, obj: Object | None, old: Object | N
 
     Raises the ``StatusError`` of the first that refuses it.
     """
-    server = call.server
-    bound = server.policies.validating.current(server.cache)
-    if not bound:
+    cache = call.server.cache
+    if not call.server.policies.validating.current(cache):
         return
-    request = admission_request(call, operation, obj, old)
+    request, judged_at = admission_request(call, operation, obj, old), cache.revision
     if request.is_exempt:
         return
-    met = list(invocations(bound, request, server.kinds, server.cache))
-    if not met:
-        return
-    seen = await _Seen.at_all(call, request, met)
-    verdict = await call.aside(partial(judge, request, met, seen.values))
+    verdict = await _verdict(call, request)
+    if verdict.denies and await call.caught_up(judged_at):
+        verdict = await _verdict(call, request)
     call.warnings.extend(verdict.warnings)
     for key, value in verdict.annotations.items():
         call.annotate(key, value)
     verdict.check()
+
+
+async def _verdict(call: Call, request: AdmissionRequest) -> Verdict:
+    server = call.server
+    bound = server.policies.validating.current(server.cache)
+    met = list(invocations(bound, request, server.kinds, server.cache))
+    if not met:
+        return Verdict(request)
+    seen = await _Seen.at_all(call, request, met)
+    return await call.aside(partial(judge, request, met, seen.values))
 
 
 class _Seen:

@@ -5,6 +5,7 @@ those are asked again who want to be.
 """
 
 from collections.abc import Callable
+from functools import partial
 
 import attrs
 
@@ -22,13 +23,19 @@ async def changed(
     obj: Object,
     old: Object | None = None,
 ) -> Object:
-    """Return ``obj`` as all want it; ``admit`` applies the cluster's own rules in place.
+    """Return a copy of ``obj`` as all want it; ``admit`` applies the cluster's own rules in place.
 
     Raises the ``StatusError`` of who refuses it.
     """
-    admit(obj)
+    obj = await call.confirmed(partial(_admitted, admit, obj))
     # What is shown of an object was changed before: ``changed_as_sent``.
     return obj if call.shown is not None else await _mutated(call, operation, admit, obj, old)
+
+
+def _admitted(admit: Callable[[Object], object], obj: Object) -> Object:
+    obj = changeable(obj)
+    admit(obj)
+    return obj
 
 
 async def changed_as_sent(
@@ -76,8 +83,7 @@ async def _mutated(
     made = await webhooks.mutated(call, made, rounds)
     if made.obj is not None and made.obj is not obj:
         rounds.end(made.obj)
-        again = changeable(made.obj)
-        admit(again)
+        again = await call.confirmed(partial(_admitted, admit, made.obj))
         made = await policies.mutated(call, attrs.evolve(made, obj=again), invoked, again=True)
         rounds.begin_second(made.obj)
         made = await webhooks.mutated(call, made, rounds)
@@ -95,8 +101,8 @@ async def judged(call: Call, operation: str, obj: Object | None, old: Object | N
         request = policies.admission_request(call, operation, None, old)
         await webhooks.mutated(call, request, Rounds())
     elif call.shown is None:
-        subresource = call.target.subresource
-        judge_limits(call.server.cache, call.namespace, call.kind, subresource, obj, old)
+        where = call.server.cache, call.namespace, call.kind, call.target.subresource
+        await call.confirmed(partial(judge_limits, *where, obj, old))
         await pod_security.judged(call, obj, old)
     await policies.judged(call, operation, obj, old)
     await webhooks.judged(call, operation, obj, old)
