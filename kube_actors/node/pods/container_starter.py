@@ -220,7 +220,9 @@ class ContainerStarter:
         """Run it; a failure is an event."""
         container = container_of(pod, name)
         try:
-            await perform(hook, container, container_id, entry.ip, self._runtime, HOOK_S_MAX)
+            await perform(
+                hook, container, container_id, entry.ip, self._runtime, HOOK_S_MAX, hook=True
+            )
         except ProbeFailed as failure:
             reason = "FailedPostStartHook" if which == "postStart" else "FailedPreStopHook"
             self._events.record(entry, "Warning", reason, f"{which} hook failed: {failure}", name)

@@ -110,7 +110,7 @@ class Prober:
         success, message = True, ""
         container = container_of(entry.object(), name)
         try:
-            await perform(
+            warning = await perform(
                 probe.spec.action,
                 container,
                 probe.container_id,
@@ -119,7 +119,10 @@ class Prober:
                 probe.spec.timeout_s,
             )
         except ProbeFailed as failure:
-            success, message = False, str(failure)
+            success, message, warning = False, str(failure), ""
+        if warning:
+            text = f"{probe.spec.kind.value.capitalize()} probe warning: {warning}"
+            self._events.record(entry, "Warning", "ProbeWarning", text, name)
         probe.flying = False
         if entry.probes.get((name, probe.spec.kind)) is probe:
             self._answer(entry, name, probe, success, message)

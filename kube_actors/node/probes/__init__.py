@@ -4,7 +4,8 @@
 names. Nothing here decides what becomes of a container: ``lifecycle`` does, from a ``ProbeView``.
 """
 
-from kube_actors.node.probes.handlers import ProbeFailed, perform
+from kube_actors.node.probes.connections import ProbeFailed
+from kube_actors.node.probes.handlers import perform
 from kube_actors.node.probes.thresholds import (
     EAGER_S,
     ProbeSpec,

@@ -3,24 +3,14 @@
 The answer is a success or a text that says why not, in the words that events use.
 """
 
-import ssl
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from typing import Any
 
 import anyio
-import anyio.streams.tls
-from anyio.abc import ByteStream
 
-from kube_actors.api import with_port
-from kube_actors.network import connect_tcp
+from kube_actors.node.probes.connections import ProbeFailed, dial, http_get
 from kube_actors.node.runtimes import ContainerRuntime
-
-BODY_BYTES_MAX = 10240
-_USER_AGENT = "kube-probe/1.36"
-
-
-class ProbeFailed(Exception):
-    """The container is not well; the text says how that showed."""
 
 
 async def perform(
@@ -30,17 +20,21 @@ async def perform(
     pod_ip: str,
     runtime: ContainerRuntime,
     timeout_s: float,
-) -> None:
+    *,
+    hook: bool = False,
+) -> str:
     """Carry out one ``httpGet``, ``tcpSocket``, ``grpc``, ``exec`` or ``sleep``.
 
-    Raises ProbeFailed.
+    Returns what a success is to warn of, mostly nothing. Raises ProbeFailed.
     """
-    if action.get("httpGet") is not None:
-        await _timed(_http(action["httpGet"], container, pod_ip), timeout_s)
-    elif action.get("tcpSocket") is not None:
-        target = action["tcpSocket"]
+    if (target := action.get("httpGet")) is not None:
         host, port = target.get("host") or pod_ip, port_of(container, target["port"])
-        await _timed(_tcp(host, port), timeout_s)
+        with _within(timeout_s):
+            return await http_get(host, port, target, hook=hook)
+    if (target := action.get("tcpSocket")) is not None:
+        host, port = target.get("host") or pod_ip, port_of(container, target["port"])
+        with _within(timeout_s):
+            await (await dial(host, port)).aclose()
     elif action.get("grpc") is not None:
         await _grpc(action["grpc"], pod_ip, timeout_s)
     elif action.get("exec") is not None:
@@ -49,6 +43,7 @@ async def perform(
         await anyio.sleep(float(action["sleep"].get("seconds") or 0))
     else:
         raise ProbeFailed("this kind of probe is not supported on this node")
+    return ""
 
 
 def port_of(container: dict[str, Any], port: int | str) -> int:
@@ -61,10 +56,11 @@ def port_of(container: dict[str, Any], port: int | str) -> int:
     raise ProbeFailed(f"couldn't find port: {port}")
 
 
-async def _timed(question: Any, timeout_s: float) -> None:
+@contextmanager
+def _within(timeout_s: float) -> Iterator[None]:
     try:
         with anyio.fail_after(timeout_s):
-            await question
+            yield
     except TimeoutError:
         raise ProbeFailed("context deadline exceeded (probe timed out)") from None
 
@@ -87,67 +83,3 @@ async def _grpc(target: dict[str, Any], pod_ip: str, timeout_s: float) -> None:
     endpoint = Endpoint(pod_ip, target["port"])
     if trouble := await health.check(endpoint, target.get("service", ""), timeout_s):
         raise ProbeFailed(trouble)
-
-
-async def _tcp(host: str, port: int) -> None:
-    try:
-        stream = await connect_tcp(host, port)
-    except OSError as error:
-        raise ProbeFailed(f"dial tcp {with_port(host, port)}: connect: {_reason(error)}") from None
-    await stream.aclose()
-
-
-async def _http(target: dict[str, Any], container: dict[str, Any], pod_ip: str) -> None:
-    host, port = target.get("host") or pod_ip, port_of(container, target["port"])
-    scheme = (target.get("scheme") or "HTTP").lower()
-    path = target.get("path") or "/"
-    url = f"{scheme}://{with_port(host, port)}{path}"
-    headers = {"Host": with_port(host, port), "User-Agent": _USER_AGENT, "Accept": "*/*"}
-    headers |= {h["name"]: h["value"] for h in target.get("httpHeaders") or ()}
-    lines = [f"GET {path} HTTP/1.1", *(f"{k}: {v}" for k, v in headers.items())]
-    request = "\r\n".join([*lines, "Connection: close", "", ""]).encode()
-    try:
-        status = await _ask(host, port, request, secure=scheme == "https")
-    except (OSError, ssl.SSLError) as error:
-        raise ProbeFailed(
-            f'Get "{url}": dial tcp {with_port(host, port)}: {_reason(error)}'
-        ) from None
-    except (anyio.EndOfStream, anyio.BrokenResourceError):
-        raise ProbeFailed(f'Get "{url}": EOF') from None
-    if not 200 <= status < 400:
-        raise ProbeFailed(f"HTTP probe failed with statuscode: {status}")
-
-
-async def _ask(host: str, port: int, request: bytes, *, secure: bool) -> int:
-    """Return the status code; 0 when what came is no HTTP."""
-    plain = await connect_tcp(host, port)
-    async with plain:
-        stream: ByteStream = plain
-        if secure:
-            stream = await anyio.streams.tls.TLSStream.wrap(
-                plain, ssl_context=_unverified(), standard_compatible=False
-            )
-        await stream.send(request)
-        answer = b""
-        while b"\r\n" not in answer and len(answer) < BODY_BYTES_MAX:
-            answer += await stream.receive()
-    words = answer.split(b"\r\n", 1)[0].split(b" ")
-    return int(words[1]) if len(words) > 1 and words[1].isdigit() else 0
-
-
-def _unverified() -> ssl.SSLContext:
-    """Kubernetes does not verify what a probe of scheme HTTPS presents."""
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname = False
-    context.verify_mode = ssl.CERT_NONE
-    return context
-
-
-def _reason(error: OSError) -> str:
-    cause = error.__cause__
-    if isinstance(cause, ExceptionGroup):
-        cause = cause.exceptions[0]
-    found = cause if isinstance(cause, OSError) else error
-    if isinstance(found, ConnectionRefusedError):
-        return "connection refused"
-    return (found.strerror or str(found)).lower()
