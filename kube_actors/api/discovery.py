@@ -5,6 +5,8 @@ kubectl asks for first (``apidiscovery.k8s.io/v2``). See
 https://kubernetes.io/docs/concepts/overview/kubernetes-api/#discovery-api.
 """
 
+import base64
+import hashlib
 from collections.abc import Collection
 from typing import Any
 
@@ -85,7 +87,17 @@ def _resource(kind: Kind) -> Document:
         "kind": kind.kind,
         "verbs": list(kind.offered_verbs),
         **_named(kind),
+        **_stored_as(kind),
     }
+
+
+def _stored_as(kind: Kind) -> Document:
+    """Say by a hash at which version objects are stored, if they are: migrators watch it."""
+    if "watch" not in kind.verbs or (kind.definition is not None and kind.custom is None):
+        return {}
+    group, _, version = (kind.storage or kind.api_version).rpartition("/")
+    digest = hashlib.sha256(f"{group}/{version}/{kind.kind}".encode()).digest()
+    return {"storageVersionHash": base64.b64encode(digest[:8]).decode()}
 
 
 def _subresource(kind: Kind, sub: Subresource) -> Document:

@@ -7,6 +7,7 @@ are then in ``take``.
 """
 
 from collections import deque
+from collections.abc import Iterable
 
 from attrs import define, frozen
 from h2.config import H2Configuration
@@ -26,6 +27,7 @@ from h2.events import (
 )
 from h2.exceptions import H2Error, NoSuchStreamError, StreamClosedError
 from h2.settings import SettingCodes, Settings
+from hpack import Decoder, HeaderTuple
 from hpack.exceptions import HPACKError
 from hyperframe.exceptions import HyperframeError
 
@@ -112,6 +114,16 @@ class _Outbox:
     end: bool = False
 
 
+class _Trimming(Decoder):
+    """Go's clients send values with spaces around them, for which ``h2`` would end the link."""
+
+    def decode(self, data: bytes, raw: bool = False) -> Iterable[HeaderTuple]:
+        return [
+            each if each[0].startswith(b":") else HeaderTuple(each[0], each[1].strip(b" \t"))
+            for each in super().decode(data, raw=True)
+        ]
+
+
 class Link:
     """One side of a connection; ``window`` is how many bytes of a stream may come unasked."""
 
@@ -125,6 +137,7 @@ class Link:
             normalize_outbound_headers=False,
         )
         self._h2 = H2Connection(config)
+        self._h2.decoder = _Trimming(self._h2.decoder.max_header_list_size)
         self._outboxes: dict[int, _Outbox] = {}
         self._kept_settings = 0
         settings: dict[SettingCodes, int] = {

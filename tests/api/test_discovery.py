@@ -39,6 +39,7 @@ def test_a_resource_list_names_subresources_and_what_they_take() -> None:
     assert resources["deployments"] == {
         "name": "deployments",
         "singularName": "deployment",
+        "storageVersionHash": "8aSe+NMegvE=",
         "namespaced": True,
         "kind": "Deployment",
         "verbs": [

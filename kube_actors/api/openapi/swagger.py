@@ -21,6 +21,7 @@ _V3, _V2 = "#/components/schemas/", "#/definitions/"
 _JUNCTORS = frozenset(("allOf", "anyOf", "oneOf", "not", "nullable"))
 _INT_OR_STRING = "x-kubernetes-int-or-string"
 _PRESERVE = "x-kubernetes-preserve-unknown-fields"
+_KIND = "x-kubernetes-group-version-kind"
 _ABOUT_GROUPS = _VERSIONS, _GROUPS, _GROUP, _RESOURCES = tuple(
     f"io.k8s.apimachinery.pkg.apis.meta.v1.{name}"
     for name in ("APIVersions", "APIGroupList", "APIGroup", "APIResourceList")
@@ -38,7 +39,7 @@ def _swagger(custom: tuple[Kind, ...]) -> bytes:
     own = {openapi_schemas.component_name(kind) for kind in custom}
     own |= {f"{name}List" for name in own}
     schemas = openapi_schemas.components(custom).items() if custom else ()
-    definitions = {name: _schema(found) for name, found in schemas if name in own}
+    definitions = {name: _custom(found) for name, found in schemas if name in own}
     builtin_paths, builtin_definitions = _builtin()
     return b'{"swagger":"2.0","info":%b,"paths":%b,"definitions":%b}' % (
         orjson.dumps({"title": TITLE, "version": VERSION}),
@@ -130,6 +131,11 @@ def _operation(told: Document, produced: Iterable[str]) -> Document:
 
 def _parameter(told: Document) -> Document:
     return {**{key: value for key, value in told.items() if key != "schema"}, **told["schema"]}
+
+
+def _custom(told: Mapping[str, Any]) -> Document:
+    """Return a custom kind's schema; of one that keeps any field only that it is an object."""
+    return {"type": "object", _KIND: told[_KIND]} if told.get(_PRESERVE) else _schema(told)
 
 
 def _schema(told: Mapping[str, Any]) -> Document:

@@ -125,12 +125,12 @@ def _union(readers: dict[int, Read | None], kinds: list[Any]) -> Read:
 
 def _time(value: Any) -> str | None:
     moment = _moment(value)
-    return None if moment is None else f"{moment:%Y-%m-%dT%H:%M:%S}Z"
+    return None if moment is None else f"{moment.isoformat()[:19]}Z"
 
 
 def _micro_time(value: Any) -> str | None:
     moment = _moment(value)
-    return None if moment is None else f"{moment:%Y-%m-%dT%H:%M:%S}.{value.f2 // 1000:06d}Z"
+    return None if moment is None else f"{moment.isoformat()[:19]}.{value.f2 // 1000:06d}Z"
 
 
 def _moment(value: Any) -> datetime | None:

@@ -29,6 +29,8 @@ Write = Callable[[Any], Any]
 
 def encode(obj: dict[str, Any]) -> bytes:
     """Return an object, or a list, in its envelope; raises ``MalformedProtobuf``."""
+    # Only APIVersions does not say its version, in JSON.
+    obj = {"apiVersion": "v1", **obj}
     return envelope(obj["apiVersion"], obj["kind"], message(obj))
 
 
@@ -148,7 +150,7 @@ def _union(choices: list[Any]) -> Write:
 @lru_cache(maxsize=512)
 def _time(text: str) -> dict[str, int]:
     moment = datetime.fromisoformat(text)
-    seconds, nanos = int(moment.timestamp()), moment.microsecond * 1000
+    seconds, nanos = int(moment.replace(microsecond=0).timestamp()), moment.microsecond * 1000
     return {"f1": seconds, "f2": nanos} if nanos else {"f1": seconds}
 
 

@@ -93,3 +93,11 @@ def test_a_custom_kind_is_in_it_as_v2_can_say_it() -> None:
         },
     }
     assert "com.example.v1.Widget" not in document()["definitions"]
+
+
+def test_a_custom_kind_that_keeps_any_field_is_just_an_object() -> None:
+    schema = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
+    found = document(BUILTIN.with_kind(attrs.evolve(WIDGET, definition=schema)))
+    widget = found["definitions"]["com.example.v1.Widget"]
+    assert widget.pop("x-kubernetes-group-version-kind")
+    assert widget == {"type": "object"}

@@ -210,3 +210,12 @@ async def test_a_server_that_drains_answers_what_it_has() -> None:
         peer.closers[0]()
         late = peer.ask("/")
         assert await peer.hear(11) == {number: 200, late: ErrorCodes.REFUSED_STREAM, 0: 0}
+
+
+async def test_spaces_around_a_value_are_dropped_as_go_sends_them() -> None:
+    async with connected() as peer:
+        peer.h2.config.normalize_outbound_headers = False
+        peer.h2.config.validate_outbound_headers = False
+        number = peer.ask("/", ("user-agent", "\te2e -- a test "))
+        assert await peer.hear() == {number: 200}
+        assert (b"user-agent", b"e2e -- a test") in peer.app.headers

@@ -101,3 +101,14 @@ async def test_custom_objects_have_no_protobuf_but_their_metadata_has() -> None:
         [(kind, shown)] = frames(done.body)
         assert (kind, shown["kind"]) == ("ADDED", "PartialObjectMetadata")
         assert orjson.dumps(shown["metadata"]).count(b"managedFields") == 1
+
+
+@pytest.mark.parametrize("accept", [f"{BINARY}, */*", "application/yaml"])
+async def test_every_page_is_there_in_every_syntax(accept: str) -> None:
+    async with world() as w:
+        app = create_app(w.server)
+        for path in (await w.ok("GET", "/"))["paths"]:
+            plain = await Exchange("GET", path).run(app)
+            asked = await Exchange("GET", path, **accepting(accept)).run(app)
+            assert asked.status == plain.status, path
+        assert (await w.ok("GET", "/api", accept=BINARY))["versions"] == ["v1"]

@@ -73,3 +73,12 @@ def test_a_body_of_too_many_objects_is_refused_before_they_are_made(size: int) -
 def test_a_long_text_is_one_value() -> None:
     obj = {"apiVersion": "v1", "kind": "ConfigMap", "data": {"k": "\x0a" * 900_000}}
     assert protobuf.decode(protobuf.encode(obj)) == obj
+
+
+@pytest.mark.parametrize("year", ["0001", "0999", "1969", "9999"])
+def test_a_time_of_any_year_survives(year: str) -> None:
+    metadata = {"creationTimestamp": f"{year}-01-01T00:00:02Z"}
+    spec = {"renewTime": f"{year}-01-01T00:00:02.000003Z"}
+    obj = {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease"}
+    obj |= {"metadata": metadata, "spec": spec}
+    assert protobuf.decode(protobuf.encode(obj)) == obj
