@@ -45,6 +45,8 @@ from kube_actors.controllers.loop.fences import Written
 from kube_actors.controllers.loop.records import controller_uid
 
 _APPLY = {"merge": merge_patch, "json": json_patch}
+_FAILURES = (StatusError, ActorError, UnknownKind)
+"""A kind may be gone since it was discovered: the next decision does not know it."""
 
 
 class Api(Protocol):
@@ -185,7 +187,7 @@ class Executor:
     async def _ask(self, question: Question, outcome: Outcome) -> None:
         try:
             outcome.answers[question] = await self._answer(question)
-        except (StatusError, ActorError) as error:
+        except _FAILURES as error:
             name = question.name if isinstance(question, Look) else ""
             self._failed(outcome, "get", question.kind, name, error)
 
@@ -220,7 +222,7 @@ class Executor:
         announce = getattr(effect, "announce", None)
         try:
             written = await self._write(effect)
-        except (StatusError, ActorError) as error:
+        except _FAILURES as error:
             if _is_settled(effect, error):
                 return
             if announce is not None and announce.failed_reason:
@@ -309,9 +311,7 @@ class Executor:
         where = (plural, effect.namespace, effect.name, effect.uid)
         return Written(*where, resource_version=int(version or 0), gone=True)
 
-    def _failed(
-        self, outcome: Outcome, verb: str, kind: str, name: str, error: StatusError | ActorError
-    ) -> None:
+    def _failed(self, outcome: Outcome, verb: str, kind: str, name: str, error: Exception) -> None:
         if outcome.failure is None:
             reason = error.reason if isinstance(error, StatusError) else type(error).__name__
             outcome.failure = Failure(verb, kind, name, reason, _text(error))
@@ -349,7 +349,7 @@ def _described(effect: Write) -> tuple[str, str, str]:
     return ("patch" if isinstance(effect, Patch) else "delete"), effect.kind, effect.name
 
 
-def _is_settled(effect: Write, error: StatusError | ActorError) -> bool:
+def _is_settled(effect: Write, error: Exception) -> bool:
     """Tell whether the error says that nothing is left to do."""
     if not isinstance(error, StatusError):
         return False
@@ -364,5 +364,5 @@ def _is_settled(effect: Write, error: StatusError | ActorError) -> bool:
     return False
 
 
-def _text(error: StatusError | ActorError) -> str:
+def _text(error: Exception) -> str:
     return error.message if isinstance(error, StatusError) else str(error) or type(error).__name__

@@ -3,6 +3,8 @@
 import anyio
 import pytest
 
+from kube_actors.controllers.loop import DeleteAll, Survey
+from kube_actors.controllers.loop.execution import Executor
 from tests.controllers.objects import condition, config_map, deployment, owned_by, template
 from tests.controllers.plane import Kubelet, plane
 
@@ -160,6 +162,13 @@ async def test_a_namespace_is_furnished_and_emptied():
             return "team" not in names
 
         await p.until(gone)
+
+
+@pytest.mark.parametrize("effect", [Survey("gone.example.com", "a"), DeleteAll("gone.a.b", "a")])
+async def test_a_kind_that_went_since_it_was_discovered_is_a_failure_and_no_crash(effect):
+    async with plane() as p:
+        outcome = await Executor(p.client, None, None).execute([effect])
+        assert outcome.failure.reason == "UnknownKind"
 
 
 async def test_a_silent_node_loses_its_pods_to_another():
