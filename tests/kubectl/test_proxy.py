@@ -18,12 +18,14 @@ from tests.polling import until
 pytestmark = pytest.mark.kubectl
 
 MIRROR = """
-import http.server, os
+import gzip, http.server, os
 
 class Mirror(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         said = self.rfile.read(int(self.headers.get("content-length") or 0)).decode()
         text = f"{self.command} {self.path} {said}\\\\n{self.headers}".encode()
+        if self.path.startswith("/page"):
+            return self.page(b'<a href="/x">' + bytes(int(self.path[6:])))
         self.send_response(302 if self.path == "/door" else 299)
         self.send_header("Location", "/elsewhere")
         self.send_header("Set-Cookie", "a=1")
@@ -32,6 +34,17 @@ class Mirror(http.server.BaseHTTPRequestHandler):
         self.end_headers()
         if self.command != "HEAD":
             self.wfile.write(text)
+
+    def page(self, html):
+        self.send_response(200)
+        self.send_header("Content-Type", "text/html; charset=utf-8")
+        if self.headers["Accept-Encoding"] == "gzip":
+            self.send_header("Content-Encoding", "gzip")
+            html = gzip.compress(html)
+        self.send_header("Content-Length", str(len(html)))
+        self.end_headers()
+        self.wfile.write(html)
+
     do_POST = do_PATCH = do_HEAD = do_GET
 
 http.server.HTTPServer((os.environ["POD_IP"], 8080), Mirror).serve_forever()
@@ -161,6 +174,10 @@ def test_http_goes_to_pods_services_and_nodes(kubectl: Kubectl, tmp_path: Path) 
     assert (status, dict(headers)["location"]) == (301, f"{pod}/")
     status, headers, _ = api.ask("GET", f"{pod}/door")
     assert (status, dict(headers)["Location".lower()]) == (302, f"{pod}/elsewhere")
+    for encoding in ("identity", "gzip"):
+        page = api.ask("GET", f"{pod}/page/0", **{"Accept-Encoding": encoding})[2]
+        assert page == f'<a href="{pod}/x">'
+    assert api.ask("GET", f"{pod}/page/5000000")[2] == '<a href="/x">' + "\0" * 5_000_000
     assert api.ask("HEAD", f"{pod}/")[::2] == (299, "")
 
     for name in ("mirror:web", "mirror:9090", "http:mirror:web"):

@@ -9,7 +9,7 @@ import ipaddress
 import ssl
 from collections.abc import AsyncGenerator, AsyncIterator, Iterator
 from contextlib import aclosing, asynccontextmanager
-from functools import cache
+from functools import cache, partial
 from urllib.parse import quote
 
 import anyio
@@ -17,7 +17,7 @@ import attrs
 
 from kube_actors.actor import ActorError, MetricsText, ReadMetrics
 from kube_actors.api import CNI_LABEL, Kind, Object, errors, with_port
-from kube_actors.apiserver.aggregation import Away, Response, exchange
+from kube_actors.apiserver.aggregation import Away, Response, exchange, links
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.freshness import catch_up
 from kube_actors.apiserver.request import Answer, ProxyAnswer, Relayed
@@ -27,6 +27,8 @@ from kube_actors.apiserver.webhooks import ServiceReference, endpoints, slices_o
 _PATH_SAFE = "/:@!$&'()*+,;=~-._"
 _SCHEMES = ("", "http", "https")
 _ASK_S = 5.0
+_NO_PAGE = (101, 204, 206, 304)
+_Headers = list[tuple[bytes, bytes]]
 _OURS = frozenset(
     (
         b"authorization", b"connection", b"content-length", b"expect", b"host", b"keep-alive",
@@ -183,14 +185,20 @@ async def _relayed(call: Call, place: _Place, path: str, prefix: str) -> AsyncIt
     raw = b"".join(_lines(call, place, path, prefix))
     try:
         async with exchange(place.address, place.port, place.address, context, raw) as response:
+            where = place.host.encode(), quote(prefix, safe=_PATH_SAFE).encode()
             headers = [
-                (name, _led_back(value, prefix) if name == b"location" else value)
+                (name, links.led_back(*where, value) if name == b"location" else value)
                 for name, value in response.fields
                 if name not in _OURS or name == b"content-length"
             ]
             switched, empty = response.status == 101, call.request.method == "HEAD"
             async with aclosing(response.upgraded() if switched else _body(response)) as pieces:
-                yield Relayed(response.status, headers, None if empty else pieces, response.say)
+                if empty or not _is_page(response):
+                    yield Relayed(response.status, headers, None if empty else pieces, response.say)
+                    return
+                headers, page = await _page(call, response, headers, pieces, where)
+                async with aclosing(_resumed(page, pieces)) as whole:
+                    yield Relayed(response.status, headers, whole, response.say)
     except Away as error:
         raise errors.service_unavailable(f"error trying to reach service: {error}") from None
 
@@ -204,10 +212,41 @@ async def _body(response: Response) -> AsyncGenerator[bytes, None]:
         raise anyio.BrokenResourceError from error
 
 
-def _led_back(location: bytes, prefix: str) -> bytes:
-    """Return a redirect that stays behind the proxy, if it stays on its server."""
-    own = location.startswith(b"/") and not location.startswith(b"//")
-    return prefix.encode() + location if own else location
+def _is_page(response: Response) -> bool:
+    media = response.headers.get("content-type", "").partition(";")[0].strip()
+    readable = response.headers.get("content-encoding", "") in links.ENCODINGS
+    return media == "text/html" and readable and response.status not in _NO_PAGE
+
+
+async def _page(
+    call: Call,
+    response: Response,
+    headers: _Headers,
+    pieces: AsyncIterator[bytes],
+    where: tuple[bytes, bytes],
+) -> tuple[_Headers, bytes]:
+    """Return a page whose links lead through here, or as it is its beginning; raises ``Away``."""
+    read = bytearray()
+    try:
+        async for piece in pieces:
+            read += piece
+            if len(read) > links.PAGE_BYTES_MAX:
+                return headers, bytes(read)
+    except (anyio.EndOfStream, anyio.BrokenResourceError):
+        raise Away("unexpected EOF") from None
+    encoding = response.headers.get("content-encoding", "")
+    work = partial(links.page_led_back, *where, bytes(read), encoding)
+    page = await call.server.side_thread.run(work)
+    if page is None:
+        return headers, bytes(read)
+    kept = [each for each in headers if each[0] not in (b"content-encoding", b"content-length")]
+    return [*kept, (b"content-length", b"%d" % len(page))], page
+
+
+async def _resumed(first: bytes, rest: AsyncIterator[bytes]) -> AsyncGenerator[bytes, None]:
+    yield first
+    async for piece in rest:
+        yield piece
 
 
 def _is_websocket(call: Call) -> bool:

@@ -1,0 +1,83 @@
+"""Links and redirects of what lies behind a proxy, made to lead through it. Pure.
+
+As in kube-apiserver (``pkg/util/proxy/transport.go``): what begins at the root of the server gets
+the proxy's path in front; what is relative, or of another host, stays. Work is linear in the page.
+"""
+
+import re
+import zlib
+from collections.abc import Callable, Iterator
+from functools import partial
+
+PAGE_BYTES_MAX = 1 << 20
+"""A page that is larger, packed or not, is passed on as it is."""
+ENCODINGS = ("", "gzip", "deflate")
+_TAGS_WITH = {
+    b"action": b"form",
+    b"background": b"body",
+    b"cite": b"blockquote del ins q",
+    b"classid": b"object",
+    b"codebase": b"applet object",
+    b"data": b"object",
+    b"formaction": b"button input",
+    b"href": b"a area base link",
+    b"longdesc": b"frame iframe img",
+    b"manifest": b"html",
+    b"poster": b"video",
+    b"src": b"audio embed frame iframe img input script source video",
+    b"usemap": b"img input object",
+}
+_LINKS = {(tag, name) for name, tags in _TAGS_WITH.items() for tag in tags.split()}
+_TEXT_ENDS = {
+    tag: re.compile(rb"</%b|\Z" % tag, re.IGNORECASE)
+    for tag in (b"script", b"style", b"textarea", b"title")
+}
+# Whatever begins to match does match, closed or not: nothing is read twice.
+_MARKUP = re.compile(
+    rb"""<!--.*?(?:-->|\Z)|<([a-zA-Z][^\s/>]*+)((?:=\s*+(?:"[^"]*+"?|'[^']*+'?)?|[^>=]++)*+)""",
+    re.DOTALL,
+)
+_ORIGIN = re.compile(rb"(?:https?:)?//([^/]*+)")
+_ATTRIBUTE = re.compile(
+    rb"""([^\s=/]++)(?:\s*+=\s*+(?:"([^"]*+)"?|'([^']*+)'?|(\S*+)))?""", re.DOTALL
+)
+
+
+def led_back(host: bytes, prefix: bytes, url: bytes) -> bytes:
+    """Return a URL that the server ``host`` gave, for who reaches that server at ``prefix``."""
+    origin = _ORIGIN.match(url)
+    path = url[origin.end() :] if origin else url
+    if not path.startswith(b"/") or (origin and origin[1] != host):
+        return url
+    return path if path.startswith(prefix) else prefix + path
+
+
+def page_led_back(host: bytes, prefix: bytes, page: bytes, encoding: str) -> bytes | None:
+    """Return HTML, in one of ``ENCODINGS``, unpacked and with its links ``led_back``.
+
+    None if it cannot be unpacked, or is too large then.
+    """
+    if encoding:
+        unpacking = zlib.decompressobj(zlib.MAX_WBITS | 32)
+        try:
+            page = unpacking.decompress(page, PAGE_BYTES_MAX)
+        except zlib.error:
+            return None
+        if not unpacking.eof or unpacking.unused_data:
+            return None
+    return b"".join(_pieces(page, partial(led_back, host, prefix)))
+
+
+def _pieces(page: bytes, lead: Callable[[bytes], bytes]) -> Iterator[bytes]:
+    given = place = 0
+    while markup := _MARKUP.search(page, place):
+        place, tag = markup.end(), (markup[1] or b"").lower()
+        for attribute in _ATTRIBUTE.finditer(page, *markup.span(2)) if tag else ():
+            value = attribute.lastindex or 1
+            if value > 1 and (tag, attribute[1].lower()) in _LINKS:
+                yield page[given : attribute.start(value)]
+                yield lead(attribute[value])
+                given = attribute.end(value)
+        if tag in _TEXT_ENDS and (end := _TEXT_ENDS[tag].search(page, place)):
+            place = end.start()
+    yield page[given:]
