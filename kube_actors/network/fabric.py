@@ -16,7 +16,7 @@ from socket import AF_INET, AF_INET6
 import anyio
 
 from kube_actors.api import stacked
-from kube_actors.network.routes import ROUTES
+from kube_actors.network.routes import HOMES, ROUTES
 from kube_actors.network.tools import NoNetwork, find_tools, run_tool
 
 _ANSWER_S_MAX = 120.0
@@ -38,6 +38,7 @@ class Fabric:
         self.has_ipv6 = dual_stack or ":" in address
         self._asking, self._making = threading.Lock(), anyio.CapacityLimiter(1)
         self._routed: list[IPv4Network | IPv6Network] = []
+        self._homes: dict[int, str] = {}
         self._orders, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         self._orders.settimeout(_ANSWER_S_MAX)
         with theirs:
@@ -61,6 +62,8 @@ class Fabric:
         """Let go of all namespaces."""
         while self._routed:
             ROUTES.pop(self._routed.pop(), None)
+        while self._homes:
+            HOMES.pop(self._homes.popitem()[1], None)
         self._holder.kill()
         self._holder.wait()
         self._orders.close()
@@ -75,6 +78,7 @@ class Fabric:
 
     def drop(self, number: int) -> None:
         """Let it end with its last process, and its links with it. Raises OSError."""
+        HOMES.pop(self._homes.pop(number, ""), None)
         self._ask(f"drop {number}")
 
     def path(self, number: int) -> str:
@@ -94,6 +98,11 @@ class Fabric:
         for each in stacked(cidr, self.dual_stack):
             self._routed.append(ip_network(each))
             ROUTES[self._routed[-1]] = partial(self.socket, number, family=socket_family(each))
+
+    def house(self, address: str, number: int) -> None:
+        """Have this process find the loopback of who has that address in that namespace."""
+        self._homes[number] = address
+        HOMES[address] = partial(self.socket, number, socket.SOCK_STREAM)
 
     async def run(self, number: int, command: str, lines: Iterable[str] = ()) -> str:
         """Run a tool in there, to its end even if cancelled; give its output. Raises OSError."""

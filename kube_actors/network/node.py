@@ -96,6 +96,7 @@ class NodeNetwork:
         if fabric.has_ipv6:
             await self.nft(table("ip6 sources", {"own": _OWN_SOURCES}))
         fabric.route(self.pod_cidr, self.number)
+        fabric.house(self.address, self.number)
 
     async def nft(self, lines: Iterable[str]) -> None:
         """Change the node's nftables, a command a line."""
@@ -128,6 +129,7 @@ class NodeNetwork:
         except OSError:
             await self.detach(uid)
             raise
+        self.fabric.house(address, pod.number)
         return self.fabric.path(pod.number)
 
     async def detach(self, uid: str) -> None:

@@ -17,6 +17,8 @@ from anyio.abc import ByteStream, ConnectedUDPSocket
 from kube_actors.actor.tcp import BareStream
 
 ROUTES: dict[IPv4Network | IPv6Network, Callable[[int], socket.socket]] = {}
+HOMES: dict[str, Callable[[int], socket.socket]] = {}
+"""By the address of a pod or a node: what makes a stream socket of a family in its namespace."""
 
 
 def _socket_for(host: str, kind: int) -> socket.socket | None:
@@ -33,7 +35,21 @@ async def connect_tcp(host: str, port: int) -> ByteStream:
     except ValueError:
         return await anyio.connect_tcp(host, port)
     await anyio.lowlevel.checkpoint()
-    made = _socket_for(host, socket.SOCK_STREAM) or socket.socket(family)
+    return await _connect(
+        _socket_for(host, socket.SOCK_STREAM) or socket.socket(family), host, port
+    )
+
+
+async def connect_within(host: str, port: int) -> ByteStream:
+    """Connect to what listens at ``host``, be it on its own loopback only. Raises OSError."""
+    for family, loopback in ((socket.AF_INET, "127.0.0.1"), (socket.AF_INET6, "::1")):
+        if home := HOMES.get(host):
+            with suppress(OSError):
+                return await _connect(home(family), loopback, port)
+    return await connect_tcp(host, port)
+
+
+async def _connect(made: socket.socket, host: str, port: int) -> ByteStream:
     try:
         made.setblocking(False)
         if (number := made.connect_ex((host, port))) == errno.EINPROGRESS:

@@ -2,6 +2,7 @@
 
 from pathlib import Path
 
+import anyio
 import pytest
 
 from tests.client.fake_apiserver import config_map
@@ -75,6 +76,7 @@ async def test_files_of_volumes_have_the_modes_that_were_asked_for(tmp_path: Pat
         ("DirectoryOrCreate", "", True),
         ("FileOrCreate", "", True),
         ("", "file", True),
+        ("", "", True),
     ],
 )
 async def test_a_host_path_is_what_it_says_it_is(
@@ -93,5 +95,6 @@ async def test_a_host_path_is_what_it_says_it_is(
         )
         if fits:
             await node.wait_ready("web")
+            assert await anyio.Path(path).exists()
         else:
             await node.wait(lambda: "FailedMount" in node.events())

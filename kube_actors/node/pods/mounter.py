@@ -226,7 +226,8 @@ def _check_host_path(volume: dict[str, Any]) -> None:
     source = volume["hostPath"]
     path, kind = Path(source["path"]), source.get("type") or ""
     name = volume["name"]
-    if kind == "DirectoryOrCreate" and not path.exists():
+    # Without a type nothing is checked, and a container engine makes the directory that is missing.
+    if kind in ("", "DirectoryOrCreate") and not path.exists():
         path.mkdir(0o755, parents=True)
     elif kind == "FileOrCreate" and not path.exists():
         path.touch(0o644)

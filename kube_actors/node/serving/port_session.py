@@ -7,7 +7,7 @@ import anyio
 from anyio.abc import ByteStream, TaskGroup
 
 from kube_actors.api import with_port
-from kube_actors.network import connect_tcp
+from kube_actors.network import connect_within
 from kube_actors.node.runtimes import RuntimeRefused, Session
 
 _CONNECT_S = 3.0
@@ -56,7 +56,7 @@ async def open_port(address: str, port: int) -> AsyncGenerator[Session, None]:
     """Connect; raises RuntimeRefused if nobody listens."""
     try:
         with anyio.fail_after(_CONNECT_S):
-            stream = await connect_tcp(address, port)
+            stream = await connect_within(address, port)
     except OSError as error:
         why = "timed out" if isinstance(error, TimeoutError) else "connection refused"
         text = f"dial tcp {with_port(address, port)}: {why}; does it listen on $POD_IP?"

@@ -222,6 +222,24 @@ def test_a_program_attaches_to_it_and_connects_to_its_port(site: Site) -> None:
     site.cluster.run(talk)
 
 
+def test_its_input_ends_with_who_attached_only_if_it_says_so(site: Site) -> None:
+    for name, once in (("open", "false"), ("once", "true")):
+        site.running(name, "cat; echo ended", f"stdin: true, stdinOnce: {once}")
+
+    async def say(name: str, line: bytes) -> None:
+        async with site.client.attach(site.namespace, name, stdin=True) as stream:
+            await stream.send(line)
+            assert await stream.receive() == line
+            await stream.send_eof()
+            async for _ in stream:
+                pass
+
+    for name, line in (("open", b"a\n"), ("open", b"b\n"), ("once", b"c\n")):
+        site.cluster.run(say, name, line)
+    site.ended("once")
+    assert (site.log("open"), site.log("once")) == ("a b", "c ended")
+
+
 def test_an_image_brings_its_program_user_directory_and_environment(site: Site) -> None:
     site.needs_root()
     spec = ""

@@ -181,3 +181,19 @@ def test_without_root_a_long_change_is_made_whole_or_not_at_all(site: Site) -> N
     nobody = ("unshare", "--map-user=1000", "--map-group=1000")
     said = subprocess.check_output([*nobody, sys.executable, "-c", WHOLE_OR_NOT], text=True)
     assert said.split() == ["0", "500"]
+
+
+@pytest.mark.parametrize("spec", ["", "hostNetwork: true"])
+@pytest.mark.parametrize("address", ["127.0.0.1", "$POD_IP"])
+def test_a_port_is_forwarded_to_wherever_a_pod_listens(site: Site, address: str, spec: str) -> None:
+    port = 8000 + len(address)
+    probe = "readinessProbe: {exec: {command: [busybox, test, -e, /tmp/p]}, periodSeconds: 1}"
+    script = f"httpd -p {address}:{port} -h /tmp; echo page > /tmp/p; exec sleep 999"
+    site.running("a", script, probe, spec)
+
+    async def fetch() -> bytes:
+        async with site.client.port_forward(site.namespace, "a", port) as stream:
+            await stream.send(b"GET /p HTTP/1.0\r\n\r\n")
+            return b"".join([each async for each in stream])
+
+    assert site.cluster.run(fetch).endswith(b"page\n")

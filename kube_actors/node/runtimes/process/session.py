@@ -127,15 +127,23 @@ class CommandSession(Keyboard):
 
 
 class AttachedSession(Keyboard):
-    """The container's own program, from now on."""
+    """The container's own program, from now on; ``once`` is its ``stdinOnce``."""
 
-    def __init__(self, group: ProcessGroup) -> None:
+    def __init__(self, group: ProcessGroup, *, once: bool) -> None:
         super().__init__(group)
+        self._once = once
         self._heard: deque[tuple[str, bytes]] = deque()
         self._size = 0
         self._news = anyio.Event()
         self._over = False
         self.exit_code = -1
+
+    def end_input(self) -> None:
+        """End the program's input if that was for one only; else leave it, as with containerd."""
+        if self._once:
+            super().end_input()
+        else:
+            self.ended(0)
 
     def hear(self, stream: str, data: bytes) -> None:
         """Keep what the program wrote until it is read."""

@@ -35,12 +35,11 @@ def attach(container: ProcessContainer) -> Iterator[AttachedSession]:
     """Hear the container's own program; what it reads stays open unless that was for one only."""
     group = container.group
     assert group is not None
-    session = AttachedSession(group)
+    session = AttachedSession(group, once=container.config.stdin_once)
     container.attached.append(session)
     try:
         yield session
     finally:
         container.attached.remove(session)
-        if container.config.stdin_once:
-            session.end_input()
+        session.end_input()
         session.close()
