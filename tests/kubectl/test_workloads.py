@@ -1,10 +1,13 @@
 """Everyday work with the real kubectl: deploy, look, scale, roll, expose, delete."""
 
+import json
 from pathlib import Path
 
+import anyio
 import pytest
 
 from tests.kubectl.conftest import Kubectl
+from tests.polling import until
 
 pytestmark = pytest.mark.kubectl
 
@@ -138,6 +141,18 @@ def test_rollouts_go_forward_and_back(web: Kubectl) -> None:
     assert web("get", "deploy", "web", "-o", image) == "kube-actors/web:1"
     history = web("rollout", "history", "deployment/web")
     assert [line.split()[0] for line in history.splitlines()[2:] if line] == ["2", "3"]
+
+
+@pytest.mark.parametrize("kind", ["DaemonSet", "StatefulSet"])
+def test_kubectl_knows_the_present_revision_by_its_bytes(kubectl: Kubectl, kind: str) -> None:
+    labels, command = {"app": "a"}, ["sh", "-c", "true && exec sleep 999 </dev/null"]
+    spec = {"containers": [{"name": "c", "image": "any", "command": command}]}
+    template = {"metadata": {"labels": labels}, "spec": {**spec, "nodeSelector": {"no": "node"}}}
+    workload = {"apiVersion": "apps/v1", "kind": kind, "metadata": {"name": "a"}}
+    whole = {**workload, "spec": {"selector": {"matchLabels": labels}, "template": template}}
+    kubectl("create", "-f-", stdin=json.dumps(whole))
+    anyio.run(until, lambda: kubectl("get", "controllerrevisions", "-o", "name"))
+    assert "skipped rollback" in kubectl("rollout", "undo", f"{kind}/a", "--to-revision=1")
 
 
 def test_a_paused_rollout_waits_and_a_restart_replaces_every_pod(web: Kubectl) -> None:

@@ -18,7 +18,7 @@ from kube_actors.api.manifest.json_text import (
     decode_json,
     nested_deeper,
 )
-from kube_actors.api.manifest.kept_json import kept_json
+from kube_actors.api.manifest.kept_json import go_json, kept_json
 from kube_actors.api.manifest.nodes import (
     CONTAINERS_MAX,
     NODES_MAX,
@@ -28,6 +28,7 @@ from kube_actors.api.manifest.nodes import (
 from kube_actors.api.manifest.yaml_text import decode_yaml, dump_yaml
 
 __all__ = [
+    "go_json",
     "kept_json",
     "CONTAINERS_MAX",
     "NODES_MAX",

@@ -4,7 +4,17 @@ from typing import Any
 
 import orjson
 
+_ESCAPED = [(char.encode(), b"\\u%04x" % ord(char)) for char in "<>&\u2028\u2029"]
+
 
 def kept_json(value: Any, option: int = 0) -> bytes:
     """Encode as ``orjson.dumps`` does, into bytes that take no more than their length."""
     return bytes(memoryview(orjson.dumps(value, option=option)))
+
+
+def go_json(value: Any) -> bytes:
+    """Encode as Go does a map, for who compares bytes: keys in order, HTML's characters escaped."""
+    text = kept_json(value, orjson.OPT_SORT_KEYS)
+    for plain, escaped in _ESCAPED:
+        text = text.replace(plain, escaped)
+    return text

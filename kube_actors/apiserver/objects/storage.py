@@ -13,7 +13,7 @@ import orjson
 
 from kube_actors.api import Object
 from kube_actors.api.apply import packed, unpacked
-from kube_actors.api.manifest import kept_json
+from kube_actors.api.manifest import go_json, kept_json
 
 PREFIX = b"/registry/"
 _MARK = b'"metadata":{'
@@ -67,6 +67,9 @@ def encode_value(obj: Object) -> bytes:
         metadata["managedFields"] = short or managed
     ordered = {"apiVersion": obj["apiVersion"], "kind": obj["kind"], "metadata": None, **obj}
     ordered["metadata"] = metadata
+    if obj["kind"] == "ControllerRevision" and obj["apiVersion"] == "apps/v1" and "data" in obj:
+        # ``kubectl rollout undo`` tells by these bytes whether it is the present template.
+        ordered["data"] = orjson.Fragment(go_json(obj["data"]))
     option = orjson.OPT_APPEND_NEWLINE if short else 0
     return kept_json(ordered, option=option)
 

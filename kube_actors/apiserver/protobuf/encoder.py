@@ -11,8 +11,7 @@ from datetime import datetime
 from functools import cache, lru_cache, partial
 from typing import Any
 
-import orjson
-
+from kube_actors.api.manifest import go_json
 from kube_actors.apiserver.protobuf import openapi
 from kube_actors.apiserver.protobuf.types import (
     ENVELOPE,
@@ -160,7 +159,7 @@ def _int_or_string(value: int | str) -> dict[str, Any]:
 
 _SPECIAL: dict[str, Write] = {
     "I": _int_or_string,
-    "J": lambda value: {"f1": orjson.dumps(value)},
+    "J": lambda value: {"f1": go_json(value)},
     "M": _time,
     "Q": lambda value: {"f1": str(value)},
     "T": _time,
