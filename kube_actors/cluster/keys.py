@@ -26,6 +26,15 @@ from kube_actors.boundary import make_private_directory, write_private
 
 ADMIN_USER = "kubernetes-admin"
 ADMIN_GROUP = "system:masters"
+API_HOSTS = (
+    "127.0.0.1",
+    "localhost",
+    "kubernetes",
+    "kubernetes.default",
+    "kubernetes.default.svc",
+    "kubernetes.default.svc.cluster.local",
+)
+"""Names that every master's certificate bears; the last is that of the tokens' issuer."""
 
 
 @attrs.frozen
@@ -126,8 +135,7 @@ def keys_for(
 
     Raises KeysUnreadable.
     """
-    hosts = [*addresses, "127.0.0.1", "localhost", "kubernetes", "kubernetes.default"]
-    hosts = list(dict.fromkeys([*hosts, "kubernetes.default.svc"]))
+    hosts = list(dict.fromkeys([*addresses, *API_HOSTS]))
     if data_dir is not None:
         return load_or_make(data_dir / "pki", hosts, now_s=now_s, entropy=entropy)
     return make_keys(hosts, now_s=now_s, entropy=entropy)

@@ -30,18 +30,9 @@ from kube_actors.apiserver.who import (
     load_key,
 )
 from kube_actors.boundary import make_private_directory, private_opener
-from kube_actors.cluster.keys import ADMIN_GROUP, ADMIN_USER, ClusterKeys, token_in
+from kube_actors.cluster.keys import ADMIN_GROUP, ADMIN_USER, API_HOSTS, ClusterKeys, token_in
 
 logger = logging.getLogger(__name__)
-
-API_HOSTS = (
-    "127.0.0.1",
-    "localhost",
-    "kubernetes",
-    "kubernetes.default",
-    "kubernetes.default.svc",
-)
-"""Names that every master's certificate bears, so that any of them can serve the API."""
 
 ETCD_AUTHORITY = "etcd-ca"
 RESERVED = ("ca", ETCD_AUTHORITY, "sa", "admin", *(host for host in API_HOSTS if "." not in host))
@@ -192,7 +183,7 @@ class PkiDirectory:
 
     def keys(self, name: str) -> ClusterKeys:
         """Return what master ``name`` needs to serve; its authority has a key if that is here."""
-        if not set(API_HOSTS) <= set(self.hosts(name)):
+        if "kubernetes.default.svc" not in self.hosts(name):
             raise PkiRefused(
                 f"{self.path / name}.crt is a node's and cannot serve the API: remove it and its "
                 f"key, then `kube-actors pki issue {self.path} {name}` without --node"

@@ -68,6 +68,14 @@ def test_the_api_is_a_service_with_endpoints(site: Site) -> None:
     site.comes(lambda: site.exec("a", f"nc {address} {port} -e echo -n; echo $?"), "0")
 
 
+def test_the_api_proves_to_be_the_issuer_of_its_tokens(site: Site) -> None:
+    with site.https() as https:
+        issuer = https.get("/.well-known/openid-configuration").json()["issuer"]
+    with site.https() as https:
+        named = {"sni_hostname": issuer.removeprefix("https://")}
+        assert https.get("/openid/v1/jwks", extensions=named).json()["keys"]
+
+
 def test_endpoints_come_and_go_with_pods_and_services(site: Site) -> None:
     for name, app, port in (("number", "web", 80), ("named", "web", "p"), ("none", "none", 80)):
         site.make(
