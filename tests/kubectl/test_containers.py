@@ -43,7 +43,7 @@ def create(kubectl: Kubectl, *containers: Object, until: str, **spec: Any) -> No
 def test_debug_runs_a_container_in_a_pod_that_runs(kubectl: Kubectl) -> None:
     create(kubectl, shell("sleep 1000"), until="Running")
     script = "read -r word; echo $word in $POD_NAME"
-    said = kubectl(
+    kubectl(
         "debug",
         "a",
         "-i",
@@ -56,8 +56,8 @@ def test_debug_runs_a_container_in_a_pod_that_runs(kubectl: Kubectl) -> None:
         script,
         stdin="hello\n",
     )
-    assert "hello in a" in said
-    assert kubectl("logs", "a", "-c", "look") == "hello in a\n"
+    # Without stdinOnce kubectl leaves when its input ends, maybe before the answer.
+    assert kubectl("logs", "-f", "a", "-c", "look") == "hello in a\n"
 
 
 def test_who_fails_without_a_message_leaves_the_end_of_its_log(kubectl: Kubectl) -> None:

@@ -190,4 +190,4 @@ def test_http_goes_to_pods_services_and_nodes(kubectl: Kubectl, tmp_path: Path) 
 
     node = kubectl("get", "pod", "mirror", "-o", "jsonpath={.spec.nodeName}")
     assert kubectl("get", "--raw", f"/api/v1/nodes/{node}/proxy/healthz") == "ok"
-    assert "kubelet_" in kubectl("get", "--raw", f"/api/v1/nodes/{node}/proxy/metrics")
+    assert "kubelet_" in kubectl("get", "--raw", f"/api/v1/nodes/{node}:10250/proxy/metrics")

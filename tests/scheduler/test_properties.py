@@ -216,6 +216,34 @@ def test_no_placement_breaks_a_rule_and_no_refusal_is_without_a_reason(
         placed[info.uid] = (pod, node)
 
 
+@settings(max_examples=200, deadline=None)
+@given(WORLDS, st.data())
+def test_the_rules_hold_while_nodes_change_go_and_come_back(
+    world: tuple[tuple[Object, ...], tuple[Object, ...]], data: st.DataObject
+) -> None:
+    snapshot, there = Snapshot(), {node["metadata"]["name"]: node for node in world[0]}
+    for node in there.values():
+        snapshot.set_node(project_node(node))
+    bound: list[tuple[Object, str]] = []
+    for pod in world[1]:
+        number = data.draw(st.integers(0, len(world[0]) - 1))
+        if len(there) > 1 and f"n{number}" in there and data.draw(st.booleans()):
+            snapshot.remove_node(there.pop(f"n{number}")["metadata"]["name"])
+        else:
+            there[f"n{number}"] = data.draw(nodes(number))
+            snapshot.set_node(project_node(there[f"n{number}"]))
+        placed = {one["metadata"]["uid"]: (one, there[on]) for one, on in bound if on in there}
+        every = list(there.values())
+        fitting = [name for name in there if not broken_rules(pod, there[name], placed, every)]
+        decision = schedule(project_pod(pod), snapshot, start=0, random=Random(1))
+        if isinstance(decision, Unschedulable):
+            assert fitting == []
+            continue
+        assert decision.node_name in fitting
+        snapshot.assume(project_pod(pod), decision.node_name)
+        bound.append((pod, decision.node_name))
+
+
 @settings(max_examples=120, deadline=None)
 @given(WORLDS, st.integers(0, 99))
 def test_preemption_makes_exactly_the_room_that_is_needed(

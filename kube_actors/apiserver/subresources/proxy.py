@@ -27,6 +27,7 @@ from kube_actors.apiserver.webhooks import ServiceReference, endpoints, slices_o
 _PATH_SAFE = "/:@!$&'()*+,;=~-._"
 _SCHEMES = ("", "http", "https")
 _ASK_S = 5.0
+_KUBELET_PORT = "10250"
 _NO_PAGE = (101, 204, 206, 304)
 _Headers = list[tuple[bytes, bytes]]
 _OURS = frozenset(
@@ -64,7 +65,7 @@ async def proxy(call: Call) -> Answer | ProxyAnswer:
     if entry is None:
         raise errors.not_found(call.kind, name)
     obj = entry.decode()
-    if call.kind.plural == "nodes" and not port:
+    if call.kind.plural == "nodes" and port in ("", _KUBELET_PORT):
         return await _ask_kubelet(call, name, path)
     found = {"pods": _of_pod, "services": _of_service, "nodes": _of_node}[call.kind.plural]
     place = found(call, obj, port)

@@ -129,7 +129,7 @@ def reconcile(state: CronState, round_: Round) -> tuple[Effect, ...]:
             later.append(RequeueAfter(max(0.0, timing.next_s - round_.now_s)))
     successes = [job.ended_at for job in state.jobs if job.ended_at]
     if successes:
-        status["lastSuccessfulTime"] = max(successes)
+        status["lastSuccessfulTime"] = max(*successes, status.get("lastSuccessfulTime", ""))
     status.pop("active", None)
     if active:
         status["active"] = [job.reference for job in active]

@@ -47,6 +47,20 @@ def test_a_job_is_made_when_it_is_due_and_once():
     assert status["lastSuccessfulTime"] == timestamp(world.now_s)
 
 
+def test_the_time_of_the_last_success_stays_when_its_job_is_deleted():
+    world = World(cronjob())
+    for _ in range(2):
+        world.now_s += 601
+        world.settle(CRONJOB)
+        newest = max(jobs(world))
+        done = {"conditions": [{"type": "Complete", "status": "True"}]}
+        world.edit("Job", newest, {"status": {**done, "completionTime": timestamp(world.now_s)}})
+        world.settle(CRONJOB)
+    world.delete("Job", newest)
+    world.settle(CRONJOB)
+    assert world.get("cj", "tick")["status"]["lastSuccessfulTime"] == timestamp(world.now_s)
+
+
 def test_of_missed_times_only_the_latest_is_served_and_not_after_its_deadline():
     world = World(cronjob(startingDeadlineSeconds=120))
     world.now_s += 3 * 600 + 60

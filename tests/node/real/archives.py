@@ -81,6 +81,8 @@ _NEEDED = """
 import runpy, sys, encodings.idna
 runpy.run_path(sys.argv[1])
 print(*(getattr(each, "__file__", "") for each in sys.modules.values()))
+# Python 3.13.0 reads this file, and then calls the module another's.
+print(sys.modules["collections"].__path__[0] + "/abc.py")
 print(open("/proc/self/maps").read())
 """
 
