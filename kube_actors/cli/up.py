@@ -133,7 +133,9 @@ def _greet(cluster: Cluster, path: Path, lines: list[str], store: str | None) ->
     where = f"kept in {config.data_dir}" if config.data_dir else "in memory, gone when this ends"
     if store:
         where = store.replace("=", " at ", 1)
-    click.echo(f"{config.masters} masters and {len(config.nodes)} nodes are ready at {cluster.url}")
+    counts = (("master", config.masters), ("node", len(config.nodes)))
+    members = " and ".join(f"{count} {noun}{'s' * (count != 1)}" for noun, count in counts)
+    click.echo(f"{members} are ready at {cluster.url}")
     click.echo(f"the store is {where}")
     if config.masters == 1:
         click.echo("one master: nothing tolerates its failure")

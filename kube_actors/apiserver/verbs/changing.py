@@ -4,7 +4,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from kube_actors.api import Kind, Object, errors
+from kube_actors.api import Cause, Kind, Object, errors
 from kube_actors.api.apply import Convert, Writer, is_same, updated
 from kube_actors.api.manifest import MalformedManifest, decode_json, nested_deeper
 from kube_actors.api.patches import json_patch, merge_patch, strategic_merge_patch
@@ -164,6 +164,8 @@ def patcher(call: Call) -> Callable[[Object], Object]:
         return lambda old: _shallow(json_patch(old, operations))
     fields = decode_patch(body)
     if kind == PATCH_TYPES[1]:
+        if not isinstance(fields, dict):
+            raise errors.bad_request("error decoding patch: a merge patch is an object")
         return lambda old: merge_patch(old, fields)
     return lambda old: strategic_merge_patch(old, fields, call.kind)
 
@@ -188,12 +190,22 @@ def decode_patch(body: bytes) -> Any:
 
 def _checked(call: Call, patched: Object, old: Object) -> Object:
     if not isinstance(patched, dict):
-        raise errors.bad_request("the patched object is no object")
+        raise _unfit("the patched object is no object")
     if (patched.get("apiVersion"), patched.get("kind")) != (old["apiVersion"], old["kind"]):
-        raise errors.bad_request("a patch may not change apiVersion or kind")
+        raise _unfit("a patch may not change apiVersion or kind")
     if not isinstance(patched.get("metadata"), dict):
         raise errors.bad_request("the patched object has no metadata")
     validation = field_validation(call.request)
-    given = structured(patched, call.kind, validation, call.warnings)
+    try:
+        given = structured(patched, call.kind, validation, call.warnings)
+    except errors.StatusError as error:
+        if error.code != 400:
+            raise
+        raise _unfit(error.message.split(f"handled as a {call.kind.kind}: ", 1)[-1]) from None
     checked_name(call, given)
     return given
+
+
+def _unfit(why: str) -> errors.StatusError:
+    """Refuse a patch that gives no object of the kind; upstream shows that, were it a Secret."""
+    return errors.invalid(errors.Resource("", "", ""), "", [Cause.invalid("patch", "", why)])
