@@ -1,11 +1,11 @@
 """Discovery and OpenAPI pages, from what the api room knows of every kind."""
 
-from functools import lru_cache, partial
+from functools import cache, lru_cache, partial
 from typing import Any
 
 import orjson
 
-from kube_actors.api import Kinds, discovery, errors, with_port
+from kube_actors.api import BUILTIN, Kinds, discovery, errors, with_port
 from kube_actors.api.openapi import documents as openapi
 from kube_actors.api.openapi import swagger
 from kube_actors.apiserver import protobuf
@@ -86,6 +86,7 @@ async def openapi_index(server: Server, request: Request) -> Answer:
 
 
 _AGGREGATOR = User("system:aggregator", ("system:authenticated",))
+_PARTS = ("paths", "definitions")
 _V2_PROTOBUF = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"
 
 
@@ -107,7 +108,21 @@ def _v2(kinds: Kinds, *, binary: bool) -> bytes:
 
 @lru_cache(maxsize=1)
 def _binary(document: bytes) -> bytes:
-    return protobuf.encode_openapi(orjson.loads(document))
+    """Messages that follow each other are one: only custom kinds are written anew."""
+    builtin, known = _builtin_binary()
+    whole = orjson.loads(document)
+    custom = {
+        part: {name: each for name, each in whole[part].items() if name not in known}
+        for part in _PARTS
+    }
+    return builtin + protobuf.encode_openapi(custom)
+
+
+@cache
+def _builtin_binary() -> tuple[bytes, frozenset[str]]:
+    document = orjson.loads(swagger(BUILTIN))
+    known = frozenset(name for part in _PARTS for name in document[part])
+    return protobuf.encode_openapi(document), known
 
 
 async def openapi_document(server: Server, request: Request) -> Answer:

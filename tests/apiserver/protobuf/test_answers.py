@@ -6,6 +6,8 @@ import orjson
 import pytest
 
 from kube_actors.apiserver import create_app, protobuf
+from kube_actors.apiserver.protobuf import openapi
+from kube_actors.apiserver.protobuf.messages import message_class
 from tests.apiserver.custom.kinds import CRONTABS, GROUP, crontab, definition, established, site
 from tests.apiserver.doors.exchange import Exchange
 from tests.apiserver.world import MAPS, config_map, decoded, fill, names, world
@@ -112,3 +114,15 @@ async def test_every_page_is_there_in_every_syntax(accept: str) -> None:
             asked = await Exchange("GET", path, **accepting(accept)).run(app)
             assert asked.status == plain.status, path
         assert (await w.ok("GET", "/api", accept=BINARY))["versions"] == ["v1"]
+
+
+async def test_openapi_in_protobuf_is_the_document_with_its_custom_kinds() -> None:
+    async with site() as s:
+        await established(s, definition())
+        app = create_app(s.server)
+        accept = "application/com.github.proto-openapi.spec.v2@v1.0+protobuf"
+        binary = await Exchange("GET", "/openapi/v2", **accepting(accept)).run(app)
+        plain = await Exchange("GET", "/openapi/v2").run(app)
+    assert GROUP.encode() in binary.body
+    read = message_class(openapi.DOCUMENT).FromString
+    assert read(binary.body) == read(protobuf.encode_openapi(orjson.loads(plain.body)))
