@@ -33,14 +33,11 @@ _TEXT_ENDS = {
     for tag in (b"script", b"style", b"textarea", b"title")
 }
 # Whatever begins to match does match, closed or not: nothing is read twice.
-_MARKUP = re.compile(
-    rb"""<!--.*?(?:-->|\Z)|<([a-zA-Z][^\s/>]*+)((?:=\s*+(?:"[^"]*+"?|'[^']*+'?)?|[^>=]++)*+)""",
-    re.DOTALL,
+_MARKUP = re.compile(rb"<!--.*?(?:-->|\Z)|<([a-zA-Z][^\s/>]*+)", re.DOTALL)
+_ATTRIBUTE = re.compile(
+    rb"""[\s/=]*+([^\s=/>]++)(?:\s*+=\s*+(?:"([^"]*+)"?|'([^']*+)'?|([^\s>]*+)))?"""
 )
 _ORIGIN = re.compile(rb"(?:https?:)?//([^/]*+)")
-_ATTRIBUTE = re.compile(
-    rb"""([^\s=/]++)(?:\s*+=\s*+(?:"([^"]*+)"?|'([^']*+)'?|(\S*+)))?""", re.DOTALL
-)
 
 
 def led_back(host: bytes, prefix: bytes, url: bytes) -> bytes:
@@ -72,8 +69,8 @@ def _pieces(page: bytes, lead: Callable[[bytes], bytes]) -> Iterator[bytes]:
     given = place = 0
     while markup := _MARKUP.search(page, place):
         place, tag = markup.end(), (markup[1] or b"").lower()
-        for attribute in _ATTRIBUTE.finditer(page, *markup.span(2)) if tag else ():
-            value = attribute.lastindex or 1
+        while tag and (attribute := _ATTRIBUTE.match(page, place)):
+            place, value = attribute.end(), attribute.lastindex or 1
             if value > 1 and (tag, attribute[1].lower()) in _LINKS:
                 yield page[given : attribute.start(value)]
                 yield lead(attribute[value])

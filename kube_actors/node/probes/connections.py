@@ -15,7 +15,7 @@ import anyio
 import h11
 from anyio.abc import ByteStream
 from anyio.streams.tls import TLSStream
-from attrs import frozen
+from attrs import field, frozen
 
 from kube_actors.api import with_port
 from kube_actors.network import connect_tcp
@@ -40,7 +40,7 @@ class _Answer:
 
     status: int
     location: str
-    body: bytes
+    body: bytes = field(repr=False)
 
 
 async def dial(host: str, port: int) -> ByteStream:
