@@ -9,7 +9,7 @@ inside when the address is in there. ``tether`` is for the namespaces of a CRI e
 from kube_actors.network.delays import carry_late
 from kube_actors.network.fabric import Fabric, family_of, socket_family, table
 from kube_actors.network.node import HostPort, NodeNetwork
-from kube_actors.network.routes import connect_tcp, connect_udp, connect_within
+from kube_actors.network.routes import connect_tcp, connect_udp, connect_within, reason_of
 from kube_actors.network.tether import tether
 from kube_actors.network.tools import NoNetwork
 
@@ -24,6 +24,7 @@ __all__ = [
     "connect_tcp",
     "connect_udp",
     "connect_within",
+    "reason_of",
     "table",
     "tether",
 ]

@@ -63,6 +63,18 @@ async def _connect(made: socket.socket, host: str, port: int) -> ByteStream:
         raise
 
 
+def reason_of(error: BaseException) -> str:
+    """Say why a connection failed, in the words of Go's errors."""
+    cause = error.__cause__
+    if isinstance(cause, ExceptionGroup):
+        cause = cause.exceptions[0]
+    found = cause if isinstance(cause, OSError) else error
+    if isinstance(found, ConnectionRefusedError):
+        return "connection refused"
+    text = found.strerror if isinstance(found, OSError) and found.strerror else str(found)
+    return text.lower()
+
+
 async def connect_udp(host: str, port: int) -> ConnectedUDPSocket:
     """As ``anyio.create_connected_udp_socket``, to pods and Services too. Raises OSError."""
     made = _socket_for(host, socket.SOCK_DGRAM)

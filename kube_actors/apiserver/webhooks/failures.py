@@ -5,6 +5,7 @@ import ssl
 import anyio
 
 from kube_actors.api import with_port
+from kube_actors.network import reason_of
 
 _UNTRUSTED = (18, 19, 20, 21)
 _OUT_OF_DATE = (9, 10)
@@ -34,7 +35,7 @@ def told(error: BaseException, host: str, port: int) -> str:
         return f"remote error: tls: {(error.reason or str(error)).lower().replace('_', ' ')}"
     if isinstance(error, anyio.EndOfStream | anyio.BrokenResourceError | anyio.ClosedResourceError):
         return "EOF"
-    return f"dial tcp {with_port(host, port)}: {_refusal(error)}"
+    return f"dial tcp {with_port(host, port)}: connect: {reason_of(error)}"
 
 
 def _certificate(error: ssl.SSLCertVerificationError, host: str) -> str:
@@ -45,14 +46,3 @@ def _certificate(error: ssl.SSLCertVerificationError, host: str) -> str:
     if error.verify_code in _OTHER_HOST:
         return f"certificate is not valid for {host}"
     return str(error.verify_message)
-
-
-def _refusal(error: BaseException) -> str:
-    cause = error.__cause__
-    if isinstance(cause, ExceptionGroup):
-        cause = cause.exceptions[0]
-    found = cause if isinstance(cause, OSError) else error
-    if isinstance(found, ConnectionRefusedError):
-        return "connect: connection refused"
-    text = found.strerror if isinstance(found, OSError) and found.strerror else str(found)
-    return f"connect: {text.lower()}"

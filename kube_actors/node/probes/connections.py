@@ -18,7 +18,7 @@ from anyio.streams.tls import TLSStream
 from attrs import field, frozen
 
 from kube_actors.api import with_port
-from kube_actors.network import connect_tcp
+from kube_actors.network import connect_tcp, reason_of
 
 BODY_BYTES_MAX = 10240
 REQUESTS_MAX = 10
@@ -48,7 +48,9 @@ async def dial(host: str, port: int) -> ByteStream:
     try:
         return await connect_tcp(host, port)
     except OSError as error:
-        raise ProbeFailed(f"dial tcp {with_port(host, port)}: connect: {_reason(error)}") from None
+        raise ProbeFailed(
+            f"dial tcp {with_port(host, port)}: connect: {reason_of(error)}"
+        ) from None
 
 
 async def http_get(host: str, port: int, action: Mapping[str, Any], *, hook: bool) -> str:
@@ -105,7 +107,7 @@ async def _get(url: SplitResult, headers: Headers) -> _Answer:
             await stream.send(request)
             return await _read(talk, stream)
         except OSError as error:
-            raise ProbeFailed(_reason(error)) from None
+            raise ProbeFailed(reason_of(error)) from None
         except (anyio.EndOfStream, anyio.BrokenResourceError):
             raise ProbeFailed("EOF") from None
 
@@ -133,13 +135,3 @@ def _unverified() -> ssl.SSLContext:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     return context
-
-
-def _reason(error: OSError) -> str:
-    cause = error.__cause__
-    if isinstance(cause, ExceptionGroup):
-        cause = cause.exceptions[0]
-    found = cause if isinstance(cause, OSError) else error
-    if isinstance(found, ConnectionRefusedError):
-        return "connection refused"
-    return (found.strerror or str(found)).lower()
