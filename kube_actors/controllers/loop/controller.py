@@ -129,10 +129,11 @@ class Controller(Generic[S]):
     what the role ``system:controller:<account>`` does not allow is refused. "" is the controller
     manager itself, as which Kubernetes' tokens controller writes.
     ``interval_s``: a key is decided at most once in this time, so that a burst of events becomes
-    one status write; the first event after quiet is served at once. ``idle_without`` names a
-    watched kind: until the first such object is there, nothing else is watched. ``custom`` gives
-    the watch of a custom kind, for who wants to see them all. ``source`` is who its events are
-    from, where in Kubernetes that is not ``<name>-controller``.
+    one status write; the first event after quiet is served at once. Without one a key has the pace
+    of ``pace.py``. ``idle_without`` names a watched kind: until the first such object is there,
+    nothing else is watched. ``custom`` gives the watch of a custom kind, for who wants to see them
+    all. ``source`` is who its events are from, where in Kubernetes that is not
+    ``<name>-controller``.
     """
 
     name: str

@@ -1,9 +1,9 @@
 """The one loop that serves every controller: events → keys → queue → decide → effects.
 
 It promises that a key is decided by one worker at a time, that it is not decided again before the
-view shows what it wrote, that a failed key is tried again with growing delay, and that a burst of
-events becomes one decision per ``interval_s``. It is level-triggered: a decision sees the state,
-never the event. Anything a controller raises crashes the actor; its supervisor starts it anew.
+view shows what it wrote, that a failed key is tried again with growing delay, and that no events
+make a key go faster than its pace. It is level-triggered: a decision sees the state, never the
+event. Anything a controller raises crashes the actor; its supervisor starts it anew.
 """
 
 from collections.abc import Callable
@@ -29,6 +29,7 @@ from kube_actors.controllers.loop.effects import Question, Reference, Remember
 from kube_actors.controllers.loop.execution import Executor, Outcome, resource_of
 from kube_actors.controllers.loop.fences import Fences
 from kube_actors.controllers.loop.informer_view import InformerView
+from kube_actors.controllers.loop.pace import Pace
 
 QUESTION_ROUNDS_MAX = 8
 
@@ -52,7 +53,7 @@ class Loop:
         self._clock = clock
         self._fences = Fences(view.by_resource, patience_s)
         self._failures: dict[Key, Failure] = {}
-        self._served_s: dict[Key, float] = {}
+        self._pace = Pace(controller.interval_s, burst=1) if controller.interval_s else Pace()
         self._deferred: dict[Key, None] = {}
         self._gone: dict[Key, int] = {}
         self._memory: dict[Key, Any] = {}
@@ -77,17 +78,14 @@ class Loop:
             self.enqueue(key)
 
     def enqueue(self, key: Key) -> None:
-        """Queue a key now, or at the end of its interval if it was served a moment ago."""
+        """Queue a key now, or for when its pace allows."""
         self.needed.set()
-        served_s = self._served_s.get(key)
-        if served_s is not None:
-            due_s = served_s + self._controller.interval_s - self._clock.monotonic()
-            if due_s > 0:
-                if key not in self._deferred:
-                    self._deferred[key] = None
-                    self._queue.add_after(key, due_s)
-                return
-        self._queue.add(key)
+        wait_s = self._pace.wait_s(key, self._clock.monotonic())
+        if wait_s <= 0:
+            self._queue.add(key)
+        elif key not in self._deferred:
+            self._deferred[key] = None
+            self._queue.add_after(key, wait_s)
 
     async def work(self) -> None:
         """Serve keys for ever."""
@@ -104,12 +102,10 @@ class Loop:
         if held_s > 0:
             self._queue.add_after(key, held_s)
             return
-        if self._controller.interval_s > 0:
-            self._served_s[key] = self._clock.monotonic()
+        self._pace.spend(key, self._clock.monotonic())
         outcome = await self._decide(key)
         if outcome is None:
             self._failures.pop(key, None)
-            self._served_s.pop(key, None)
             self._gone.pop(key, None)
             self._memory.pop(key, None)
             self._fences.forget(key)
