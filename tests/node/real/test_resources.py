@@ -72,6 +72,14 @@ def test_a_resize_may_be_a_replacement_or_mean_nothing_to_the_kernel(site: Site)
     assert (status["resources"], kernel(status)) == (parsed(amounts(5, 96))["resources"], (10, 96))
 
 
+def test_in_version_2_all_of_a_container_ends_when_one_process_is_too_large(site: Site) -> None:
+    if len(find_parents()) > 1:
+        pytest.skip("this machine has cgroups of version 1")
+    site.pod("a", f"dd if=/dev/zero of=/dev/null bs=100M count=1; {IDLE}", amounts(500))
+    ended = site.ended("a")
+    assert (ended["exitCode"], ended["reason"]) == (137, "OOMKilled")
+
+
 def test_containers_share_the_limits_of_their_pod(site: Site) -> None:
     whole = "resources: {limits: {cpu: '1', memory: 100Mi}}"
     # It holds its memory for as long as nobody reads on.

@@ -23,8 +23,8 @@ def find_parents(top: Path = Path("/sys/fs/cgroup")) -> tuple[Path, ...]:
     Those of nodes that were killed are removed.
     """
     try:
-        if (given := top / "cgroup.subtree_control").exists():
-            parents = (top,) * set(_NEEDED).issubset(given.read_text().split())
+        if (top / "cgroup.controllers").exists():
+            parents = (top,) * _can_delegate(top)
         else:
             lines = (
                 line.split(":", 2) for line in Path("/proc/self/cgroup").read_text().splitlines()
@@ -39,6 +39,17 @@ def find_parents(top: Path = Path("/sys/fs/cgroup")) -> tuple[Path, ...]:
                 for group in (*filter(Path.is_dir, left.iterdir()), left):
                     group.rmdir()
     return parents if all(os.access(each, os.W_OK) for each in parents) else ()
+
+
+def _can_delegate(top: Path) -> bool:
+    """The top that a container sees is not the machine's, and may not have processes itself."""
+    if not _has_needed(top / "cgroup.controllers"):
+        return False
+    return not (top / "cgroup.type").exists() or not (top / "cgroup.procs").read_text()
+
+
+def _has_needed(listed: Path) -> bool:
+    return set(_NEEDED).issubset(listed.read_text().split())
 
 
 class Cgroup:
@@ -57,11 +68,16 @@ class Cgroup:
         for place in self._places:
             place.mkdir(parents=True, exist_ok=True)
         if len(self._places) == 1:
-            self._places[0].with_name("cgroup.subtree_control").write_text("+memory +cpu")
+            # As runc does: systemd hands down only the controllers that somebody has asked for.
+            for above in reversed(self._places[0].parents[:2]):
+                (above / "cgroup.subtree_control").write_text("+memory +cpu")
         # Version 1 lets no group have more time than the one above it: the pod's grows before
         # that of its first container, and shrinks after that of its last.
         self._limit_pod(limits.pod)
         _write(self._places, limits)
+        if len(self._places) == 1:
+            # As kubelets have it since 1.28: no container goes on with some of its processes.
+            (self._places[0] / "memory.oom.group").write_text("1")
         self._limit_pod(limits.pod)
         self.limits = limits
 
