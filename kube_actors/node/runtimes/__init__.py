@@ -22,7 +22,7 @@ from kube_actors.node.runtimes.protocol import (
     SandboxStatus,
 )
 from kube_actors.node.runtimes.security import Limits, Security
-from kube_actors.node.runtimes.session import Session, SessionConfig
+from kube_actors.node.runtimes.session import PortForwarder, Session, SessionConfig
 from kube_actors.node.runtimes.simulated import Script, SimulatedRuntime, Stage, simulated_usage
 
 __all__ = [
@@ -40,6 +40,7 @@ __all__ = [
     "MemoryVolume",
     "Mount",
     "Origin",
+    "PortForwarder",
     "ProbeKind",
     "ProcessRuntime",
     "RuntimeRefused",

@@ -1,7 +1,8 @@
-"""Talking to a program in a container: what a runtime offers for ``exec`` and ``attach``."""
+"""Talking to a container's program: what a runtime offers for ``exec``, ``attach`` and ports."""
 
 from collections.abc import AsyncGenerator
-from typing import Protocol
+from contextlib import AbstractAsyncContextManager
+from typing import Protocol, runtime_checkable
 
 from attrs import frozen
 
@@ -42,3 +43,11 @@ class Session(Protocol):
 
     def resize(self, columns: int, rows: int) -> None:
         """Give the terminal other measures; a program without one hears nothing of it."""
+
+
+@runtime_checkable
+class PortForwarder(Protocol):
+    """A runtime whose pods have a loopback that only it can reach, as CRI's ``PortForward``."""
+
+    def forward_port(self, pod_uid: str, port: int) -> AbstractAsyncContextManager[Session]:
+        """Connect to a port there; entering or the output raises RuntimeRefused."""

@@ -104,23 +104,23 @@ class LogServer:
         scope.cancel()
 
     def _find_running(self, request: OpenSession) -> str:
-        """Return the id of the container's run, or the pod's address. Raises KubeletRefused."""
+        """Return the id of the container's run, or the pod's uid. Raises KubeletRefused."""
         entry = self._entry(request, request.uid)
         if not request.container:
-            return self._address(entry)
+            self._check_ports(entry)
+            return entry.uid
         for run in self._runtime.containers(entry.uid):
             if run.name == request.container and run.state is ContainerState.RUNNING:
                 return run.id
         raise not_found(request)
 
-    def _address(self, entry: PodEntry) -> str:
+    def _check_ports(self, entry: PodEntry) -> None:
         sandbox = self._runtime.sandbox(entry.uid)
         # The address of a pod that has ended may be another's by now.
         if sandbox is None or sandbox.state is not SandboxState.READY:
             raise KubeletRefused("Internal", f'pod "{entry.name}" is not running')
         if not self._runtime.uses_files:
             raise KubeletRefused("Internal", f'pod "{entry.name}" is simulated: it has no ports')
-        return sandbox.ip
 
     def _entry(self, request: ReadLog | OpenSession, uid: str = "") -> PodEntry:
         entry = next(

@@ -8,7 +8,7 @@ from anyio.abc import ByteStream, TaskGroup
 
 from kube_actors.api import with_port
 from kube_actors.network import connect_within
-from kube_actors.node.runtimes import RuntimeRefused, Session
+from kube_actors.node.runtimes import ContainerRuntime, PortForwarder, RuntimeRefused, Session
 
 _CONNECT_S = 3.0
 _PIECE_BYTES = 256 << 10
@@ -52,15 +52,23 @@ class _Connection:
 
 
 @asynccontextmanager
-async def open_port(address: str, port: int) -> AsyncGenerator[Session, None]:
-    """Connect; raises RuntimeRefused if nobody listens."""
+async def open_port(
+    runtime: ContainerRuntime, pod_uid: str, port: int
+) -> AsyncGenerator[Session, None]:
+    """Connect to a port of a pod that has a sandbox; raises RuntimeRefused if nobody listens."""
+    sandbox = runtime.sandbox(pod_uid)
+    assert sandbox is not None
     try:
         with anyio.fail_after(_CONNECT_S):
-            stream = await connect_within(address, port)
+            stream = await connect_within(sandbox.ip, port)
     except OSError as error:
-        why = "timed out" if isinstance(error, TimeoutError) else "connection refused"
-        text = f"dial tcp {with_port(address, port)}: {why}; does it listen on $POD_IP?"
-        raise RuntimeRefused("NotListening", text) from None
+        if not isinstance(runtime, PortForwarder):
+            why = "timed out" if isinstance(error, TimeoutError) else "connection refused"
+            text = f"dial tcp {with_port(sandbox.ip, port)}: {why}; does it listen on $POD_IP?"
+            raise RuntimeRefused("NotListening", text) from None
+        async with runtime.forward_port(pod_uid, port) as session:
+            yield session
+        return
     async with stream, anyio.create_task_group() as tasks:
         yield _Connection(stream, tasks)
         tasks.cancel_scope.cancel()

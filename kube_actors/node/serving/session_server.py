@@ -37,7 +37,7 @@ class _Held:
 
 
 class SessionServer:
-    """``find`` gives the id of the container, or the pod's address; raises KubeletRefused."""
+    """``find`` gives the container's id, or for a port the pod's uid; raises KubeletRefused."""
 
     def __init__(self, runtime: ContainerRuntime, find: Callable[[OpenSession], str]) -> None:
         self._runtime = runtime
@@ -70,7 +70,7 @@ class SessionServer:
 
     def _open(self, found: str, request: OpenSession) -> AbstractAsyncContextManager[Session]:
         if not request.container:
-            return open_port(found, request.port)
+            return open_port(self._runtime, found, request.port)
         config = SessionConfig(request.command, request.stdin, request.tty)
         return self._runtime.open_session(found, config)
 

@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
+import anyio
 import pytest
 
 from kube_actors import Image, InvalidConfig, NodeSpec, Timings
@@ -13,6 +14,7 @@ from kube_actors.testing import BlockingCluster
 from tests.node.real.archives import BUSYBOX, busybox, layout, saved, web_image
 from tests.node.real.site import IMAGE, Site
 from tests.node.runtimes.namespaces import namespaces_refused
+from tests.polling import until
 
 IMAGES = {
     "echo": Image(
@@ -91,12 +93,14 @@ def site(real_cluster: BlockingCluster, mode: str) -> Iterator[Site]:
 
 @contextmanager
 def containerd(directory: Path, archives: list[Path]) -> Iterator[None]:
-    """It builds bridges and mounts: ``test_contract`` has made namespaces for that."""
+    """It builds bridges and mounts: ``test_engines`` has made namespaces for that."""
     assert not Path("/run/containerd").exists(), "this is not for a machine's own containerd"
     (directory / "config").write_text(CONTAINERD.format(directory, IMAGE))
     (directory / "pods.conflist").write_text(CNI)
     with subprocess.Popen(["containerd", "-l", "error", "-c", directory / "config"]) as daemon:
         try:
+            # The ctr of containerd 2 does not wait for the socket.
+            anyio.run(until, Path("/run/containerd/containerd.sock").exists)
             for each in archives:
                 subprocess.run(
                     ["ctr", "--connect-timeout=120s", "-n", "k8s.io", "images", "import", each],

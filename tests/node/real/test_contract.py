@@ -222,6 +222,22 @@ def test_a_program_attaches_to_it_and_connects_to_its_port(site: Site) -> None:
     site.cluster.run(talk)
 
 
+def test_a_port_is_forwarded_to_its_own_loopback(site: Site) -> None:
+    if site.mode.endswith("loopback") and "cri" not in site.mode:
+        pytest.skip("its loopback is the machine's")
+    probe = "readinessProbe: {exec: {command: [busybox, test, -e, /tmp/p]}, periodSeconds: 1}"
+    script = "httpd -p 127.0.0.1:8080 -h /tmp; seq 200000 >/tmp/q; mv /tmp/q /tmp/p; exec sleep 999"
+    site.running("a", script, probe)
+
+    async def fetch() -> bytes:
+        async with site.client.port_forward(site.namespace, "a", 8080) as stream:
+            await stream.send(b"GET /p HTTP/1.0\r\n\r\n")
+            return b"".join([each async for each in stream])
+
+    page = site.cluster.run(fetch).partition(b"\r\n\r\n")[2]
+    assert list(map(int, page.split())) == list(range(1, 200_001))
+
+
 def test_its_input_ends_with_who_attached_only_if_it_says_so(site: Site) -> None:
     for name, once in (("open", "false"), ("once", "true")):
         site.running(name, "cat; echo ended", f"stdin: true, stdinOnce: {once}")
@@ -359,32 +375,3 @@ def test_the_demos_application_runs(site: Site) -> None:
     site.comes(lambda: b"memory" in bytes(site.cluster.run(site.client.raw, page).body), True)
     site.patch("deployments", "web", "spec: {replicas: 0}")
     site.wait("deployment/web", lambda web: not web["status"].get("replicas"))
-
-
-APART = "unshare --net --pid --fork --kill-child --mount-proc sh -c"
-FURNISHED = """ip link set lo up; for d in /run /var/lib; do mount -t tmpfs x $d; done
-mount --make-rshared /; "$@"; exit $?"""
-NOBODY = ("unshare", "--map-user=1000", "--map-group=1000")
-
-
-@pytest.mark.timeout(1800)
-@pytest.mark.skipif(os.geteuid() != 0 or bool(CHOSEN), reason="root tries these, once")
-@pytest.mark.parametrize("chosen", ["cri loopback", "process loopback", "runc namespaces"])
-def test_all_this_with_containerd_and_without_root(chosen: str, tmp_path: Path) -> None:
-    around = (*APART.split(), FURNISHED, "sh") if "cri" in chosen else NOBODY
-    probe = ("sh", "-c", "containerd -v && ls /usr/lib/cni" if "cri" in chosen else "runc -v")
-    if (tried := subprocess.run([*around, *probe], capture_output=True, check=False)).returncode:
-        pytest.skip(tried.stderr.decode())
-    again = (
-        sys.executable,
-        "-m",
-        "pytest",
-        __file__,
-        "-q",
-        "-p",
-        "no:cacheprovider",
-        f"--basetemp={tmp_path}/t",
-    )
-    env = os.environ | {"KUBE_ACTORS_TEST_MODE": chosen}
-    done = subprocess.run([*around, *again], env=env, capture_output=True, text=True, check=False)
-    assert (done.returncode, " passed" in done.stdout) == (0, True), done.stdout + done.stderr

@@ -1,5 +1,6 @@
 """Calls to the engine, each on a connection of its own: it may restart whenever it likes."""
 
+from collections.abc import Awaitable, Callable
 from typing import Any
 
 import anyio
@@ -31,6 +32,24 @@ class Engine:
     ) -> Any:
         """Ask with a message, or about an id. Raises EngineError."""
         data = (pb.Word(text=asked) if isinstance(asked, str) else asked).SerializeToString()
+
+        async def ask(channel: Channel, path: str) -> Any:
+            return answer.FromString(await channel.unary(path, data, timeout_s))
+
+        return await self._connected(method, ask)
+
+    async def listen(self, heard: Callable[[Any], None]) -> None:
+        """Give each ``ContainerEvent`` to ``heard``, until the engine stops. Raises EngineError."""
+
+        async def hear(channel: Channel, path: str) -> None:
+            async with channel.stream(path) as call:
+                call.send_nowait(b"", end=True)
+                while (said := await call.receive()) is not None:
+                    heard(pb.ContainerEvent.FromString(said))
+
+        await self._connected("GetContainerEvents", hear)
+
+    async def _connected(self, method: str, talk: Callable[[Channel, str], Awaitable[Any]]) -> Any:
         path = f"/runtime.v1.{'Image' if 'Image' in method else 'Runtime'}Service/{method}"
         async with anyio.create_task_group() as tasks:
             channel = Channel(
@@ -40,7 +59,7 @@ class Engine:
                 message_bytes_max=_ANSWER_BYTES_MAX,
             )
             try:
-                return answer.FromString(await channel.unary(path, data, timeout_s))
+                return await talk(channel, path)
             except GrpcError as error:
                 code, text = error.code.name, error.text.replace(str(channel.endpoint), self._path)
             except DecodeError:

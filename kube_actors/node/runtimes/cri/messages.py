@@ -153,6 +153,12 @@ message Attach
   tty 3 bool
   stdout 4 bool
   stderr 5 bool
+message PortForward
+  pod_sandbox_id 1 string
+  port 2 int32 repeated
+message ContainerEvent
+  container_id 1 string
+  type 2 int32
 message Auth
   username 1 string
   password 2 string

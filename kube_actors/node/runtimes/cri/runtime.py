@@ -1,4 +1,4 @@
-"""Tells the engine what to do, and asks it again and again what still runs, as a kubelet does."""
+"""Tells the engine what to do: sandboxes, images, containers, and talks with them."""
 
 import math
 from collections.abc import (
@@ -18,16 +18,18 @@ from typing import Any
 
 import anyio
 from anyio.abc import TaskGroup
-from attrs import Factory, define, evolve
+from attrs import evolve
 
 from kube_actors.boundary import make_private_directory, remove_tree
 from kube_actors.node.runtimes import protocol
 from kube_actors.node.runtimes.cri import configs
-from kube_actors.node.runtimes.cri.container import RUNNING, CriContainer
+from kube_actors.node.runtimes.cri.container import CriContainer
 from kube_actors.node.runtimes.cri.engine import CALL_S, Engine, EngineError
 from kube_actors.node.runtimes.cri.messages import pb
 from kube_actors.node.runtimes.cri.network import lead_to_services
-from kube_actors.node.runtimes.cri.session import streamed
+from kube_actors.node.runtimes.cri.pod import CriPod
+from kube_actors.node.runtimes.cri.relister import RELIST_S, Relister
+from kube_actors.node.runtimes.cri.session import CommandSession, PortSession, streamed
 from kube_actors.node.runtimes.process import Volumes, read_log
 from kube_actors.node.runtimes.protocol import (
     ContainerState,
@@ -38,16 +40,8 @@ from kube_actors.node.runtimes.protocol import (
 from kube_actors.node.runtimes.security import Limits
 from kube_actors.node.runtimes.session import Session, SessionConfig
 
-_RELIST_S, _RELISTS_PER_STATS, _PULL_S, _AGAIN_S = 0.25, 8, 3600.0, 5.0
+_PULL_S, _AGAIN_S = 3600.0, 5.0
 _Errand = Callable[[], Awaitable[None]]
-
-
-@define
-class _Pod:
-    id: str
-    config: protocol.SandboxConfig
-    status: protocol.SandboxStatus
-    images: dict[str, ImageStatus] = Factory(dict)
 
 
 @contextmanager
@@ -68,9 +62,10 @@ class CriRuntime:
         self._engine, self.name, self.version = engine, name, version
         self._labels = {"kube-actors.dev/node-directory": str(root_dir)}
         self._ours = {"label_selector": configs.pairs(self._labels.items())}
-        self._pods: dict[str, _Pod] = {}
+        self._pods: dict[str, CriPod] = {}
         self._containers: dict[str, CriContainer] = {}
-        self._stats: dict[str, protocol.ContainerStats] = {}
+        stop = partial(self._end, "Stop")
+        self._relister = Relister(engine, self._ours, self._pods, self._containers, stop)
         self._errands: list[_Errand] = []
         self._tasks: TaskGroup | None = None
         self._tries = count()
@@ -132,7 +127,8 @@ class CriRuntime:
 
     def stats(self, container_ids: Iterable[str]) -> Mapping[str, protocol.ContainerStats]:
         """Return what the engine said some seconds ago at most."""
-        return {each: self._stats[each] for each in container_ids if each in self._stats}
+        known = {f"{self.name}://{its}": used for its, used in self._relister.stats.items()}
+        return {each: known[each] for each in container_ids if each in known}
 
     def read_log(self, container_id: str, query: protocol.LogQuery) -> AsyncGenerator[bytes, None]:
         """Read the files that the engine writes."""
@@ -151,7 +147,7 @@ class CriRuntime:
         """Begin to pull, with each login in turn and at last with none."""
         self._find_image(self._pods[pod_uid], image.image, (*logins, ""))
 
-    def _find_image(self, pod: _Pod, name: str, logins: Sequence[str]) -> None:
+    def _find_image(self, pod: CriPod, name: str, logins: Sequence[str]) -> None:
         async def find() -> None:
             for login in logins or ("",):
                 user, _, password = login.partition(":")
@@ -199,7 +195,7 @@ class CriRuntime:
         if dead := self._pods.get(config.pod_uid):
             self._begin(partial(self._end, "Remove", dead.id))
             status = evolve(status, former=tuple(run.id for run in self.containers(config.pod_uid)))
-        self._pods[config.pod_uid] = _Pod(made, config, status)
+        self._pods[config.pod_uid] = CriPod(made, config, status)
 
     async def stop_sandbox(self, pod_uid: str, now: float) -> None:
         """Have all of it killed."""
@@ -281,7 +277,7 @@ class CriRuntime:
                 asked = pb.StopContainer(container_id=run.id, timeout=left_s)
                 with suppress(EngineError):
                     await self._engine.call("StopContainer", asked, timeout_s=left_s + CALL_S)
-                await anyio.sleep(2 * _RELIST_S)
+                await anyio.sleep(2 * RELIST_S)
 
         if container_id in self._containers:
             self._begin(partial(stop, self._containers[container_id]))
@@ -323,7 +319,18 @@ class CriRuntime:
         with _refused_as("ExecError"):
             url = (await self._engine.call(asked.DESCRIPTOR.name, asked)).text
         roles = [name.replace("tty", "resize") for name, wanted in ways.items() if wanted]
-        async with streamed(url, roles) as session:
+        async with streamed(url, partial(CommandSession, roles)) as session:
+            yield session
+
+    @asynccontextmanager
+    async def forward_port(self, pod_uid: str, port: int) -> AsyncGenerator[Session, None]:
+        """Have the engine connect to a port on the pod's loopback."""
+        if pod_uid not in self._pods:
+            raise RuntimeRefused("NotListening", "the pod is gone")
+        asked = pb.PortForward(pod_sandbox_id=self._pods[pod_uid].id, port=[port])
+        with _refused_as("NotListening"):
+            url = (await self._engine.call("PortForward", asked)).text
+        async with streamed(url, partial(PortSession, port)) as session:
             yield session
 
     async def run(self) -> None:
@@ -333,12 +340,7 @@ class CriRuntime:
             try:
                 for errand in self._errands:
                     tasks.start_soon(self._do, errand)
-                for turn in count():
-                    await anyio.sleep(_RELIST_S)
-                    with suppress(EngineError):
-                        if turn % _RELISTS_PER_STATS == 0:
-                            await self._relist_sandboxes()
-                        await self._relist(stats=turn % _RELISTS_PER_STATS == 0)
+                await self._relister.run(self._changed, self._now)
             finally:
                 self._tasks = None
 
@@ -350,43 +352,3 @@ class CriRuntime:
     async def _do(self, errand: _Errand) -> None:
         await errand()
         self._errands.remove(errand)
-
-    async def _relist_sandboxes(self) -> None:
-        """Stop what is left in those that have died."""
-        believed = [p for p in self._pods.values() if p.status.state is protocol.SandboxState.READY]
-        if not believed:
-            return
-        asked = pb.Filtered(filter={**self._ours, "state": {"value": 0}})
-        listed = await self._engine.call("ListPodSandbox", asked, pb.Listed)
-        ready = {each.text for each in listed.items}
-        for pod in (each for each in believed if each.id not in ready):
-            await self._end("Stop", pod.id)
-            if pod.status.state is protocol.SandboxState.READY:
-                pod.status = evolve(pod.status, state=protocol.SandboxState.DEAD)
-            self._changed(pod.config.pod_uid)
-
-    async def _relist(self, *, stats: bool) -> None:
-        believed = [
-            c for c in self._containers.values() if c.status.state is ContainerState.RUNNING
-        ]
-        if not believed:
-            return
-        asked = pb.ListContainers(filter={**self._ours, "state": {"value": RUNNING}})
-        running = {
-            e.text for e in (await self._engine.call("ListContainers", asked, pb.Listed)).items
-        }
-        for run in believed:
-            await run.rotate(self._engine)
-            if run.id not in running:
-                await run.look(self._engine, self._now())
-                self._changed(run.config.pod_uid)
-        if stats:
-            found = await self._engine.call(
-                "ListContainerStats", pb.Filtered(filter=self._ours), pb.Stats
-            )
-            self._stats = {
-                f"{self.name}://{e.attributes.text}": protocol.ContainerStats(
-                    e.cpu.amount.value / 1e9, e.memory.amount.value
-                )
-                for e in found.stats
-            }

@@ -1,9 +1,9 @@
-"""Talking to a program through the engine's streaming server, by SPDY as a kubelet's clients do.
+"""Talking to a program or a port through the engine's streaming server, by SPDY.
 
 Engines take WebSockets too, but before containerd 2 those have no word for the end of input.
 """
 
-from collections.abc import AsyncGenerator, Sequence
+from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from urllib.parse import urlsplit
 
@@ -15,10 +15,11 @@ from anyio.streams.buffered import BufferedByteReceiveStream
 from kube_actors.actor.loop import only
 from kube_actors.client.talks import spdy
 from kube_actors.node.runtimes.protocol import RuntimeRefused
+from kube_actors.node.runtimes.session import Session
 
 _UPGRADE = (
     "POST {} HTTP/1.1\r\nHost: {}\r\nConnection: Upgrade\r\nUpgrade: SPDY/3.1\r\n"
-    "X-Stream-Protocol-Version: v4.channel.k8s.io\r\nContent-Length: 0\r\n\r\n"
+    "X-Stream-Protocol-Version: {}\r\nContent-Length: 0\r\n\r\n"
 )
 _BROKEN = (
     *(OSError, spdy.NotSpdy, anyio.EndOfStream, anyio.BrokenResourceError),
@@ -30,8 +31,10 @@ _SAID_BYTES_MAX = 64 << 10
 
 
 @asynccontextmanager
-async def streamed(url: str, roles: Sequence[str]) -> AsyncGenerator["StreamedSession", None]:
-    """Open what Exec or Attach has prepared, a stream for each role. Raises RuntimeRefused."""
+async def streamed(
+    url: str, begin: Callable[[ByteStream], "CommandSession | PortSession"]
+) -> AsyncGenerator[Session, None]:
+    """Open what Exec, Attach or PortForward has prepared. Raises RuntimeRefused."""
     parts = urlsplit(url)
     try:
         stream = await anyio.connect_tcp(parts.hostname or "", parts.port or 80)
@@ -39,7 +42,7 @@ async def streamed(url: str, roles: Sequence[str]) -> AsyncGenerator["StreamedSe
         raise RuntimeRefused("ExecError", f"the engine's streams are not there: {error}") from None
     try:
         async with stream, anyio.create_task_group() as tasks:
-            session = StreamedSession(stream, roles)
+            session = begin(stream)
             await session.open(parts.netloc, parts.path)
             tasks.start_soon(session.send)
             yield session
@@ -48,10 +51,14 @@ async def streamed(url: str, roles: Sequence[str]) -> AsyncGenerator["StreamedSe
         raise only(group) from None
 
 
-class StreamedSession:
-    """A ``Session``; ``roles`` are some of stdin, stdout, stderr and resize."""
+class _Streams:
+    """One for each of ``roles`` and one for errors, each opened with ``headers``."""
 
-    def __init__(self, stream: ByteStream, roles: Sequence[str]) -> None:
+    def __init__(
+        self, stream: ByteStream, protocol: str, roles: Sequence[str], headers: Mapping[str, str]
+    ) -> None:
+        self._protocol, self._headers = protocol, headers
+        self._input = "data" if "data" in roles else "stdin"
         self._stream, self._incoming = stream, BufferedByteReceiveStream(stream)
         self._framer = spdy.Framer()
         self._numbers = {role: 2 * place + 1 for place, role in enumerate(("error", *roles))}
@@ -63,11 +70,12 @@ class StreamedSession:
     async def open(self, host: str, path: str) -> None:
         """Shake hands. Raises RuntimeRefused."""
         with suppress(*_BROKEN), anyio.move_on_after(_OPEN_S):
-            await self._stream.send(_UPGRADE.format(path, host).encode())
+            await self._stream.send(_UPGRADE.format(path, host, self._protocol).encode())
             head = await self._incoming.receive_until(b"\r\n\r\n", _SAID_BYTES_MAX)
             if head.startswith(b"HTTP/1.1 101 "):
                 for role, number in self._numbers.items():
-                    await self._stream.send(self._framer.open(number, {"streamtype": role}))
+                    headers = {"streamtype": role, **self._headers}
+                    await self._stream.send(self._framer.open(number, headers))
                 # What is said on a stream before the engine has accepted it is dropped.
                 while not all(spdy.Accepted(n) in self._heard for n in self._numbers.values()):
                     self._heard += self._framer.feed(await self._incoming.receive())
@@ -85,37 +93,24 @@ class StreamedSession:
                 del self._unsent[0]
             self._sent.set()
 
-    async def output(self) -> AsyncGenerator[tuple[str, bytes], None]:
-        """Give what comes until its status does. Raises RuntimeRefused."""
-        roles, status = {number: role for role, number in self._numbers.items()}, b""
-        with suppress(*_BROKEN, LookupError, TypeError, ValueError):
-            while len(status) < _SAID_BYTES_MAX:
-                heard, self._heard = self._heard, []
-                for event in heard:
-                    if not isinstance(event, spdy.Data) or not event.data:
-                        continue
-                    if roles[event.stream] in ("stdout", "stderr"):
-                        yield roles[event.stream], event.data
-                    elif roles[event.stream] == "error":
-                        status += event.data
-                # The engine does not end that stream: a status is whole when it can be read.
-                with suppress(orjson.JSONDecodeError):
-                    self.exit_code = _exit_code(status)
-                    return
-                self._heard += self._framer.feed(await self._incoming.receive())
-        raise RuntimeRefused("ExecError", "the engine's stream broke off")
+    async def _pieces(self) -> list[tuple[str, spdy.Data]]:
+        """Wait for bytes; return what came on streams, by role. Raises ``_BROKEN``, LookupError."""
+        roles = {number: role for role, number in self._numbers.items()}
+        heard = self._heard or list(self._framer.feed(await self._incoming.receive()))
+        self._heard = []
+        return [(roles[each.stream], each) for each in heard if isinstance(each, spdy.Data)]
 
     async def write(self, data: bytes) -> int:
         """Take all of it, once all before it is sent."""
         while self._unsent:
             self._sent = anyio.Event()
             await self._sent.wait()
-        self._say("stdin", data)
+        self._say(self._input, data)
         return len(data)
 
     def end_input(self) -> None:
         """Say that nothing more will come."""
-        self._say("stdin", b"", last=True)
+        self._say(self._input, b"", last=True)
 
     def resize(self, columns: int, rows: int) -> None:
         """Tell the terminal."""
@@ -125,6 +120,54 @@ class StreamedSession:
         if role in self._numbers:
             self._unsent.append(spdy.data_frame(self._numbers[role], data, last=last))
             self._news.set()
+
+
+class CommandSession(_Streams):
+    """A ``Session`` by remotecommand; ``roles`` are some of stdin, stdout, stderr and resize."""
+
+    def __init__(self, roles: Sequence[str], stream: ByteStream) -> None:
+        super().__init__(stream, "v4.channel.k8s.io", roles, {})
+
+    async def output(self) -> AsyncGenerator[tuple[str, bytes], None]:
+        """Give what comes until its status does. Raises RuntimeRefused."""
+        status = b""
+        with suppress(*_BROKEN, LookupError, TypeError, ValueError):
+            while len(status) < _SAID_BYTES_MAX:
+                for role, piece in await self._pieces():
+                    if role in ("stdout", "stderr") and piece.data:
+                        yield role, piece.data
+                    elif role == "error":
+                        status += piece.data
+                # The engine does not end that stream: a status is whole when it can be read.
+                with suppress(orjson.JSONDecodeError):
+                    self.exit_code = _exit_code(status)
+                    return
+        raise RuntimeRefused("ExecError", "the engine's stream broke off")
+
+
+class PortSession(_Streams):
+    """A ``Session`` that is one connection to ``port``, by client-go's ``tools/portforward``."""
+
+    def __init__(self, port: int, stream: ByteStream) -> None:
+        headers = {"port": str(port), "requestid": "0"}
+        super().__init__(stream, "portforward.k8s.io", ("data",), headers)
+
+    async def output(self) -> AsyncGenerator[tuple[str, bytes], None]:
+        """Give what comes until the connection ends. Raises RuntimeRefused if there was none."""
+        why, open_ = b"", {"data", "error"}
+        with suppress(*_BROKEN, LookupError):
+            # The reason may come after the end of the data.
+            while open_ and not why:
+                for role, piece in await self._pieces():
+                    if piece.last:
+                        open_.discard(role)
+                    if role == "error":
+                        why += piece.data
+                    elif piece.data:
+                        yield "stdout", piece.data
+        if why:
+            raise RuntimeRefused("NotListening", why[:_SAID_BYTES_MAX].decode(errors="replace"))
+        self.exit_code = 0
 
 
 def _exit_code(said: bytes) -> int:

@@ -1,0 +1,123 @@
+"""Asks the engine again and again what still runs, as a kubelet's generic PLEG does.
+
+An engine with events (containerd 1.7 and later) is asked as soon as it tells of an end. An event
+is only a reason to ask (KEP 3386): it may be late or lost, and containerd 1.7 gives each to one
+of those who listen, which may be another node.
+"""
+
+from collections.abc import Awaitable, Callable, Mapping
+from contextlib import suppress
+from typing import Any
+
+import anyio
+from attrs import evolve
+
+from kube_actors.node.runtimes.cri.container import RUNNING, CriContainer
+from kube_actors.node.runtimes.cri.engine import Engine, EngineError
+from kube_actors.node.runtimes.cri.messages import pb
+from kube_actors.node.runtimes.cri.pod import CriPod
+from kube_actors.node.runtimes.protocol import (
+    ContainerState,
+    ContainerStats,
+    Listener,
+    SandboxState,
+)
+
+RELIST_S = 0.25
+_RELISTS_PER_SURVEY = 8
+"""Sandboxes and what is used are asked for every so many times."""
+_LISTEN_AGAIN_S = 5.0
+_STOPPED = 2
+"""CONTAINER_STOPPED_EVENT, of a sandbox too."""
+
+
+class Relister:
+    """Notes ends in ``pods`` and ``containers``; ``stats`` are by the engine's ids.
+
+    ``ours`` is the filter for what is this node's; ``stop`` ends the sandbox of an id.
+    """
+
+    def __init__(
+        self,
+        engine: Engine,
+        ours: Mapping[str, Any],
+        pods: Mapping[str, CriPod],
+        containers: Mapping[str, CriContainer],
+        stop: Callable[[str], Awaitable[None]],
+    ) -> None:
+        self._engine, self._ours, self._stop = engine, ours, stop
+        self._pods, self._containers = pods, containers
+        self._stopped: set[str] = set()
+        self._rest: anyio.CancelScope | None = None
+        self.stats: dict[str, ContainerStats] = {}
+
+    async def run(self, changed: Listener, now: Callable[[], float]) -> None:
+        """Tell ``changed`` of every pod in which something has ended, until cancelled."""
+        async with anyio.create_task_group() as tasks:
+            tasks.start_soon(self._listen)
+            turn = 0
+            while True:
+                with anyio.CancelScope() as self._rest:
+                    await anyio.sleep(0 if self._stopped else RELIST_S)
+                stopped, self._stopped = self._stopped, set()
+                survey, turn = turn % _RELISTS_PER_SURVEY == 0, turn + 1
+                with suppress(EngineError):
+                    if survey or any(each.id in stopped for each in self._pods.values()):
+                        await self._relist_sandboxes(changed)
+                    await self._relist_containers(changed, now, stats=survey)
+
+    async def _listen(self) -> None:
+        while True:
+            try:
+                await self._engine.listen(self._heard)
+            except EngineError as error:
+                # containerd 1.6 would log each new try as an error.
+                if error.code == "UNIMPLEMENTED":
+                    return
+            await anyio.sleep(_LISTEN_AGAIN_S)
+
+    def _heard(self, event: Any) -> None:
+        if event.type != _STOPPED:
+            return
+        ours: tuple[CriPod | CriContainer, ...] = (*self._containers.values(), *self._pods.values())
+        if any(each.id == event.container_id for each in ours):
+            self._stopped.add(event.container_id)
+            if self._rest is not None:
+                self._rest.cancel()
+
+    async def _relist_sandboxes(self, changed: Listener) -> None:
+        """Stop what is left in those that have died."""
+        believed = [p for p in self._pods.values() if p.status.state is SandboxState.READY]
+        if not believed:
+            return
+        asked = pb.Filtered(filter={**self._ours, "state": {"value": 0}})
+        listed = await self._engine.call("ListPodSandbox", asked, pb.Listed)
+        ready = {each.text for each in listed.items}
+        for pod in (each for each in believed if each.id not in ready):
+            await self._stop(pod.id)
+            if pod.status.state is SandboxState.READY:
+                pod.status = evolve(pod.status, state=SandboxState.DEAD)
+            changed(pod.config.pod_uid)
+
+    async def _relist_containers(
+        self, changed: Listener, now: Callable[[], float], *, stats: bool
+    ) -> None:
+        engine = self._engine
+        believed = [
+            c for c in self._containers.values() if c.status.state is ContainerState.RUNNING
+        ]
+        if not believed:
+            return
+        asked = pb.ListContainers(filter={**self._ours, "state": {"value": RUNNING}})
+        running = {e.text for e in (await engine.call("ListContainers", asked, pb.Listed)).items}
+        for run in believed:
+            await run.rotate(engine)
+            if run.id not in running:
+                await run.look(engine, now())
+                changed(run.config.pod_uid)
+        if stats:
+            used = await engine.call("ListContainerStats", pb.Filtered(filter=self._ours), pb.Stats)
+            self.stats = {
+                e.attributes.text: ContainerStats(e.cpu.amount.value / 1e9, e.memory.amount.value)
+                for e in used.stats
+            }
