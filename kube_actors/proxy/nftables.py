@@ -3,8 +3,9 @@
 from itertools import chain
 
 from kube_actors.actor.loop import run_aside
-from kube_actors.network import NodeNetwork, family_of
+from kube_actors.network import NodeNetwork, NoNetwork, family_of
 from kube_actors.proxy import rules
+from kube_actors.proxy.routing import Frontend, Route
 
 
 class Nftables:
@@ -35,3 +36,25 @@ class Nftables:
                 each not in old or not kept.issuperset(old[each].backends)
             ):
                 await self._network.forget_flows(f"-p udp -d {each.address} --dport {each.port}")
+
+
+async def try_nftables(node: NodeNetwork) -> None:
+    """Give a node's kinds of rules to a namespace that nobody uses. Raises NoNetwork, OSError.
+
+    Else a kernel that lacks some would begin a cluster without Services, and without its policies.
+    """
+    commands = ["add table inet faults"]
+    for cidr in node.pod_cidrs:
+        address = cidr.partition("/")[0]
+        route = Route("", "", ((address, 1), (address, 2)), affinity_s=1)
+        commands += (*rules.empty(cidr), *rules.change(Frontend(address, 1, "TCP"), None, route))
+    number = await node.fabric.namespace_aside()
+    try:
+        await node.fabric.nft(number, commands)
+    except OSError as error:
+        raise NoNetwork(
+            "the kernel does not take a node's rules; they need nf_tables with the families ip, "
+            f"ip6 and inet, and its nat, masq, ct, numgen and reject ({str(error)[:100]})"
+        ) from None
+    finally:
+        node.fabric.drop(number)

@@ -21,7 +21,7 @@ from kube_actors.cluster.config import ClusterConfig, InvalidConfig
 from kube_actors.cluster.faults import Faults
 from kube_actors.dns import DnsSockets, Resolve
 from kube_actors.network import Fabric, NodeNetwork, carry_late
-from kube_actors.proxy import on_loopback, run_load_balancer
+from kube_actors.proxy import on_loopback, run_load_balancer, try_nftables
 from kube_actors.proxy.policies import USER, Peer, run_network_policies
 
 _API_PORT = 6443
@@ -160,8 +160,9 @@ async def _build(wiring: Wiring, config: ClusterConfig, stack: AsyncExitStack) -
         if spec.runtime != "simulated":
             node = NodeNetwork(fabric, plan.node_address(number), plan.pod_cidr(number), balancers)
             await wiring.nodes.setdefault(spec.name, node).open()
+    await try_nftables(first := next(iter(wiring.nodes.values())))
     fabric.route(plan.nodes, fabric.number)
-    fabric.route(plan.services, next(iter(wiring.nodes.values())).number)
+    fabric.route(plan.services, first.number)
     door = stack.enter_context(fabric.socket(fabric.number, socket.SOCK_STREAM))
     wiring.api = (fabric.address, _API_PORT)
     door.bind(wiring.api)

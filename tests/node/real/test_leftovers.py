@@ -13,13 +13,14 @@ import anyio
 import psutil
 import pytest
 
-from kube_actors import Cluster
+from kube_actors import Cluster, InvalidConfig
 from kube_actors.client import ApiRequest
 from kube_actors.node.runtimes import Limits
 from kube_actors.node.runtimes.cri.engine import Engine, EngineError
 from kube_actors.node.runtimes.process.cgroups import Cgroup, find_parents
 from tests.cluster.test_up import ups
 from tests.node.real.site import IMAGE, Site
+from tests.node.runtimes.namespaces import namespaces_refused
 
 __all__ = ["ups"]
 
@@ -170,3 +171,21 @@ async def test_a_policy_that_nothing_enforces_is_warned_of() -> None:
             ApiRequest("POST", path, body=b'{"metadata": {"name": "a"}}')
         )
         assert "NetworkPolicies are not enforced here" in answer.warnings[0]
+
+
+@pytest.mark.anyio
+@pytest.mark.real_time
+async def test_a_kernel_that_takes_no_rules_is_refused_at_the_start(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    if refused := namespaces_refused():
+        pytest.skip(refused)
+    (nft := tmp_path / "nft").write_text("#!/bin/sh\necho Operation not supported >&2; exit 1")
+    nft.chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path), prepend=os.pathsep)
+    before = psutil.Process().children()
+    said = r'need nf_tables.*not supported.*"loopback" needs|needs the packages'
+    with pytest.raises(InvalidConfig, match=said):
+        async with Cluster(1, 1, listen=None, pod_network="namespaces"):
+            pass
+    assert set(psutil.Process().children()) <= set(before)

@@ -90,7 +90,12 @@ def test_containers_share_the_limits_of_their_pod(site: Site) -> None:
     site.comes(lambda: site.log("a"), "full")
     assert site.exec("a", "ps -o comm | grep -c ^dd") == "1"
     site.exec("a", "dd if=/dev/zero of=/dev/null bs=50M count=1", "d")
-    site.comes(lambda: site.exec("a", "ps -o stat,comm | grep -c '^[^Z].* dd'"), "0")
+    if len(find_parents()) == 1:
+        site.wait(
+            "pod/a", "jsonpath={.status.containerStatuses[0].state.terminated.reason}=OOMKilled"
+        )
+    else:
+        site.comes(lambda: site.exec("a", "ps -o stat,comm | grep -c '^[^Z].* dd'"), "0")
     assert site.events("NotEnforced") == []
 
 
