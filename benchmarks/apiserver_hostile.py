@@ -15,6 +15,7 @@ import attrs
 from plane import CONFIG_MAPS, plane
 from report import Row, publish
 
+from kube_actors.apiserver.audit import AuditConfig, MemoryLog, read_policy
 from kube_actors.apiserver.doors import create_app
 
 JSON, YAML, PROTOBUF = "application/json", "application/yaml", "application/vnd.kubernetes.protobuf"
@@ -25,6 +26,7 @@ DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
 BYTES = 2_700_000
 TICK_S = 0.001
 STEP_MS_MAX = 50
+EVERYTHING = b"{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: RequestResponse}]}"
 
 
 @attrs.frozen
@@ -247,9 +249,10 @@ async def _prepare(app: Any) -> None:
     assert await _ask(app, "POST", PODS, env, JSON, "") == 201
 
 
-async def measure(size: int, only: str, runs: int) -> list[Row]:
+async def measure(size: int, only: str, runs: int, audited: bool) -> list[Row]:
     rows = []
-    async with plane(members=1) as running:
+    audit = AuditConfig(policy=read_policy(EVERYTHING), sink=MemoryLog()) if audited else None
+    async with plane(members=1, audit=audit) as running:
         app = create_app(running.servers[0])
         await _prepare(app)
         for each in BODIES:
@@ -278,10 +281,11 @@ def main(arguments: list[str]) -> None:
     parser.add_argument("--bytes", type=int, default=BYTES, help="size of a body")
     parser.add_argument("--only", default="", help="only bodies whose name has this in it")
     parser.add_argument("--runs", type=int, default=3, help="each body so often; the least counts")
+    parser.add_argument("--audited", action="store_true", help="with an audit log of everything")
     parser.add_argument("--backend", choices=["asyncio", "trio"], default="asyncio")
     options = parser.parse_args(arguments)
     size, runs = (3_000, 1) if options.smoke else (options.bytes, options.runs)
-    rows = anyio.run(measure, size, options.only, runs, backend=options.backend)
+    rows = anyio.run(measure, size, options.only, runs, options.audited, backend=options.backend)
     workload = f"{len(rows) // 2} bodies of {size} bytes, 1 member, 1 apiserver, {options.backend}"
     publish("apiserver hostile", workload, rows, as_json=options.json)
 

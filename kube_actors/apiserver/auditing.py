@@ -4,8 +4,10 @@ One ``Audit`` goes with a request when auditing is on; otherwise nothing here is
 without an answer, because its client left or its master died, ends on record as well.
 """
 
-from collections.abc import AsyncIterator
+import re
+from collections.abc import AsyncIterator, Callable
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
+from functools import partial
 from typing import Any, TypeVar
 from urllib.parse import quote
 
@@ -13,7 +15,8 @@ import attrs
 import orjson
 
 from kube_actors.api import errors
-from kube_actors.api.manifest import decode_yaml
+from kube_actors.api.manifest import decode_json, decode_yaml
+from kube_actors.apiserver import protobuf
 from kube_actors.apiserver.audit import (
     Asked,
     AuditWriter,
@@ -23,7 +26,7 @@ from kube_actors.apiserver.audit import (
     decide,
     holds_secrets,
 )
-from kube_actors.apiserver.decoding import decode_body
+from kube_actors.apiserver.decoding import decode_body, is_heavy_body
 from kube_actors.apiserver.request import (
     Answer,
     AnyAnswer,
@@ -36,6 +39,7 @@ from kube_actors.apiserver.request import (
     WatchAnswer,
 )
 from kube_actors.apiserver.server import Server
+from kube_actors.apiserver.side_thread import LIGHT_BYTES
 from kube_actors.apiserver.target import Target
 from kube_actors.apiserver.who import Attributes
 
@@ -44,6 +48,8 @@ _LONG_RUNNING = frozenset(("log", "proxy", "exec", "attach", "portforward"))
 _DECISION = "authorization.k8s.io/decision"
 _REASON = "authorization.k8s.io/reason"
 _PATCH = "patch.webhook.admission.k8s.io/"
+_STATUS = re.compile(rb'"Status"|\x12\x06Status|kind: Status\n')
+"""How a Status begins, in JSON, in protobuf's envelope and in YAML."""
 _URI_SAFE = "/:@!$&'()*+,;=~"
 _CLOSED_EARLY = {"kind": "Status", "status": "Success", "message": "Connection closed early"}
 
@@ -123,11 +129,11 @@ class Audit:
         if self._trail is None:
             return answer
         if self._trail.wants_request or self._target.verb == "create":
-            self._note_request(self._trail)
+            await self._note_request(self._trail)
         if isinstance(answer, PiecesAnswer) and self._trail.wants_response:
             # What is logged is had whole.
             answer = await answer.whole()
-        self._note_answer(self._trail, answer)
+        await self._note_answer(self._trail, answer)
         if isinstance(answer, Answer | PiecesAnswer):
             if self._is_long_running:
                 await self._log("ResponseStarted")
@@ -174,7 +180,7 @@ class Audit:
         if self._trail is None or not isinstance(answer, Answer):
             return
         self._finished = True
-        self._note_answer(self._trail, answer)
+        await self._note_answer(self._trail, answer)
         await self._log("ResponseStarted")
 
     def _begin(self, user: User | None) -> Trail | None:
@@ -226,12 +232,18 @@ class Audit:
         subresource = self._target.subresource.partition("/")[0]
         return self._target.verb == "watch" or subresource in _LONG_RUNNING
 
-    def _note_request(self, trail: Trail) -> None:
+    async def _read(self, decode: Callable[[], Any], *, heavy: bool) -> Any:
+        """Read a body once more, a large one beside the loop again; None if it cannot be read."""
+        try:
+            return await self._server.side_thread.run(decode) if heavy else decode()
+        except (ValueError, MemoryError, errors.StatusError):
+            return None
+
+    async def _note_request(self, trail: Trail) -> None:
         if not self._request.body or not self._target.is_resource:
             return
-        try:
-            body = _asked(self._request)
-        except (ValueError, errors.StatusError):
+        body = await self._read(partial(_asked, self._request), heavy=is_heavy_body(self._request))
+        if body is None:
             # What it is cannot be told; that it was refused, and why, is in the answer.
             return
         if isinstance(body, dict) and self._target.verb == "create":
@@ -242,15 +254,16 @@ class Audit:
         if trail.wants_request:
             trail.asked_for(body)
 
-    def _note_answer(self, trail: Trail, answer: AnyAnswer) -> None:
+    async def _note_answer(self, trail: Trail, answer: AnyAnswer) -> None:
         if not isinstance(answer, Answer):
             trail.answered(101 if isinstance(answer, TalkAnswer) else 200)
             return
         body: Any = None
         if self._target.is_resource or answer.status >= 400:
             # A Status is small; other bodies are read only where they are logged.
-            told = trail.wants_response or b'"Status"' in answer.body[:40] or answer.status >= 400
-            body = _tree(answer) if told else None
+            told = trail.wants_response or answer.status >= 400 or _STATUS.search(answer.body[:40])
+            heavy = len(answer.body) > LIGHT_BYTES
+            body = await self._read(partial(_tree, answer), heavy=heavy) if told else None
         trail.answered(answer.status, body)
 
     async def _complete(self) -> None:
@@ -294,13 +307,12 @@ def _asked(request: Request) -> Any:
         return decode_body(request).value
     if "yaml" in request.content_type:
         return decode_yaml(request.body).value
-    return orjson.loads(request.body)
+    return decode_json(request.body, find_duplicates=False).value
 
 
 def _tree(answer: Answer) -> Any:
-    try:
-        if "yaml" in answer.content_type:
-            return decode_yaml(answer.body).value
-        return orjson.loads(answer.body)
-    except (ValueError, errors.StatusError):
-        return None
+    if answer.content_type == protobuf.MEDIA_TYPE:
+        return protobuf.decode(answer.body)
+    if "yaml" in answer.content_type:
+        return decode_yaml(answer.body).value
+    return orjson.loads(answer.body)

@@ -1,6 +1,7 @@
 """What is on record of real requests: stages, users, decisions, bodies, ends, and no secret."""
 
 import logging
+import threading
 from random import Random
 from typing import Any
 
@@ -9,10 +10,11 @@ import orjson
 import pytest
 
 from kube_actors.actor import Blob
-from kube_actors.apiserver import StaticToken, create_app
+from kube_actors.apiserver import StaticToken, auditing, create_app, decoding
 from kube_actors.apiserver.audit import AuditConfig, MemoryLog, read_policy
 from kube_actors.apiserver.doors.channel import to_request
 from kube_actors.apiserver.pipeline import handle
+from kube_actors.apiserver.protobuf import MEDIA_TYPE
 from kube_actors.apiserver.verbs import creation
 from kube_actors.apiserver.who import create_key, encode_key
 from kube_actors.client import ApiRequest
@@ -23,6 +25,7 @@ HEAD = b"apiVersion: audit.k8s.io/v1\nkind: Policy\n"
 EVERYTHING = HEAD + b"rules: [{level: RequestResponse}]"
 ENDS = HEAD + b"omitStages: [RequestReceived]\nrules: [{level: RequestResponse}]"
 SECRETS = "/api/v1/namespaces/default/secrets"
+ENDPOINTS = "/api/v1/namespaces/default/endpoints"
 TOKENS = {
     "tok-ann": StaticToken("ann", ("dev",)),
     "tok-root": StaticToken("root", ("system:masters",)),
@@ -264,3 +267,55 @@ async def test_levels_say_how_much_and_managed_fields_may_be_left_out() -> None:
 async def test_without_auditing_no_answer_has_an_id() -> None:
     async with world() as w:
         assert id_of(await get(w, "/version")) == ""
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize("media", ["application/json", "application/yaml", MEDIA_TYPE])
+@pytest.mark.parametrize("level", ["Metadata", "RequestResponse"])
+async def test_what_is_on_record_does_not_depend_on_the_syntax_of_the_answer(
+    media: str, level: str
+) -> None:
+    sink = MemoryLog()
+    async with world(**audited(sink, ENDS.replace(b"RequestResponse", level.encode()))) as w:
+        await w.ok("POST", ENDPOINTS, {"metadata": {"name": "m"}})
+        for method, path in (("GET", "/m"), ("GET", ""), ("GET", "/none"), ("DELETE", "/m")):
+            asked = Exchange(method, ENDPOINTS + path, headers=[(b"accept", media.encode())])
+            await asked.run(create_app(w.server))
+            assert dict(asked.headers)[b"content-type"] == media.encode()
+        _, one, all_, missing, deleted = events(sink)
+    assert missing["responseStatus"]["message"] == 'endpoints "none" not found'
+    assert deleted["responseStatus"]["status"] == "Success"
+    if level == "RequestResponse":
+        assert one["responseObject"]["metadata"]["name"] == "m"
+        assert "m" in [each["metadata"]["name"] for each in all_["responseObject"]["items"]]
+
+
+@pytest.mark.anyio
+async def test_a_large_body_is_not_read_for_the_log_on_the_loop(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    sink, threads, decode = MemoryLog(), [], auditing.decode_yaml
+
+    def noted(body: Any) -> Any:
+        threads.append(threading.current_thread())
+        return decode(body)
+
+    monkeypatch.setattr(auditing, "decode_yaml", noted)
+    monkeypatch.setattr(decoding, "decode_yaml", noted)
+    body = b"metadata: {name: m, annotations: {a: %b}}" % (b"x" * 100_000)
+    headers = [(name, b"application/yaml") for name in (b"content-type", b"accept")]
+    async with world(**audited(sink, ENDS)) as w:
+        await Exchange("POST", ENDPOINTS, body, headers=headers).run(create_app(w.server))
+        [event] = events(sink)
+    for told in ("requestObject", "responseObject"):
+        assert len(event[told]["metadata"]["annotations"]["a"]) == 100_000
+    assert [each is threading.current_thread() for each in threads] == [False] * 3
+
+
+@pytest.mark.anyio
+async def test_a_body_of_any_shape_is_on_record_without_its_managed_fields() -> None:
+    sink = MemoryLog()
+    async with world(**audited(sink, ENDS + b"\nomitManagedFields: true")) as w:
+        await Exchange("POST", ENDPOINTS, b'{"items": 1, "metadata": 2}').run(create_app(w.server))
+        [event] = events(sink)
+    assert (event["requestObject"]["items"], event["responseStatus"]["code"]) == (1, 400)

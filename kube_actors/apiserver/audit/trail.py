@@ -98,6 +98,5 @@ class Trail:
 def _objects(obj: Any) -> Iterator[dict[str, Any]]:
     if isinstance(obj, dict):
         yield obj
-        for item in obj.get("items") or ():
-            if isinstance(item, dict):
-                yield item
+        if isinstance(items := obj.get("items"), list):
+            yield from (item for item in items if isinstance(item, dict))
