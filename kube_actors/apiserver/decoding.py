@@ -4,6 +4,8 @@ Field validation is the request's: Strict refuses unknown and duplicate fields, 
 them, Ignore drops them silently. Wrong types are always refused. Nothing here waits.
 """
 
+from collections import Counter
+from collections.abc import Iterable
 from typing import Any
 
 from kube_actors.api import BUILTIN, Cause, Kind, Object, errors
@@ -104,19 +106,36 @@ def decode_object(request: Request, kind: Kind, warnings: list[str]) -> Object:
     return structured(obj, kind, field_validation(request), warnings, decoded.duplicates)
 
 
+def decode_part(request: Request, kind: Kind, warnings: list[str]) -> Object:
+    """Return the body of a subresource with a ``kind`` of its own, such as Scale.
+
+    Raises as ``decode_definition``; unknown fields are treated as those of any object.
+    """
+    found = _small(request, kind.schema, validation := field_validation(request))
+    if validation == "Strict" and (error := strict_error(kind, found.unknown, ())):
+        raise error
+    if validation == "Warn":
+        warnings.extend(field_warnings(found.unknown, ()))
+    return {**found.obj, "metadata": found.obj.get("metadata") or {}}
+
+
 def decode_definition(request: Request, definition: str) -> Object:
     """Return the body as a clean object of a schema that is no kind, such as ``DeleteOptions``.
 
     An empty body is an empty object; no body of use is large. Raises ``StatusError`` 400, 413 or
     415.
     """
-    if not request.body.strip():
-        return {}
+    obj: Object = _small(request, definition, "Ignore").obj
+    return obj
+
+
+def _small(request: Request, definition: str, validation: str) -> Structure:
     name = definition.rpartition(".")[2]
     check_small(request, name)
-    value = decode_body(request).value
+    value = decode_body(request).value if request.body.strip() else None
+    value = {} if value is None else value
     kind = value.get("kind") if isinstance(value, dict) else None
-    found = validate_definition(definition, value, strict="Ignore")
+    found = validate_definition(definition, value, strict=validation)
     if found.errors or not isinstance(found.obj, dict):
         why = found.errors[0] if found.errors else f"json: {_go_type(value)} is no object"
         raise errors.bad_request(f'{name} in version "v1" cannot be handled as a {name}: {why}')
@@ -125,7 +144,7 @@ def decode_definition(request: Request, definition: str) -> Object:
             f'{kind} in version "v1" cannot be handled as a {name}: '
             f"the object provided is a {kind}, not a {name}"
         )
-    return found.obj
+    return found
 
 
 def structured(
@@ -146,11 +165,27 @@ def structured(
         warnings.extend(field_warnings(found.unknown, duplicates))
     if not isinstance(found.obj.get("metadata"), dict):
         found.obj["metadata"] = {}
+    if len(owners := found.obj["metadata"].get("ownerReferences") or ()) > 1:
+        warnings.extend(_owned_twice(owners))
     return found.obj
 
 
+def _owned_twice(owners: Iterable[Object]) -> list[str]:
+    counts = Counter(tuple(sorted(each.items())) for each in owners)
+    uids = ", ".join(str(dict(each).get("uid", "")) for each, n in counts.items() if n > 1)
+    text = (
+        ".metadata.ownerReferences contains duplicate entries; API server dedups owner references "
+        "in 1.20+, and may reject such requests as early as 1.24; please fix your requests; "
+        f"duplicate UID(s) observed: {uids[:400]}"
+    )
+    return [text] * bool(uids)
+
+
 def typed(obj: Any, kind: Kind) -> Object:
-    """Return the object with apiVersion and kind filled in; raises ``StatusError`` 400."""
+    """Return the object with apiVersion and kind, which only built-in ones may lack.
+
+    Raises ``StatusError`` 400.
+    """
     if not isinstance(obj, dict):
         raise errors.bad_request(
             "couldn't get version/kind; json parse error: json: cannot unmarshal "
@@ -158,6 +193,10 @@ def typed(obj: Any, kind: Kind) -> Object:
             '{ APIVersion string "json:\\"apiVersion,omitempty\\""; '
             'Kind string "json:\\"kind,omitempty\\"" }'
         )
+    if kind.definition is not None and not (obj.get("apiVersion") and obj.get("kind")):
+        missing = "apiVersion" if obj.get("kind") else "Kind"
+        text = f"(must be of type {kind.kind}): Object '{missing}' is missing"
+        raise errors.bad_request(f"the object provided is unrecognized {text}")
     version, name = obj.get("apiVersion") or kind.api_version, obj.get("kind") or kind.kind
     if name != kind.kind:
         short = str(version).rpartition("/")[2]

@@ -7,6 +7,7 @@ bug answers 500 and is logged; it never takes the apiserver down.
 
 import contextlib
 import logging
+import math
 import traceback
 from collections.abc import Awaitable, Callable
 from functools import partial
@@ -16,12 +17,12 @@ import attrs
 
 from kube_actors.actor import ActorError
 from kube_actors.actor.loop import shortage
-from kube_actors.api import Cause, errors, names
+from kube_actors.api import errors, names
 from kube_actors.api.selectors import FieldSelector, parse_field_selector
 from kube_actors.apiserver.admission import restrict_subresource
 from kube_actors.apiserver.auditing import Audit, begin_audit, is_secret
 from kube_actors.apiserver.call import Call, unheard
-from kube_actors.apiserver.decoding import check_size, is_heavy_body, media_type, options_of
+from kube_actors.apiserver.decoding import check_size, is_heavy_body, media_type
 from kube_actors.apiserver.metrics import Waited
 from kube_actors.apiserver.output import encode, negotiate, plain_type
 from kube_actors.apiserver.pages import pages
@@ -42,7 +43,6 @@ from kube_actors.apiserver.target import Target, check_served, parse_target
 from kube_actors.apiserver.transaction import KindChanged, unchanged
 from kube_actors.apiserver.verbs import (
     APPLY,
-    MANAGER_BYTES_MAX,
     apply,
     create,
     delete,
@@ -50,10 +50,12 @@ from kube_actors.apiserver.verbs import (
     get,
     get_component,
     get_usage,
+    is_dry_run,
     list_components,
     list_objects,
     list_usage,
     patch,
+    timeout_s,
     update,
     watch,
 )
@@ -247,8 +249,9 @@ async def _act(
             watching=target.verb == "watch",
             binary=custom is None,
             tabular="get" in kind.verbs,
+            many=target.verb in ("list", "deletecollection"),
         ),
-        dry_run=_write_options(asked),
+        dry_run=not proxied and is_dry_run(request, kind),
         warnings=list(custom.warnings) if custom else [],
         heavy=is_heavy_body(request),
         conversion=server.conversion(kind) if custom else None,
@@ -256,8 +259,17 @@ async def _act(
         pins=(unchanged(*server.served.pin(kind)),) if custom else (),
         annotate=unheard if audit is None else audit.annotate,
     )
-    answer = await _handler(target, call)(call)
+    answer = await _in_time(_handler(target, call), call, timeout_s(asked))
     return answer if call.output.media == JSON else await _written(call, answer)
+
+
+async def _in_time(handler: Handler, call: Call, limit_s: float) -> AnyAnswer:
+    """What is streamed has begun by then, or not at all."""
+    if limit_s == math.inf:
+        return await handler(call)
+    with anyio.move_on_after(limit_s):
+        return await handler(call)
+    raise errors.timeout("request did not complete within requested timeout")
 
 
 async def _written(call: Call, answer: AnyAnswer) -> AnyAnswer:
@@ -316,31 +328,6 @@ async def _authorize(server: Server, user: User, asked: Attributes, audit: Audit
         raise
     if audit is not None:
         audit.authorized(user, asked, allowed=True)
-
-
-def _write_options(request: Request) -> bool:
-    """Return whether it is a dry run; raises ``StatusError`` 422 for options that are wrong."""
-    if request.method != "PATCH" and not request.query:
-        return False
-    given, query = request.query.all("dryRun"), request.query
-    causes = []
-    if given not in ((), ("All",)):
-        causes.append(Cause.not_supported("dryRun", list(given), ("All",)))
-    manager = query.get("fieldManager")
-    if request.method == "PATCH" and media_type(request.content_type) == APPLY:
-        if not manager:
-            causes.append(Cause.required("fieldManager", "is required for apply patch"))
-    elif request.method == "PATCH" and query.has("force"):
-        causes.append(Cause.forbidden("force", "may not be specified for non-apply patch"))
-    if len(manager.encode()) > MANAGER_BYTES_MAX:
-        causes.append(Cause.too_long("fieldManager", MANAGER_BYTES_MAX))
-    for position, char in enumerate(manager):
-        if not char.isprintable():
-            detail = f"invalid character U+{ord(char):04X} (at position {position})"
-            causes.append(Cause.invalid("fieldManager", manager, detail))
-    if causes:
-        raise errors.invalid(options_of(request), "", causes)
-    return bool(given)
 
 
 def _store_error(error: ActorError) -> errors.StatusError:

@@ -2,7 +2,7 @@
 
 A decision leads from the stored state to a ``Plan`` and changes nothing; it may wait for the thread
 that works on large objects. It may be made on the cache's state, which can be behind; then every
-refusal and every no-op is confirmed on a fresh read before it is believed, as Kubernetes'
+refusal, no-op and dry run is confirmed on a fresh read before it is believed, as Kubernetes'
 GuaranteedUpdate does.
 """
 
@@ -60,7 +60,8 @@ class KindChanged(Exception):
 class Plan:
     """What to do: put ``value``, or delete, with other operations and guards of the same txn.
 
-    ``pins`` are guards that no new decision can mend.
+    With a deletion ``value`` is what the caller is shown, if not what was stored. ``pins`` are
+    guards that no new decision can mend.
     """
 
     value: bytes = attrs.field(default=b"", repr=False)
@@ -155,16 +156,13 @@ async def _attempt(
                 raise
             current, fresh = latest, True
             continue
-        if plan is None or (plan.value == current.value and not plan.also):
-            if fresh or dry_run:
-                return current
-            latest, fresh = await read(server, kind, namespace, name), True
+        idle = plan is None or (plan.value == current.value and not (plan.also or plan.delete))
+        if plan is None or idle or dry_run:
+            latest = current if fresh else await read(server, kind, namespace, name)
             if latest == current:
-                return current
-            current = latest
+                return Stored(plan.value or current.value, current.revision) if plan else current
+            current, fresh = latest, True
             continue
-        if dry_run:
-            return Stored(plan.value or current.value, current.revision)
         done, current, fresh = await _commit(server, key, current, plan)
         if done is not None:
             return done
@@ -184,8 +182,7 @@ async def _commit(
         )
     )
     if done.succeeded:
-        value = current.value if plan.delete else plan.value
-        return Stored(value, done.revision), None, True
+        return Stored(plan.value or current.value, done.revision), None, True
     check_pins(plan.pins, done)
     if plan.guards:
         # Whatever else was read for the decision came from the cache, which may be behind.

@@ -206,7 +206,7 @@ class Verbs:
         force: bool = False,
         validation: FieldValidation = "Warn",
     ) -> Object:
-        """Patch what is there; a uid or resourceVersion in a merge patch guards it (409).
+        """Patch what is there; in a merge patch a uid guards it (422), and a resourceVersion (409).
 
         ``apply`` also creates. It needs the ``manager`` who holds what the patch states, and takes
         fields from others only by ``force`` (409 without). It refuses fields that nobody knows;

@@ -142,7 +142,9 @@ class _Player:
     def _tell(self, key: Key, error: Exception) -> None:
         """Say on the object what may be the stage's own fault."""
         cue = self._cues.get(key)
-        passing = isinstance(error, ActorError) or getattr(error, "code", 0) in (404, 409)
+        replaced = any(each.field == "metadata.uid" for each in getattr(error, "causes", ()))
+        raced = replaced or getattr(error, "code", 0) in (404, 409)
+        passing = raced or isinstance(error, ActorError)
         if cue and cue.stage and not passing and (obj := self._views[key[0]].stored(*key[1:])):
             text = f"stage {cue.stage.name}: {error}"
             self._events.record(reference_to(obj), "Warning", "FailedStage", text)

@@ -6,7 +6,7 @@ from random import Random
 import pytest
 from cronsim import CronSim
 
-from kube_actors.api.schedules import BadSchedule, parse_schedule, zone_of
+from kube_actors.api.schedules import BadSchedule, duration_s, parse_schedule, zone_of
 
 NEXT = [
     ("*/5 * * * *", "2026-01-01T00:01", "2026-01-01T00:05"),
@@ -108,3 +108,19 @@ def test_expressions_mean_what_they_mean_to_cron():
         since = datetime(2026, 1, 1, tzinfo=UTC) + timedelta(minutes=random.randrange(500_000))
         due_s = parse_schedule(text).next_after(since.timestamp(), UTC)
         assert due_s == next(CronSim(text, since)).timestamp(), text
+
+
+def test_durations_are_read_as_go_reads_them() -> None:
+    known = {
+        "0": 0,
+        "500ms": 0.5,
+        "1h30m": 5400,
+        "-1.5s": -1.5,
+        "+.5m": 30,
+        "1m0s": 60,
+        "2µs": 2e-6,
+    }
+    assert {text: duration_s(text) for text in known} == known
+    for text in ("", "1", "s", "-", "1d", "1s ", "1.2.3s", "٣s", "1s" * 200):
+        with pytest.raises(ValueError, match="time: invalid duration"):
+            duration_s(text)

@@ -125,7 +125,7 @@ async def test_a_scale_is_applied_as_an_object_of_its_own() -> None:
             "metadata.managedFields must be nil",
         ),
         (typed_map() | {"more": 1}, {}, 500, ".more: field not declared in schema"),
-        (typed_map() | {"metadata": {"uid": "u"}}, {}, 409, "uid mismatch"),
+        (typed_map() | {"metadata": {"name": "a", "uid": "u"}}, {}, 409, "uid mismatch"),
         (b"a: [", {}, 400, "error decoding patch"),
         (
             b"apiVersion: v1\nkind: ConfigMap\ndata: {a: '1', a: '2'}",

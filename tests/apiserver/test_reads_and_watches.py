@@ -216,7 +216,7 @@ async def test_a_selector_turns_modifications_into_additions_and_deletions() -> 
         async with w.watch(PODS, query) as stream:
             await w.ok("POST", PODS, pod("other", "n2"))
             await w.ok("POST", PODS, pod("p"))
-            binding = {"target": {"kind": "Node", "name": "n1"}}
+            binding = {"metadata": {"name": "p"}, "target": {"kind": "Node", "name": "n1"}}
             await w.ok("POST", f"{PODS}/p/binding", binding)
             labels = {"metadata": {"labels": {"app": "x"}}}
             await w.ok("PATCH", f"{PODS}/p", labels, content_type=MERGE)

@@ -72,7 +72,7 @@ async def test_a_read_with_a_bad_query_is_refused(
         ("DELETE", None, {"dryRun": "Some"}, 422, 'DeleteOptions.meta.k8s.io "" is invalid'),
         ("DELETE", {"propagationPolicy": "Some"}, {}, 422, 'Unsupported value: "Some"'),
         ("DELETE", None, {"gracePeriodSeconds": "x"}, 400, "strconv.ParseInt"),
-        ("DELETE", {"preconditions": {"uid": "u"}}, {}, 409, "UID in precondition: u"),
+        ("DELETE", {"preconditions": {"uid": "u"}}, {}, 409, "UID in the precondition (u)"),
         ("DELETE", {"preconditions": {"resourceVersion": "1"}}, {}, 409, "ResourceVersion in"),
         ("PUT", config_map("b"), {}, 400, "does not match the name on the URL"),
         ("PUT", config_map("a"), {"dryRun": "Some"}, 422, 'UpdateOptions.meta.k8s.io "" is'),
@@ -113,7 +113,7 @@ async def test_a_write_with_bad_options_changes_nothing(
         (MERGE, {"metadata": None}, 400, ""),
         (MERGE, {"metadata": {"labels": {"a b": "c"}}}, 422, "metadata.labels"),
         (MERGE, {"metadata": {"resourceVersion": "1"}}, 409, "been modified"),
-        (MERGE, {"metadata": {"uid": "u"}}, 409, "UID in precondition"),
+        (MERGE, {"metadata": {"uid": "u"}}, 422, "metadata.uid: Invalid value"),
         (MERGE, {"metadata": {"namespace": "b"}}, 400, "does not match"),
         (STRATEGIC, [], 400, ""),
         (STRATEGIC, {"data": {"$patch": "grow"}}, 500, "unknown patch type"),
@@ -140,7 +140,7 @@ async def test_a_bad_patch_changes_nothing(
         ("POST", "eviction", {"metadata": {"name": "q"}}, 400),
         ("POST", "eviction", [], 400),
         ("POST", "binding", {"target": "x"}, 400),
-        ("POST", "binding", {"target": {}}, 422),
+        ("POST", "binding", {"metadata": {"name": "p"}, "target": {}}, 422),
         ("POST", "binding", {"target": {"name": "n"}, "metadata": {"name": "q"}}, 400),
         ("POST", "binding", [], 400),
         ("PATCH", "", {}, 415),
@@ -210,7 +210,8 @@ async def test_a_deletion_that_is_dry_in_its_body_deletes_nothing() -> None:
         made = await w.ok("POST", PODS, pod("p"))
         await w.ok("DELETE", f"{PODS}/p", {"dryRun": ["All"]})
         await w.ok("DELETE", PODS, {"dryRun": ["All"]})
-        await w.ok("POST", f"{PODS}/p/eviction", {"deleteOptions": {"dryRun": ["All"]}})
+        eviction = {"metadata": {"name": "p"}, "deleteOptions": {"dryRun": ["All"]}}
+        await w.ok("POST", f"{PODS}/p/eviction", eviction)
         assert await w.ok("GET", f"{PODS}/p") == made
 
 

@@ -1,5 +1,6 @@
 """What writes do to ``metadata.managedFields``, and what an apply makes of an object. Pure."""
 
+from contextlib import suppress
 from functools import partial
 from typing import Any
 
@@ -19,7 +20,7 @@ from kube_actors.api.apply.ownership import (
     before_first_apply,
     conflict_error,
 )
-from kube_actors.api.apply.shapes import shape_of
+from kube_actors.api.apply.shapes import newborn, shape_of
 from kube_actors.api.apply.versions import Convert, unconverted, up_to_date
 from kube_actors.api.errors import StatusError, bad_request, unexpected
 from kube_actors.api.kinds import Kind, Object
@@ -29,12 +30,17 @@ MANAGED = "managedFields"
 
 
 def created(kind: Kind, obj: Object, writer: Writer) -> Object:
-    """Return a new object in which ``writer`` holds all that it set."""
+    """Return a new object in which ``writer`` holds all that it set, beside whom it names."""
     try:
         held = at_birth(kind, obj)
     except Nameless:
         held = LEAF
     entry = writer.entry(kind, UPDATE, held, writer.time)
+    if given := _entries(obj["metadata"].get(MANAGED), [], writer):
+        bare = _bare(obj)
+        with suppress(Nameless):
+            after = after_update(kind, newborn(kind), bare, given, writer, unconverted)
+            return _managed(obj, to_objects(after))
     return _managed(obj, [entry.to_object()] if held else [])
 
 
@@ -162,7 +168,7 @@ def _bare(obj: Object) -> Object:
 
 def _managed(obj: Object, entries: list[dict[str, Any]]) -> Object:
     """Return the object with these entries and no others."""
-    metadata = dict(obj["metadata"])
+    metadata = dict(obj.get("metadata") or ())
     metadata.pop(MANAGED, None)
     if entries:
         metadata[MANAGED] = entries

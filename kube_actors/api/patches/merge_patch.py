@@ -4,7 +4,9 @@ from typing import Any
 
 
 def _without_nulls(value: Any) -> Any:
-    """What a patch leaves where there was no object before."""
+    """In lists too, which the RFC takes as they are: Kubernetes' library does so."""
+    if isinstance(value, list):
+        return [_without_nulls(each) for each in value]
     if not isinstance(value, dict):
         return value
     return {key: _without_nulls(child) for key, child in value.items() if child is not None}
@@ -12,9 +14,7 @@ def _without_nulls(value: Any) -> Any:
 
 def merge_patch(doc: Any, patch: Any) -> Any:
     """Give ``doc`` with ``patch`` merged in; ``doc`` itself is not changed."""
-    if not isinstance(patch, dict):
-        return patch
-    if not isinstance(doc, dict):
+    if not isinstance(patch, dict) or not isinstance(doc, dict):
         return _without_nulls(patch)
     made = dict(doc)
     for key, value in patch.items():

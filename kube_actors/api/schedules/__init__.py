@@ -5,6 +5,7 @@ reads more and runs a time that clocks skip or repeat once; one of them judges o
 Time zones are the machine's, or else the package tzdata's.
 """
 
+from kube_actors.api.schedules.durations import duration_s
 from kube_actors.api.schedules.expressions import BadSchedule, parse_schedule, zone_of
 
-__all__ = ["BadSchedule", "parse_schedule", "zone_of"]
+__all__ = ["BadSchedule", "duration_s", "parse_schedule", "zone_of"]

@@ -3,12 +3,12 @@
 What is read, refused and said is what Kubernetes' parser (robfig/cron) does.
 """
 
-import re
 from collections.abc import Mapping, Sequence
 from datetime import UTC, tzinfo
 from zoneinfo import ZoneInfo
 
 from kube_actors.api.schedules.due_times import Every, Schedule
+from kube_actors.api.schedules.durations import duration_s
 
 _MACROS = {
     "@yearly": "0 0 1 1 *",
@@ -28,8 +28,6 @@ _FIELDS: tuple[tuple[int, int, Mapping[str, int]], ...] = (
     (1, 12, {month: index + 1 for index, month in enumerate(_MONTHS)}),
     (0, 6, {day: index for index, day in enumerate(_DAYS)}),
 )
-_UNITS_S = {"h": 3600.0, "m": 60.0, "s": 1.0, "ms": 1e-3, "us": 1e-6, "µs": 1e-6, "ns": 1e-9}
-_PART = re.compile(r"(\d+\.?\d*|\.\d+)(h|ms|m|s|us|µs|ns)")
 
 
 class BadSchedule(ValueError):
@@ -49,7 +47,7 @@ def zone_of(name: str | None) -> tzinfo:
 def parse_schedule(text: str) -> Schedule | Every:
     """Read an expression; raises BadSchedule."""
     if text.startswith("@every "):
-        return Every(_duration_s(text.removeprefix("@every "), text))
+        return Every(_every_s(text.removeprefix("@every "), text))
     if text.startswith("@") and text not in _MACROS:
         raise BadSchedule(f"unrecognized descriptor: {text}")
     fields = _MACROS.get(text, text).split()
@@ -71,12 +69,11 @@ def parse_schedule(text: str) -> Schedule | Every:
     )
 
 
-def _duration_s(text: str, whole: str) -> int:
-    parts = _PART.findall(text)
-    if not parts or "".join(number + unit for number, unit in parts) != text:
-        why = f'time: invalid duration "{text}"'
-        raise BadSchedule(f"failed to parse duration {whole}: {why}")
-    return max(1, int(sum(float(number) * _UNITS_S[unit] for number, unit in parts)))
+def _every_s(text: str, whole: str) -> int:
+    try:
+        return max(1, int(duration_s(text)))
+    except ValueError as error:
+        raise BadSchedule(f"failed to parse duration {whole}: {error}") from None
 
 
 def _field(field: str, low: int, high: int, words: Mapping[str, int]) -> tuple[set[int], bool]:

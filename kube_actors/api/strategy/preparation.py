@@ -55,9 +55,11 @@ _SOURCES = (("", "PersistentVolumeClaim"), ("snapshot.storage.k8s.io", "VolumeSn
 # Kinds whose status endpoint leaves labels, or the whole metadata, as they are stored.
 _LABELS_KEPT = {("apps", "Deployment")}
 _METADATA_KEPT = {
+    ("admissionregistration.k8s.io", "ValidatingAdmissionPolicy"),
     ("apiregistration.k8s.io", "APIService"),
     ("flowcontrol.apiserver.k8s.io", "FlowSchema"),
     ("flowcontrol.apiserver.k8s.io", "PriorityLevelConfiguration"),
+    ("networking.k8s.io", "ServiceCIDR"),
     ("resource.k8s.io", "ResourceClaim"),
     ("storage.k8s.io", "VolumeAttachment"),
 }
@@ -86,7 +88,6 @@ def prepare_for_create(kind: Kind, obj: Object) -> Object:
         obj.get("metadata") or {},
         "deletionTimestamp",
         "deletionGracePeriodSeconds",
-        "generation",
         "selfLink",
         "resourceVersion",
     )
@@ -196,7 +197,7 @@ def prepare_for_update(kind: Kind, new: Object, old: Object, subresource: str = 
     """Return ``new`` as it enters validation, given the stored ``old``.
 
     ``subresource`` "" is the main resource. ``status`` takes only the status and, of the
-    metadata, labels, annotations and finalizers, some kinds less. ``approval``,
+    metadata, labels, annotations, owners and finalizers, some kinds less. ``approval``,
     ``ephemeralcontainers``, ``resize`` and ``finalize`` take only what they are named for.
     """
     new = replaced(new, "metadata", _kept_metadata(new, old, subresource))
@@ -225,9 +226,10 @@ def prepare_for_update(kind: Kind, new: Object, old: Object, subresource: str = 
 
 def _kept_metadata(new: Object, old: Object, subresource: str) -> Tree:
     metadata, before = new.get("metadata") or {}, old.get("metadata") or {}
-    if subresource == "status":
-        owners = "ownerReferences"
-        metadata = {**dropped(metadata, owners), **only(before, owners)}
+    if subresource == "status" and new.get("kind") == "Pod":
+        # Kubelets once wrote back what they had seen, and so undid what others had changed.
+        others = ("ownerReferences", "deletionTimestamp")
+        metadata = {**dropped(metadata, *others), **only(before, *others)}
     # Times are always what is stored. A uid or grace that was contradicted stays: validation
     # then says that it is immutable.
     for key in ("creationTimestamp", "deletionTimestamp"):

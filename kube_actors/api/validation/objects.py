@@ -158,6 +158,9 @@ _NOT_RECHECKED = {
     ("events.k8s.io", "Event"),
     ("apiextensions.k8s.io", "CustomResourceDefinition"),
 }
+# Groups whose metadata is checked by apimachinery alone, which knows no finalizers of the core.
+_ANY_FINALIZER = {"apiextensions.k8s.io", "apiregistration.k8s.io", "coordination.k8s.io"}
+_ANY_FINALIZER |= {_ADMISSION, "node.k8s.io", "policy"}
 _SUBRESOURCES: dict[tuple[str, str, str], _UpdateCheck] = {
     ("apiextensions.k8s.io", "CustomResourceDefinition", "status"): definition_status,
     ("", "Pod", "status"): pod_updates.pod_status_update,
@@ -200,8 +203,7 @@ def validate_create(kind: Kind, obj: Object) -> list[Cause]:
 
 
 def _known_finalizers(kind: Kind, metadata: Tree) -> Causes:
-    # What extends the API is validated by servers that know nothing of the core's finalizers.
-    if kind.group not in ("apiextensions.k8s.io", "apiregistration.k8s.io"):
+    if kind.group not in _ANY_FINALIZER and kind.group_resource != "events":
         yield from known_finalizers(metadata)
 
 

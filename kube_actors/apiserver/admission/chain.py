@@ -115,12 +115,8 @@ def _claim_resize(admission: Admission, claim: Object) -> None:
         storage.admit_growth(admission.cache, admission.kind, claim, admission.old)
 
 
-def _claim_protection(_admission: Admission, claim: Object) -> None:
-    storage.protect(storage.CLAIM, claim)
-
-
-def _volume_protection(_admission: Admission, volume: Object) -> None:
-    storage.protect(storage.VOLUME, volume)
+def _in_use_protection(admission: Admission, obj: Object) -> None:
+    storage.protect(storage.PROTECTED[admission.kind.group_resource], obj)
 
 
 def _runtime_class(admission: Admission, pod: Object) -> None:
@@ -148,8 +144,7 @@ CHAIN: tuple[Plugin, ...] = (
     Plugin("Priority", _priority_class, _CLASSES, updates=("",)),
     Plugin("DefaultTolerationSeconds", _default_tolerations, _PODS, updates=("",)),
     Plugin("DefaultStorageClass", _default_storage_class, _CLAIMS),
-    Plugin("StorageObjectInUseProtection", _claim_protection, _CLAIMS),
-    Plugin("StorageObjectInUseProtection", _volume_protection, "persistentvolumes"),
+    *(Plugin("StorageObjectInUseProtection", _in_use_protection, of) for of in storage.PROTECTED),
     Plugin("PersistentVolumeClaimResize", _claim_resize, _CLAIMS, updates=("",)),
     Plugin("RuntimeClass", _runtime_class, _PODS),
     Plugin("CertificateSubjectRestriction", _certificate_subject, _REQUESTS),

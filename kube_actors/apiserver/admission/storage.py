@@ -4,7 +4,12 @@ from kube_actors.api import Kind, Object, errors
 from kube_actors.api.storage import size_of
 from kube_actors.apiserver.cache import WatchCache
 
-CLAIM, VOLUME = "kubernetes.io/pvc-protection", "kubernetes.io/pv-protection"
+PROTECTED = {
+    "persistentvolumeclaims": "kubernetes.io/pvc-protection",
+    "persistentvolumes": "kubernetes.io/pv-protection",
+    "volumeattributesclasses.storage.k8s.io": "kubernetes.io/vac-protection",
+}
+"""The finalizer of each resource."""
 _DEFAULT = "storageclass.kubernetes.io/is-default-class"
 
 

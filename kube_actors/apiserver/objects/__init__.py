@@ -9,7 +9,12 @@ from kube_actors.apiserver.objects import references, rules
 from kube_actors.apiserver.objects.continuation import decode_token, encode_token
 from kube_actors.apiserver.objects.conversion import to_served, to_stored
 from kube_actors.apiserver.objects.names import generate_name
-from kube_actors.apiserver.objects.preparation import check_versions, may_create_on_update
+from kube_actors.apiserver.objects.preparation import (
+    check_uid,
+    check_version,
+    check_versions,
+    may_create_on_update,
+)
 from kube_actors.apiserver.objects.rules import created, updated
 from kube_actors.apiserver.objects.storage import (
     PREFIX,
@@ -25,6 +30,8 @@ from kube_actors.apiserver.objects.storage import (
 
 __all__ = [
     "PREFIX",
+    "check_uid",
+    "check_version",
     "check_versions",
     "created",
     "decode_token",

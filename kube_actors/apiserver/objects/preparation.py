@@ -1,12 +1,18 @@
 """Whether an update was made from the stored state, and which updates may create. Pure."""
 
-from kube_actors.api import Cause, Kind, Object, errors
+from kube_actors.api import Cause, Kind, Object, errors, quote
 
 # Kinds that must say which state their update was made from (no AllowUnconditionalUpdate).
 _CONDITIONAL = frozenset(
     (
+        ("coordination.k8s.io", "leases"),
         ("networking.k8s.io", "ipaddresses"),
-        ("networking.k8s.io", "servicecidrs"),
+        ("admissionregistration.k8s.io", "*"),
+        ("node.k8s.io", "runtimeclasses"),
+        ("storage.k8s.io", "csidrivers"),
+        ("storage.k8s.io", "csinodes"),
+        ("storage.k8s.io", "csistoragecapacities"),
+        ("storage.k8s.io", "volumeattachments"),
         ("apiregistration.k8s.io", "apiservices"),
         ("apiextensions.k8s.io", "customresourcedefinitions"),
         ("policy", "poddisruptionbudgets"),
@@ -17,6 +23,7 @@ _CONDITIONAL = frozenset(
 _MAY_CREATE = frozenset(
     (
         ("coordination.k8s.io", "leases"),
+        ("node.k8s.io", "runtimeclasses"),
         ("", "events"),
         ("events.k8s.io", "events"),
         ("", "endpoints"),
@@ -37,20 +44,46 @@ def may_create_on_update(kind: Kind) -> bool:
     return (kind.group, kind.plural) in _MAY_CREATE
 
 
-def check_versions(kind: Kind, new: Object, old: Object) -> None:
-    """Raise ``StatusError`` 409 when ``new`` was made from another state or object."""
+def check_versions(kind: Kind, new: Object, old: Object, *, patched: bool = False) -> None:
+    """Raise ``StatusError`` 409 when ``new`` was made from another state or object.
+
+    A uid that was ``patched`` in is no precondition but a change of what is immutable: 422.
+    """
     given, stored = new["metadata"], old["metadata"]
-    uid = given.get("uid")
-    if uid and uid != stored.get("uid"):
-        raise errors.conflict(
-            kind,
-            stored["name"],
-            f"Precondition failed: UID in precondition: {uid}, "
-            f"UID in object meta: {stored.get('uid', '')}",
-        )
+    if not patched:
+        check_uid(kind, stored["name"], new, stored.get("uid", ""))
     version = given.get("resourceVersion")
+    if version != stored["resourceVersion"]:
+        check_version(kind, version, old)
+    if patched and given.get("uid") not in (None, "", stored.get("uid")):
+        cause = Cause.invalid("metadata.uid", given["uid"], "field is immutable")
+        raise errors.invalid(kind, stored["name"], [cause])
+
+
+def check_uid(kind: Kind, name: str, new: Object, stored: str) -> None:
+    """Raise ``StatusError`` 409 when ``new`` names another uid; "" is that of what is absent."""
+    if (uid := new["metadata"].get("uid")) and uid != stored:
+        detail = f"Precondition failed: UID in precondition: {uid}, UID in object meta: {stored}"
+        raise errors.conflict(kind, name, detail)
+
+
+def check_version(kind: Kind, given: str | None, old: Object, *, needed: bool = True) -> None:
+    """Raise ``StatusError`` 409 for another version than that of ``old``, 400 for no number.
+
+    Zero is none, as kubeadm's manifests have it: 422 if one is ``needed`` and the kind wants it.
+    """
+    stored = old["metadata"]
+    if given and not (given.isascii() and given.isdigit()):
+        raise errors.bad_request(f"metadata.resourceVersion {quote(given[:40])} is no number")
+    version = (given or "").lstrip("0")
     if version and version != stored["resourceVersion"]:
         raise errors.conflict(kind, stored["name"])
-    if not version and ((kind.group, kind.plural) in _CONDITIONAL or kind.definition is not None):
+    if needed and not version and _is_conditional(kind):
         cause = Cause.invalid("metadata.resourceVersion", 0, "must be specified for an update")
-        raise errors.invalid(kind, stored["name"], [cause])
+        named = errors.Resource(kind.group, kind.plural, kind.plural)
+        raise errors.invalid(named, stored["name"], [cause])
+
+
+def _is_conditional(kind: Kind) -> bool:
+    listed = (kind.group, kind.plural) in _CONDITIONAL or (kind.group, "*") in _CONDITIONAL
+    return listed or kind.definition is not None

@@ -9,8 +9,12 @@ _WITH_SPEC = frozenset(("", "ephemeralcontainers", "resize", "scale"))
 
 
 def defaulted(kind: Kind, obj: Object, subresource: str = "") -> Object:
-    """Return ``obj`` with what its kind fills in, where a spec is written."""
-    return apply_defaults(kind, obj) if subresource in _WITH_SPEC else obj
+    """Return ``obj`` with what its kind fills in, where a spec is written.
+
+    A namespace's name is a label of it whichever way it is written: policies select by that.
+    """
+    whole = subresource in _WITH_SPEC or kind.group_resource == "namespaces"
+    return apply_defaults(kind, obj) if whole else obj
 
 
 def created(kind: Kind, obj: Object, *, uid: str, timestamp: str) -> Object:

@@ -51,12 +51,18 @@ class Output:
 
 @lru_cache(maxsize=256)
 def negotiate(
-    accept: str, include: str = "", *, watching: bool = False, binary: bool, tabular: bool = True
+    accept: str,
+    include: str = "",
+    *,
+    watching: bool = False,
+    binary: bool,
+    tabular: bool = True,
+    many: bool = False,
 ) -> Output:
     """Read an Accept header; raises ``StatusError`` 406, or 400 for rows that hold what is unknown.
 
     ``binary`` says whether objects of the kind have a protobuf, ``tabular`` whether they have
-    tables. Only a watch can bring stored bytes.
+    tables, ``many`` whether the answer is a list. Only a watch can bring stored bytes.
     """
     if watching and accept == messages.STORED:
         return Output("stored")
@@ -77,6 +83,10 @@ def negotiate(
         detail = "must be 'Metadata', 'Object', 'None', or empty"
         text = f"includeObject: Invalid value: {quote(include)}: {detail}"
         raise errors.bad_request(f"Unable to convert to Table as requested: {text}")
+    if not watching and style == ("partial" if many else "partials"):
+        asked = f"you requested {clause.parameters['as']}"
+        text = f"{asked}, but the requested object is {'a' if many else 'not a'} list"
+        raise errors.StatusError(406, "NotAcceptable", text)
     version = clause.parameters.get("v", "v1")
     return Output(style, media, include or "Metadata", version)
 

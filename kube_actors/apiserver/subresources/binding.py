@@ -6,10 +6,10 @@ import attrs
 
 from kube_actors.api import Cause, Kind, Object, errors
 from kube_actors.apiserver.call import Call
-from kube_actors.apiserver.decoding import decode_definition
+from kube_actors.apiserver.decoding import decode_definition, decode_part
 from kube_actors.apiserver.request import Answer, answer_success
 from kube_actors.apiserver.transaction import Plan, Stored, change
-from kube_actors.apiserver.verbs import changed_as_sent, judged_as_sent
+from kube_actors.apiserver.verbs import changed_as_sent, check_namespace, judged_as_sent
 
 _BINDING = Kind(
     group="",
@@ -23,12 +23,13 @@ _BINDING = Kind(
 
 async def bind(call: Call) -> Answer:
     """Give the pod its node; raises ``StatusError`` 400, 404 or 409."""
-    body = decode_definition(call.request, _BINDING.schema)
+    body = decode_part(call.request, _BINDING, call.warnings)
+    check_namespace(call, body)
     body = await changed_as_sent(call, _BINDING, body)
     target = body.get("target")
     node = (target or {}).get("name", "")
     metadata = body.get("metadata") or {}
-    if metadata.get("name", call.name) not in ("", call.name):
+    if metadata.get("name") != call.name:
         raise errors.bad_request("name in URL does not match name in Binding object")
     if not node:
         cause = Cause.required("target.name")
@@ -41,12 +42,11 @@ async def bind(call: Call) -> Answer:
 
     async def decide(stored: Stored) -> Plan:
         pod = call.served(stored)
-        check_bindable(call, pod, metadata.get("uid", ""))
+        check_bindable(call, pod, metadata)
         return Plan(value=await call.value(bound(pod, node, metadata, timestamp)))
 
     await change(call.server, call.storage, call.namespace, call.name, decide, dry_run=call.dry_run)
-    answer = answer_success()
-    return Answer(201, answer.body)
+    return Answer(201, answer_success().body, warnings=tuple(call.warnings))
 
 
 async def bind_named(call: Call) -> Answer:
@@ -59,16 +59,15 @@ async def bind_named(call: Call) -> Answer:
     return await bind(attrs.evolve(call, target=target, kind=pods, storage=pods))
 
 
-def check_bindable(call: Call, pod: Object, uid: str) -> None:
-    """Raise ``StatusError`` 409 unless the pod still waits for a node."""
+def check_bindable(call: Call, pod: Object, binding: Object) -> None:
+    """Raise ``StatusError`` 409 unless the pod is that of a ``binding``'s metadata, and waits."""
     metadata, spec = pod["metadata"], pod.get("spec") or {}
+    for what, key in (("UID", "uid"), ("ResourceVersion", "resourceVersion")):
+        if binding.get(key) not in (None, "", metadata[key]):
+            text = f"{what} in precondition: {binding[key]}, {what} in object meta: {metadata[key]}"
+            raise errors.conflict(call.kind, call.name, f"Precondition failed: {text}")
     detail = ""
-    if uid and uid != metadata["uid"]:
-        detail = (
-            f"Precondition failed: UID in precondition: {uid}, "
-            f"UID in object meta: {metadata['uid']}"
-        )
-    elif metadata.get("deletionTimestamp"):
+    if metadata.get("deletionTimestamp"):
         detail = f"pod {call.name} is being deleted, cannot be assigned to a host"
     elif spec.get("nodeName"):
         detail = f'pod {call.name} is already assigned to node "{spec["nodeName"]}"'

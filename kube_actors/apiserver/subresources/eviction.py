@@ -14,13 +14,14 @@ from kube_actors.api.selectors import from_label_selector
 from kube_actors.apiserver.admission import restrict_delete
 from kube_actors.apiserver.cache import Entry
 from kube_actors.apiserver.call import Call
-from kube_actors.apiserver.decoding import decode_definition
+from kube_actors.apiserver.decoding import decode_part
 from kube_actors.apiserver.objects import encode_value
 from kube_actors.apiserver.request import Answer, answer_success
 from kube_actors.apiserver.transaction import Plan, Stored, change
 from kube_actors.apiserver.verbs import (
     DeleteOptions,
     changed_as_sent,
+    check_namespace,
     delete_object,
     judged_as_sent,
     options_from,
@@ -45,9 +46,10 @@ _DISRUPTED_MAX = 2000
 
 async def evict(call: Call) -> Answer:
     """Answer 201 when the pod goes; raises ``StatusError`` 404, 409, 429 or 500."""
-    body = decode_definition(call.request, _EVICTION.schema)
+    body = decode_part(call.request, _EVICTION, call.warnings)
+    check_namespace(call, body)
     body = await changed_as_sent(call, _EVICTION, body)
-    if (body.get("metadata") or {}).get("name") not in (None, "", call.name):
+    if (body.get("metadata") or {}).get("name") != call.name:
         raise errors.bad_request("name in URL does not match name in Eviction object")
     options = options_from(body.get("deleteOptions") or {})
     await judged_as_sent(call, body)
@@ -63,7 +65,7 @@ async def evict(call: Call) -> Answer:
             # It has changed since it was looked at: perhaps it serves now.
             if error.code != 409 or options.resource_version or attempt == _ATTEMPTS - 1:
                 raise
-    return Answer(201, answer_success().body)
+    return Answer(201, answer_success().body, warnings=tuple(call.warnings))
 
 
 async def _read(call: Call) -> Object:

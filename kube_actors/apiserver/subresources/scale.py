@@ -14,14 +14,16 @@ from kube_actors.api.schema import validate_definition
 from kube_actors.api.selectors import from_label_selector, from_labels
 from kube_actors.api.validation import at_path
 from kube_actors.apiserver.call import Call
-from kube_actors.apiserver.decoding import check_small, decode_definition, media_type
+from kube_actors.apiserver.decoding import check_small, decode_part, media_type
 from kube_actors.apiserver.freshness import catch_up
+from kube_actors.apiserver.objects import check_uid, check_version
 from kube_actors.apiserver.request import Answer
 from kube_actors.apiserver.transaction import Plan, Stored, change
 from kube_actors.apiserver.verbs import (
     APPLY,
     PATCH_TYPES,
     changed_as_sent,
+    checked_name,
     configuration,
     decode_patch,
     plan_change,
@@ -97,7 +99,7 @@ async def update_scale(call: Call) -> Answer:
     """PUT scale: only ``spec.replicas`` of the workload changes, guarded by a resourceVersion if
     one is given.
     """
-    body = decode_definition(call.request, _DEFINITION)
+    body = decode_part(call.request, SCALE, call.warnings)
     return await _change(call, lambda scale: body)
 
 
@@ -154,14 +156,9 @@ async def _replicas(call: Call, scale: Any, old: Object) -> int:
     Raises ``StatusError`` 400, 409, 422 or that of who refuses it.
     """
     wanted = await changed_as_sent(call, SCALE, typed_scale(scale), scale_of(call.kind, old))
-    metadata = wanted.get("metadata") or {}
-    name = metadata.get("name") or call.name
-    if name != call.name:
-        raise errors.bad_request(
-            f"the name of the object ({name}) does not match the name on the URL ({call.name})"
-        )
-    if metadata.get("resourceVersion", "") not in ("", old["metadata"]["resourceVersion"]):
-        raise errors.conflict(call.kind, call.name)
+    checked_name(call, wanted := {**wanted, "metadata": {**(wanted.get("metadata") or {})}})
+    check_uid(call.kind, call.name, wanted, old["metadata"]["uid"])
+    check_version(call.kind, wanted["metadata"].get("resourceVersion"), old, needed=False)
     return check_scale(call.name, wanted)
 
 

@@ -13,7 +13,7 @@ import orjson
 from kube_actors.api import Cause, Kind, Object, errors
 from kube_actors.apiserver.admission import restrict_token
 from kube_actors.apiserver.call import Call
-from kube_actors.apiserver.decoding import decode_definition
+from kube_actors.apiserver.decoding import decode_part
 from kube_actors.apiserver.request import Answer
 from kube_actors.apiserver.verbs import changed_as_sent, judged_as_sent
 from kube_actors.apiserver.who import Attributes, audiences, service_account_claims
@@ -36,7 +36,7 @@ async def request_token(call: Call) -> Answer:
     signer = server.tokens.signer
     if signer is None:
         raise errors.service_unavailable("this cluster has no service-account signing key")
-    body = decode_definition(call.request, _KIND.schema)
+    body = decode_part(call.request, _KIND, call.warnings)
     body = await changed_as_sent(call, _KIND, body)
     spec = dict(body.get("spec") or {})
     expires_s = spec.get("expirationSeconds")

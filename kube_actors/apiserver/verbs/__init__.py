@@ -3,8 +3,7 @@
 from kube_actors.apiserver.verbs.admitting import changed_as_sent, connected, judged_as_sent
 from kube_actors.apiserver.verbs.applying import apply, configuration
 from kube_actors.apiserver.verbs.changing import (
-    APPLY,
-    PATCH_TYPES,
+    checked_name,
     decode_patch,
     patch,
     plan_change,
@@ -12,10 +11,17 @@ from kube_actors.apiserver.verbs.changing import (
     update,
 )
 from kube_actors.apiserver.verbs.components import get_component, list_components
-from kube_actors.apiserver.verbs.creation import create
+from kube_actors.apiserver.verbs.creation import check_namespace, create
 from kube_actors.apiserver.verbs.deletion import delete, delete_collection, delete_object
-from kube_actors.apiserver.verbs.managing import MANAGER_BYTES_MAX, writer
-from kube_actors.apiserver.verbs.options import DeleteOptions, options_from
+from kube_actors.apiserver.verbs.managing import writer
+from kube_actors.apiserver.verbs.options import (
+    APPLY,
+    PATCH_TYPES,
+    DeleteOptions,
+    is_dry_run,
+    options_from,
+    timeout_s,
+)
 from kube_actors.apiserver.verbs.reading import get, list_objects
 from kube_actors.apiserver.verbs.usage import get_usage, list_usage
 from kube_actors.apiserver.verbs.watching import watch
@@ -23,9 +29,10 @@ from kube_actors.apiserver.verbs.watching import watch
 __all__ = [
     "APPLY",
     "DeleteOptions",
-    "MANAGER_BYTES_MAX",
     "PATCH_TYPES",
     "apply",
+    "check_namespace",
+    "checked_name",
     "configuration",
     "connected",
     "create",
@@ -37,6 +44,7 @@ __all__ = [
     "get_component",
     "changed_as_sent",
     "get_usage",
+    "is_dry_run",
     "judged_as_sent",
     "list_components",
     "list_objects",
@@ -45,6 +53,7 @@ __all__ = [
     "patch",
     "plan_change",
     "plan_update",
+    "timeout_s",
     "update",
     "watch",
     "writer",

@@ -1,6 +1,7 @@
 """apply: a configuration is merged into the object, which is created if it is not there."""
 
 from functools import partial
+from typing import Any
 
 from kube_actors.api import Kind, Object, errors
 from kube_actors.api.apply import Convert, Writer, applied, is_same
@@ -46,7 +47,7 @@ async def apply(call: Call) -> Answer:
         old, new = await told(call, merged, stored.value)
         if new is old:
             intents.meet(intent, stored.revision, call.pins)
-        check_versions(call.kind, new, old)
+        check_versions(call.kind, new, old, patched=True)
         return await plan_change(call, new, old, stored.value)
 
     for _ in range(_ATTEMPTS):
@@ -110,5 +111,21 @@ def _applied(
     force = bool(call.request.query.flag("force"))
     merged = applied(call.kind, old, wanted, by, convert, force=force)
     new = structured(merged, call.kind, "Ignore", call.warnings)
+    if call.kind.definition is not None and new is not merged:
+        new = {**_with_nulls(new, merged), "metadata": new["metadata"]}
     checked_name(call, new)
     return rules.defaulted(call.kind, new, call.target.subresource)
+
+
+def _with_nulls(decoded: Any, merged: Any) -> Any:
+    """Put back the nulls that decoding has dropped, for validation to refuse.
+
+    Upstream does not decode a custom object that was applied: a chart with ``key:`` and no value
+    fails there, and so it must here.
+    """
+    if isinstance(decoded, list) and isinstance(merged, list) and len(decoded) == len(merged):
+        return list(map(_with_nulls, decoded, merged))
+    if not isinstance(decoded, dict) or not isinstance(merged, dict):
+        return decoded
+    nulls = {key: None for key, each in merged.items() if each is None}
+    return nulls | {key: _with_nulls(each, merged.get(key)) for key, each in decoded.items()}

@@ -4,7 +4,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from kube_actors.api import Cause, Kind, Object, errors
+from kube_actors.api import Cause, Object, errors
 from kube_actors.api.apply import Convert, Writer, is_same, updated
 from kube_actors.api.manifest import MalformedManifest, decode_json, nested_deeper
 from kube_actors.api.patches import json_patch, merge_patch, strategic_merge_patch
@@ -17,19 +17,13 @@ from kube_actors.apiserver.admission import (
 )
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.decoding import decode_object, field_validation, media_type, structured
-from kube_actors.apiserver.objects import check_versions, may_create_on_update, rules
+from kube_actors.apiserver.objects import check_uid, check_versions, may_create_on_update, rules
 from kube_actors.apiserver.request import Answer
 from kube_actors.apiserver.transaction import Plan, Stored, change
 from kube_actors.apiserver.verbs import admitting, allocation, charging, granting, managing
 from kube_actors.apiserver.verbs.creation import check_namespace, create_instead
 from kube_actors.apiserver.verbs.deletion import delete_now, finished
-
-APPLY = "application/apply-patch+yaml"
-PATCH_TYPES = (
-    "application/json-patch+json",
-    "application/merge-patch+json",
-    "application/strategic-merge-patch+json",
-)
+from kube_actors.apiserver.verbs.options import PATCH_TYPES
 
 
 async def update(call: Call) -> Answer:
@@ -51,8 +45,9 @@ async def update(call: Call) -> Answer:
         )
     except errors.StatusError as error:
         upserts = may_create_on_update(call.kind) and not call.target.subresource
-        if error.code != 404 or not upserts or given["metadata"].get("resourceVersion"):
+        if error.code != 404 or not upserts:
             raise
+        check_uid(call.kind, call.name, given, "")
         return call.answer(await create_instead(call, given), 201)
     return call.answer(stored)
 
@@ -60,7 +55,12 @@ async def update(call: Call) -> Answer:
 def checked_name(call: Call, obj: Object) -> None:
     """Settle the object's name and namespace; raises ``StatusError`` 400 for others."""
     check_namespace(call, obj)
-    name = obj["metadata"].setdefault("name", call.name)
+    name = obj["metadata"].get("name")
+    if not name:
+        raise errors.bad_request(
+            f"the name of the object ({call.name} based on URL) was undeterminable: "
+            "name must be provided"
+        )
     if name != call.name:
         raise errors.bad_request(
             f"the name of the object ({name}) does not match the name on the URL ({call.name})"
@@ -113,7 +113,7 @@ async def plan_change(call: Call, given: Object, old: Object, stored: bytes) -> 
     await admitting.judged(call, "UPDATE", new, old)
     placed = await call.confirmed(partial(allocation.on_update, call, new, old))
     if finished(call.kind, new):
-        return delete_now(call, old)
+        return delete_now(call, old, await call.value(new, stored))
     if not placed.writes and call.is_current(stored) and is_same(call.kind, old, new):
         return None
     charge = await call.confirmed(partial(charging.on_update, call, new, old))
@@ -137,7 +137,7 @@ async def patch(call: Call) -> Answer:
 
         await call.prepare(stored.value)
         old, given = await call.aside(patched, stored.value)
-        check_versions(call.kind, given, old)
+        check_versions(call.kind, given, old, patched=True)
         return await plan_update(call, given, old, stored.value)
 
     stored = await change(
@@ -147,18 +147,9 @@ async def patch(call: Call) -> Answer:
     return call.answer(stored)
 
 
-def patch_types(kind: Kind) -> tuple[str, ...]:
-    """Return the media types of patches that a kind takes."""
-    merges = PATCH_TYPES if kind.definition is None else PATCH_TYPES[:2]
-    return (*merges, APPLY)
-
-
 def patcher(call: Call) -> Callable[[Object], Object]:
-    """Return the function that applies the request's patch; raises ``StatusError`` 400, 415."""
+    """Return the function that applies the request's patch; raises ``StatusError`` 400."""
     kind, body = media_type(call.request.content_type), call.request.body
-    accepted = patch_types(call.kind)
-    if kind not in accepted:
-        raise errors.unsupported_media_type(accepted)
     if kind == PATCH_TYPES[0]:
         operations = decode_patch(body)
         return lambda old: _shallow(json_patch(old, operations))
@@ -193,8 +184,6 @@ def _checked(call: Call, patched: Object, old: Object) -> Object:
         raise _unfit("the patched object is no object")
     if (patched.get("apiVersion"), patched.get("kind")) != (old["apiVersion"], old["kind"]):
         raise _unfit("a patch may not change apiVersion or kind")
-    if not isinstance(patched.get("metadata"), dict):
-        raise errors.bad_request("the patched object has no metadata")
     validation = field_validation(call.request)
     try:
         given = structured(patched, call.kind, validation, call.warnings)

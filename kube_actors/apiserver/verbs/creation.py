@@ -41,12 +41,13 @@ async def create(call: Call) -> Answer:
 async def create_instead(call: Call, given: Object, *, applied: bool = False) -> Stored:
     """Store what was to be changed and is not there: that takes the right to create it as well.
 
-    Raises ``StatusError``.
+    Which version it was made from means nothing then. Raises ``StatusError``.
     """
     target, server = call.target, call.server
     asked = Attributes("create", target.group, target.resource, "", call.namespace, call.name)
     await server.authorizer.authorize(call.user, asked, server.read_index.wait)
-    return await create_object(call, given, applied=applied)
+    metadata = {name: each for name, each in given["metadata"].items() if name != "resourceVersion"}
+    return await create_object(call, {**given, "metadata": metadata}, applied=applied)
 
 
 async def create_object(call: Call, given: Object, *, applied: bool = False) -> Stored:
@@ -100,7 +101,7 @@ def _check_unstored(given: Object) -> None:
     It comes last, a dry run is spared, and what is no positive number is ignored.
     """
     version = str(given["metadata"].get("resourceVersion") or "")
-    if version.isascii() and version.isdigit() and int(version):
+    if version.isascii() and version.isdigit() and version.strip("0"):
         text = "resourceVersion should not be set on objects to be created"
         raise errors.unexpected(text)
 
@@ -109,8 +110,7 @@ def check_namespace(call: Call, obj: Object) -> None:
     """Settle the object's namespace; raises ``StatusError`` 400 if it contradicts the path."""
     metadata = obj["metadata"]
     if not call.kind.namespaced:
-        if metadata.pop("namespace", ""):
-            raise errors.bad_request("the namespace of the provided object must be empty")
+        metadata.pop("namespace", None)
         return
     given = metadata.get("namespace") or call.namespace
     if given != call.namespace:

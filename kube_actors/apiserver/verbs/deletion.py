@@ -11,17 +11,16 @@ import attrs
 
 from kube_actors.api import Kind, Object, errors
 from kube_actors.api.definitions import CLEANUP, with_condition
-from kube_actors.api.strategy import counts_generation, graceful_deletion_s
+from kube_actors.api.strategy import graceful_deletion_s
 from kube_actors.apiserver.admission import refuse_immortal, restrict_delete
-from kube_actors.apiserver.cache import choose
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.custom import DEFINITIONS
 from kube_actors.apiserver.request import Answer, AnyAnswer, answer_success
 from kube_actors.apiserver.transaction import Plan, Stored, change
 from kube_actors.apiserver.verbs import admitting, allocation, charging
-from kube_actors.apiserver.verbs.lists import Page, answer_list
+from kube_actors.apiserver.verbs.lists import answer_list
 from kube_actors.apiserver.verbs.options import DeleteOptions, parse_options
-from kube_actors.apiserver.verbs.reading import selection
+from kube_actors.apiserver.verbs.reading import listed
 
 ORPHAN, FOREGROUND = "orphan", "foregroundDeletion"
 _ORPHANS_BY_DEFAULT = frozenset((("batch", "jobs"), ("", "replicationcontrollers")))
@@ -34,11 +33,9 @@ _JOB_WARNING = (
 
 async def delete(call: Call) -> Answer:
     """Answer the object that now waits to go, or what went; raises ``StatusError``."""
-    options = parse_options(call.request)
+    options = _options(call)
     if call.kind.plural == "namespaces" and not call.kind.group:
         refuse_immortal(call.name)
-    if call.kind.plural == "jobs" and not options.propagation:
-        call.warnings.append(_JOB_WARNING)
     stored, gone = await delete_object(call, call.namespace, call.name, options)
     if gone and not call.kind.answers_deleted:
         metadata = stored.decode()["metadata"]
@@ -46,8 +43,14 @@ async def delete(call: Call) -> Answer:
         details["uid"] = metadata.get("uid", "")
         answer = answer_success({key: value for key, value in details.items() if value})
         return call.answer_body(answer.body)
-    pending = not gone and options.propagation == "Foreground"
-    return call.answer(stored, 202 if pending else 200)
+    return call.answer(stored, 202 if options.cascades and not gone else 200)
+
+
+def _options(call: Call) -> DeleteOptions:
+    options = parse_options(call.request)
+    if call.kind.group_resource == "jobs.batch" and not options.propagation:
+        call.warnings.append(_JOB_WARNING)
+    return options
 
 
 async def delete_object(
@@ -73,64 +76,70 @@ async def delete_object(
         if not call.target.subresource:
             await admitting.judged(call, "DELETE", None, old)
         new = marked(call.kind, noted(old), options, call.server.clock.now())
-        gone = new is None
-        if new is None:
-            return delete_now(call, old)
-        return Plan(value=await call.value(new), pins=call.pins)
+        gone = finished(call.kind, new)
+        if not gone:
+            return Plan(value=await call.value(new), pins=call.pins)
+        # Upstream marks a pod before it goes, however short its grace.
+        return delete_now(call, old, await call.value(new) if _is_pod(call.kind) else b"")
 
     stored = await change(call.server, call.storage, namespace, name, decide, dry_run=call.dry_run)
     return stored, gone
 
 
-def delete_now(call: Call, old: Object) -> Plan:
-    """Return the removal, with all that the object held."""
-    return Plan(
-        delete=True, also=(*allocation.on_delete(call, old), *charging.on_delete(call, old))
-    )
+def delete_now(call: Call, old: Object, shown: bytes) -> Plan:
+    """Return the removal, with all that the object held; ``shown`` is the ``Plan``'s value."""
+    held = (*allocation.on_delete(call, old), *charging.on_delete(call, old))
+    return Plan(value=shown, delete=True, also=held)
 
 
 def check_preconditions(kind: Kind, old: Object, options: DeleteOptions) -> None:
     """Raise ``StatusError`` 409 unless the object is the one that was meant."""
     metadata = old["metadata"]
     pairs = (
-        ("UID", options.uid, metadata.get("uid", "")),
-        ("ResourceVersion", options.resource_version, metadata["resourceVersion"]),
+        ("UID", options.uid, metadata.get("uid", ""), "deleted and then recreated"),
+        ("ResourceVersion", options.resource_version, metadata["resourceVersion"], "modified"),
     )
-    for what, wanted, found in pairs:
-        if wanted and wanted != found:
+    for what, wanted, found, fate in pairs:
+        if wanted not in (None, found):
             detail = (
-                f"Precondition failed: {what} in precondition: {wanted}, "
-                f"{what} in object meta: {found}"
+                f"the {what} in the precondition ({wanted}) does not match the {what} in record "
+                f"({found}). The object might have been {fate}"
             )
-            raise errors.conflict(kind, metadata["name"], detail)
+            named = errors.Resource(kind.group, kind.kind, kind.kind)
+            raise errors.conflict(named, metadata["name"], detail)
 
 
-def marked(kind: Kind, old: Object, options: DeleteOptions, now_s: float) -> Object | None:
-    """Return ``old`` as it waits to be removed, None when it may go now. Pure."""
+def marked(kind: Kind, old: Object, options: DeleteOptions, now_s: float) -> Object:
+    """Return ``old`` as it is to be removed, at once if that is ``finished``. Pure."""
     metadata = dict(old["metadata"])
     new = {**old, "metadata": metadata}
     metadata.pop("resourceVersion", None)
-    if kind.plural == "namespaces" and not kind.group:
-        return _marked_namespace(new, now_s)
+    is_namespace = kind.plural == "namespaces" and not kind.group
+    if is_namespace and "deletionTimestamp" in metadata:
+        return new
     if kind.group_resource == ".".join(reversed(DEFINITIONS)):
         _mark_definition(new, _timestamp(now_s))
-    finalizers = _finalizers(kind, metadata.get("finalizers") or [], options.propagation)
+    propagation = "Foreground" if is_namespace and options.cascades else options.propagation
+    finalizers = _finalizers(kind, metadata.get("finalizers") or [], propagation)
     if finalizers:
         metadata["finalizers"] = finalizers
     else:
         metadata.pop("finalizers", None)
-    grace_s = _grace(kind, old, options.grace_s)
-    if grace_s is None:
-        return new
-    if grace_s == 0 and not finalizers:
-        return None
-    _mark(kind, metadata, grace_s, now_s)
+    if is_namespace:
+        metadata["deletionTimestamp"] = _timestamp(now_s)
+        new["status"] = {**(new.get("status") or {}), "phase": "Terminating"}
+    elif (grace_s := _grace(kind, old, options.grace_s)) is not None:
+        _mark(metadata, grace_s, now_s)
     return new
+
+
+def _is_pod(kind: Kind) -> bool:
+    return kind.plural == "pods" and not kind.group
 
 
 def _grace(kind: Kind, old: Object, asked_s: int | None) -> int | None:
     """Return the grace to set, None when a deletion under way goes on as it is."""
-    if kind.plural != "pods" or kind.group:
+    if not _is_pod(kind):
         return 0
     under_way = old["metadata"].get("deletionGracePeriodSeconds")
     if under_way is not None and old["metadata"].get("deletionTimestamp"):
@@ -138,7 +147,7 @@ def _grace(kind: Kind, old: Object, asked_s: int | None) -> int | None:
     return graceful_deletion_s(kind, old, asked_s)
 
 
-def _mark(kind: Kind, metadata: Object, grace_s: int, now_s: float) -> None:
+def _mark(metadata: Object, grace_s: int, now_s: float) -> None:
     if "deletionTimestamp" in metadata:
         before_s = int(metadata.get("deletionGracePeriodSeconds") or 0)
         if grace_s >= before_s:
@@ -146,7 +155,7 @@ def _mark(kind: Kind, metadata: Object, grace_s: int, now_s: float) -> None:
         started = datetime.fromisoformat(metadata["deletionTimestamp"]).timestamp() - before_s
     else:
         started = now_s
-        if counts_generation(kind) and metadata.get("generation"):
+        if metadata.get("generation"):
             metadata["generation"] += 1
     metadata["deletionTimestamp"] = _timestamp(started + grace_s)
     metadata["deletionGracePeriodSeconds"] = grace_s
@@ -154,16 +163,6 @@ def _mark(kind: Kind, metadata: Object, grace_s: int, now_s: float) -> None:
 
 def _timestamp(at_s: float) -> str:
     return datetime.fromtimestamp(at_s, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
-
-
-def _marked_namespace(new: Object, now_s: float) -> Object | None:
-    metadata = new["metadata"]
-    waits = (new.get("spec") or {}).get("finalizers") or metadata.get("finalizers")
-    if not waits:
-        return None
-    metadata.setdefault("deletionTimestamp", _timestamp(now_s))
-    new["status"] = {**(new.get("status") or {}), "phase": "Terminating"}
-    return new
 
 
 def _mark_definition(new: Object, now: str) -> None:
@@ -190,7 +189,7 @@ def _finalizers(kind: Kind, given: list[str], propagation: str) -> list[str]:
 
 
 def finished(kind: Kind, new: Object) -> bool:
-    """Whether an update took off the last thing a marked object waited for."""
+    """Whether an object is marked, and waits for nothing any more."""
     metadata = new["metadata"]
     if not metadata.get("deletionTimestamp") or metadata.get("finalizers"):
         return False
@@ -200,16 +199,13 @@ def finished(kind: Kind, new: Object) -> bool:
 
 
 async def delete_collection(call: Call) -> AnyAnswer:
-    """Delete everything a list would have shown; answers that list."""
-    options = parse_options(call.request)
-    cache = call.server.cached(call.kind)
-    await call.server.read_index.wait()
-    revision, chosen = call.server.cache.revision, selection(call)
-    entries = await choose(cache.within(chosen), chosen)
-    for entry in entries:
+    """Delete everything a list with these options would have shown; answers that list."""
+    options = _options(call)
+    page = await listed(call)
+    for entry in page.entries:
         try:
             await delete_object(call, entry.namespace, entry.name, options)
         except errors.StatusError as error:
             if error.code != 404:
                 raise
-    return answer_list(call, Page(entries, revision))
+    return answer_list(call, page)

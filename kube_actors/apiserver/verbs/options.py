@@ -1,73 +1,127 @@
-"""DeleteOptions, from a body or from the query, checked. Pure."""
+"""The options of writes, checked: DeleteOptions, dry runs, managers, patches' types. Pure."""
 
+import math
+from collections.abc import Sequence
 from typing import Any
 
 import attrs
 
-from kube_actors.api import Cause, errors
-from kube_actors.apiserver.decoding import decode_definition
+from kube_actors.api import Cause, Kind, errors
+from kube_actors.api.schedules import duration_s
+from kube_actors.apiserver.decoding import decode_definition, media_type, options_of
 from kube_actors.apiserver.request import Request
+from kube_actors.apiserver.verbs.managing import MANAGER_BYTES_MAX
 
 DEFINITION = "io.k8s.apimachinery.pkg.apis.meta.v1.DeleteOptions"
+APPLY = "application/apply-patch+yaml"
+PATCH_TYPES = (
+    "application/json-patch+json",
+    "application/merge-patch+json",
+    "application/strategic-merge-patch+json",
+)
 _POLICIES = ("Foreground", "Background", "Orphan")
 _OPTIONS = errors.Resource("meta.k8s.io", "", "DeleteOptions")
 
 
 @attrs.frozen
 class DeleteOptions:
-    """``grace_s`` None: the object's own; ``propagation`` "": the kind's default."""
+    """``grace_s`` None: the object's own; ``propagation`` "": the kind's default.
+
+    ``cascades`` is the old way to ask for that, ``orphanDependents: false``.
+    """
 
     grace_s: int | None = None
     propagation: str = ""
-    uid: str = ""
-    resource_version: str = ""
+    uid: str | None = None
+    resource_version: str | None = None
     dry_run: bool = False
+    cascades: bool = False
 
 
 def parse_options(request: Request) -> DeleteOptions:
-    """Raises ``StatusError`` 400 or 422."""
-    body = decode_definition(request, DEFINITION)
+    """Read the body, and only without one the query; raises ``StatusError`` 400 or 422.
+
+    So kube-apiserver does: beside a body, even ``?dryRun=All`` means nothing.
+    """
+    if request.body.strip():
+        return options_from(decode_definition(request, DEFINITION))
     query = request.query
-    grace = query.integer("gracePeriodSeconds")
+    policy = query.get("propagationPolicy") if query.has("propagationPolicy") else None
     return options_from(
-        {**({} if grace is None else {"gracePeriodSeconds": grace}), **body},
-        query.get("propagationPolicy"),
-        query.flag("orphanDependents"),
+        {
+            "gracePeriodSeconds": query.integer("gracePeriodSeconds"),
+            "propagationPolicy": policy,
+            "orphanDependents": query.flag("orphanDependents"),
+            "dryRun": query.all("dryRun"),
+        }
     )
 
 
-def options_from(
-    body: dict[str, Any], propagation: str = "", orphan: bool | None = None
-) -> DeleteOptions:
+def options_from(body: dict[str, Any]) -> DeleteOptions:
     """Return the options of a well-typed body; raises ``StatusError`` 422."""
-    preconditions = body.get("preconditions") or {}
-    dry_run = tuple(body.get("dryRun") or ())
-    if dry_run not in ((), ("All",)):
-        cause = Cause.not_supported("dryRun", list(dry_run), ("All",))
-        raise errors.invalid(_OPTIONS, "", [cause])
+    preconditions, dry_run = body.get("preconditions") or {}, body.get("dryRun") or ()
+    policy, orphans = body.get("propagationPolicy"), body.get("orphanDependents")
+    causes = []
+    if policy is not None and orphans is not None:
+        detail = "orphanDependents and deletionPropagation cannot be both set"
+        causes.append(Cause.invalid("propagationPolicy", policy, detail))
+    if policy is not None and policy not in _POLICIES:
+        causes.append(Cause.not_supported("propagationPolicy", policy, (*_POLICIES, "nil")))
+    causes += _dry_run(dry_run)
+    if causes:
+        raise errors.invalid(_OPTIONS, "", causes)
+    if orphans is not None:
+        policy = "Orphan" if orphans else "Background"
     return DeleteOptions(
         body.get("gracePeriodSeconds"),
-        _propagation(body, propagation, orphan),
-        preconditions.get("uid") or "",
-        preconditions.get("resourceVersion") or "",
+        policy or "",
+        preconditions.get("uid"),
+        preconditions.get("resourceVersion"),
         bool(dry_run),
+        cascades=orphans is False,
     )
 
 
-def _propagation(body: dict[str, Any], given: str, orphan: bool | None) -> str:
-    policy = body.get("propagationPolicy") or given
-    orphans = body.get("orphanDependents")
-    orphans = orphan if orphans is None else orphans
-    if policy and orphans is not None:
-        cause = Cause.invalid(
-            "propagationPolicy",
-            policy,
-            "orphanDependents and deletionPropagation cannot be both set",
-        )
-        raise errors.invalid(_OPTIONS, "", [cause])
-    if policy and policy not in _POLICIES:
-        cause = Cause.not_supported("propagationPolicy", policy, (*_POLICIES, "nil"))
-        raise errors.invalid(_OPTIONS, "", [cause])
-    if orphans is not None:
-        return "Orphan" if orphans else "Background"
-    return str(policy)
+def is_dry_run(request: Request, kind: Kind) -> bool:
+    """Check the options of any other write; raises ``StatusError`` 415 or 422."""
+    method, query = request.method, request.query
+    if method not in ("POST", "PUT", "PATCH") or (method != "PATCH" and not query):
+        return False
+    media, manager = media_type(request.content_type), query.get("fieldManager")
+    if method == "PATCH" and media not in patch_types(kind):
+        raise errors.unsupported_media_type(patch_types(kind))
+    causes = _dry_run(query.all("dryRun"))
+    if method == "PATCH" and media == APPLY:
+        if not manager:
+            causes.append(Cause.required("fieldManager", "is required for apply patch"))
+    elif method == "PATCH" and query.has("force"):
+        causes.append(Cause.forbidden("force", "may not be specified for non-apply patch"))
+    if len(manager.encode()) > MANAGER_BYTES_MAX:
+        causes.append(Cause.too_long("fieldManager", MANAGER_BYTES_MAX))
+    for position, char in enumerate(manager):
+        if not char.isprintable():
+            detail = f"invalid character U+{ord(char):04X} (at position {position})"
+            causes.append(Cause.invalid("fieldManager", manager, detail))
+    if causes:
+        raise errors.invalid(options_of(request), "", causes)
+    return query.has("dryRun")
+
+
+def _dry_run(given: Sequence[str]) -> list[Cause]:
+    return [Cause.not_supported("dryRun", list(given), ("All",))] if {*given} - {"All"} else []
+
+
+def patch_types(kind: Kind) -> tuple[str, ...]:
+    """Return the media types of patches that a kind takes."""
+    merges = PATCH_TYPES if kind.definition is None else PATCH_TYPES[:2]
+    return (*merges, APPLY)
+
+
+def timeout_s(request: Request) -> float:
+    """Return how long the caller waits, by ``?timeout=``; raises ``StatusError`` 400."""
+    try:
+        asked_s = duration_s(request.query.get("timeout") or "0")
+    except ValueError as error:
+        text = f"invalid timeout specified in the request URL - {error}"
+        raise errors.bad_request(text) from None
+    return asked_s if asked_s > 0 else math.inf

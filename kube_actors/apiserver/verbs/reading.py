@@ -97,7 +97,15 @@ def _core_event_fields(fields: FieldSelector) -> FieldSelector:
 
 
 async def list_objects(call: Call) -> AnyAnswer:
-    """Answer a list; raises ``StatusError`` 400, 410 or 504."""
+    """Answer a list; raises as ``listed``."""
+    page = await listed(call)
+    if call.output.media == PROTOBUF:
+        return await answer_binary(call, page)
+    return answer_list(call, page)
+
+
+async def listed(call: Call) -> Page:
+    """Return what the query's options choose; raises ``StatusError`` 400, 410, 422 or 504."""
     query = call.request.query
     chosen = selection(call)
     limit = max(query.integer("limit") or 0, 0)
@@ -123,9 +131,7 @@ async def list_objects(call: Call) -> AnyAnswer:
             cache, revision = call.readable()
         page = await _from_cache(cache, revision, chosen, limit)
     await call.prepare(*(entry.value for entry in page.entries))
-    if call.output.media == PROTOBUF:
-        return await answer_binary(call, page)
-    return answer_list(call, page)
+    return page
 
 
 def _is_exact(match: str, version: str, limit: int) -> bool:

@@ -11,6 +11,7 @@ from typing import Any
 from attrs import frozen
 
 from kube_actors.api import Kinds, Object, StatusError, UnknownKind, parse_quantity
+from kube_actors.api.schedules import duration_s
 from kube_actors.api.selectors import from_label_selector
 from kube_actors.controllers.autoscaling.replicas import (
     NoReading,
@@ -188,22 +189,17 @@ def _used(items: Sequence[Object], resource: str, container: str) -> dict[str, R
             if resource in (usage := one.get("usage") or {})
         ]
         if chosen and len(amounts) == len(chosen):
-            window_s = _duration_s(item.get("window", ""))
+            window_s = _window_s(item)
             at_s = seconds(item.get("timestamp")) or 0.0
             readings[item["metadata"]["name"]] = Reading(sum(amounts), at_s, window_s)
     return readings
 
 
-def _duration_s(text: str) -> float:
-    """Read a duration as Go writes it: ``1m30s``."""
-    total, number = 0.0, ""
-    for character in text:
-        if character in "hms":
-            total += float(number or 0) * {"h": 3600, "m": 60, "s": 1}[character]
-            number = ""
-        else:
-            number += character
-    return total
+def _window_s(item: Object) -> float:
+    try:
+        return duration_s(item.get("window") or "0")
+    except ValueError:
+        return 0.0
 
 
 def _told(items: Sequence[Object]) -> dict[str, Reading]:

@@ -84,7 +84,7 @@ class Api(Protocol):
         type: Literal["merge", "json", "strategic"] = "merge",
         subresource: str = "",
     ) -> Object:
-        """Patch an object; a uid or resourceVersion in a merge patch guards it (409)."""
+        """Patch an object; in a merge patch a uid guards it (422), and a resourceVersion (409)."""
 
     async def delete(
         self,

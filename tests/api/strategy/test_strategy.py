@@ -91,7 +91,7 @@ def test_the_status_subresource_keeps_everything_else() -> None:
     assert result["status"] == {"replicas": 3}
     assert result["spec"] == old["spec"]
     assert result["metadata"]["generation"] == 1
-    assert "ownerReferences" not in result["metadata"]
+    assert result["metadata"]["ownerReferences"] == [{"name": "x"}]
     assert result["metadata"]["labels"] == {"a": "b"}
 
 

@@ -74,11 +74,10 @@ class Hooks:
     async def register(self, sort: str, name: str, *hooks: dict[str, Any]) -> None:
         """Make a configuration, or another one of that name."""
         path = CONFIGURATIONS.format(sort)
-        body = {"metadata": {"name": name}, "webhooks": hooks}
-        if (await self.w.ask("GET", f"{path}/{name}")).status == 404:
-            await self.w.ok("POST", path, body)
+        if (found := await self.w.ask("GET", f"{path}/{name}")).status == 404:
+            await self.w.ok("POST", path, {"metadata": {"name": name}, "webhooks": hooks})
         else:
-            await self.w.ok("PUT", f"{path}/{name}", body)
+            await self.w.ok("PUT", f"{path}/{name}", found.body | {"webhooks": hooks})
 
     async def create(self, name: str, **options: Any) -> Answered:
         body = {"metadata": {"name": name}, "data": {"a": "1"}}

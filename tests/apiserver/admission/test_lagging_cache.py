@@ -142,11 +142,11 @@ STORIES = {
 }
 
 
-async def status_of(w: World, server: int, write: Write) -> int:
+async def status_of(w: World, server: int, write: Write, **query: str) -> int:
     method, path, body = write
     media = MERGE if method == "PATCH" else "application/json"
     raw = Blob(orjson.dumps(body) if body else b"")
-    request = ApiRequest(method, path, (), media, raw, "admin", MASTERS)
+    request = ApiRequest(method, path, tuple(query.items()), media, raw, "admin", MASTERS)
     response = await w.client.call(f"apiserver/{server}", request)
     assert isinstance(response, ApiResponse)
     return response.status
@@ -170,3 +170,30 @@ async def test_nobody_is_refused_for_what_was_acknowledged_before(story: Story) 
             assert await status_of(w, 1, write) < 300, write
         tasks.start_soon(release)
         assert await status_of(w, 2, story.wanted) < 300
+
+
+@pytest.mark.parametrize("method", ["PATCH", "DELETE"])
+async def test_a_dry_run_is_of_what_was_acknowledged_before(method: str) -> None:
+    async def release() -> None:
+        await anyio.sleep(0.1)
+        w.network.release("store/1", "apiserver/2")
+
+    async with world() as w, anyio.create_task_group() as tasks:
+        config = ApiServerConfig(stores=(Address("store/1"),), bootstrap=False)
+        w.supervisor.start(Child("apiserver/2", partial(run_apiserver, config=config)))
+        await w.ok("POST", MAPS, config_map("x"))
+        await anyio.sleep(1)
+        w.network.hold("store/1", "apiserver/2")
+        await w.ok("DELETE", f"{MAPS}/x")
+        tasks.start_soon(release)
+        body = {"data": {"a": "b"}} if method == "PATCH" else {"dryRun": ["All"]}
+        assert await status_of(w, 2, (method, f"{MAPS}/x", body), dryRun="All") == 404
+
+
+async def test_a_request_ends_at_its_own_timeout() -> None:
+    async with world() as w:
+        w.network.hold("store/1", "apiserver/1")
+        began_s = anyio.current_time()
+        answered = await w.ask("GET", MAPS, query={"timeout": "250ms"})
+        assert (answered.status, answered.body["reason"]) == (504, "Timeout")
+        assert anyio.current_time() - began_s == pytest.approx(0.25)

@@ -160,6 +160,7 @@ async def test_what_a_subresource_is_sent_is_changed_before_it_is_done() -> None
         await bind(plane, "told", merging(told), matchConstraints={"resourceRules": [rule]})
         await plane.ok("POST", PODS, pod())
         name = pod()["metadata"]["name"]
-        await plane.ok("POST", f"{PODS}/{name}/binding", {"target": {"name": "n"}})
+        binding = {"metadata": {"name": name}, "target": {"name": "n"}}
+        await plane.ok("POST", f"{PODS}/{name}/binding", binding)
         bound = await plane.ok("GET", f"{PODS}/{name}")
         assert bound["metadata"]["labels"]["on"] == bound["spec"]["nodeName"] == "n"

@@ -1,10 +1,11 @@
 """Asks a real kube-apiserver, new and without controllers, and keeps its answers for the tests.
 
-    python -m tests.apiserver.recorded.record https://127.0.0.1:6443 TOKEN
+    python -m tests.apiserver.recorded.record objects|requests|histories URL TOKEN
 
 The answers at hand are those of v1.34.3 with ``--allow-privileged`` and these gates, which are open
 in 1.36: ContainerRestartRules, EnvFiles, HostnameOverride, ImageVolume, HPAConfigurableTolerance,
-DeploymentReplicaSetTerminatingReplicas, MutableCSINodeAllocatableCount.
+DeploymentReplicaSetTerminatingReplicas, MutableCSINodeAllocatableCount. The outcomes of
+requests and the histories are those of v1.34.3 with no gate.
 """
 
 import lzma
@@ -18,6 +19,8 @@ import orjson
 
 from kube_actors.api import Object
 from kube_actors.api.data import definitions
+from tests.apiserver.recorded.asking import HEADERS, OUTCOMES, furnish, outcomes, subjects
+from tests.apiserver.recorded.histories import CHOICES, HISTORIES, define_shapes, histories
 from tests.apiserver.recorded.questions import ANSWERS, Question, answers, objects
 from tests.apiserver.world import Answered
 
@@ -111,5 +114,22 @@ async def _record(url: str, token: str) -> None:
     ANSWERS.write_bytes(lzma.compress(orjson.dumps(kept)))
 
 
+async def _record_outcomes(url: str, token: str) -> None:
+    headers = HEADERS | {"Authorization": f"Bearer {token}"}
+    async with httpx.AsyncClient(base_url=url, headers=headers, verify=False) as client:
+        await furnish(client)
+        kept = {kind: await outcomes(client, *subject) for kind, subject in subjects().items()}
+    OUTCOMES.write_bytes(lzma.compress(orjson.dumps(kept)))
+
+
+async def _record_histories(url: str, token: str) -> None:
+    headers = {"Authorization": f"Bearer {token}"}
+    async with httpx.AsyncClient(base_url=url, headers=headers, verify=False) as client:
+        await define_shapes(client)
+        kept = {collection: await histories(client, collection) for collection in CHOICES}
+    HISTORIES.write_bytes(lzma.compress(orjson.dumps(kept)))
+
+
 if __name__ == "__main__":
-    anyio.run(_record, *sys.argv[1:])
+    recorders = {"objects": _record, "requests": _record_outcomes, "histories": _record_histories}
+    anyio.run(recorders[sys.argv[1]], *sys.argv[2:])
