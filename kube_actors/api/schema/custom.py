@@ -101,10 +101,12 @@ def _shape(schema: Schema | None, meta: Node, keeps: bool = False) -> Shape:
 
 
 def _array(item: Shape) -> Shape:
-    item_clean = item.clean
+    item_clean, fills = item.clean, item.default is not None and not item.nullable
 
     def clean(value: Any) -> bool:
-        return all(map(item_clean, value)) if type(value) is list else _bare(value)
+        if type(value) is not list:
+            return _bare(value)
+        return all(map(item_clean, value)) and not (fills and None in value)
 
     def walk(value: Any, place: Place, report: Report) -> Any:
         if type(value) is not list:

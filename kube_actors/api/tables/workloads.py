@@ -1,5 +1,6 @@
 """Columns of what makes pods: deployments, replica sets, stateful sets, daemon sets, jobs."""
 
+from itertools import chain, repeat
 from typing import Any
 
 from kube_actors.api.tables.durations import age, human_duration, parse_time, since
@@ -145,28 +146,28 @@ def _controller_revision(obj: Object, now_s: float) -> list[Any]:
     return [name(obj), controller, number(obj, "revision"), age(obj, now_s)]
 
 
+def _metric(metric: Object, measured: Object) -> str:
+    """Say what is measured and what is wanted; a status stands in the place of its metric."""
+    type_ = str(metric.get("type", ""))
+    source = type_[:1].lower() + type_[1:]
+    inner = metric.get(source) or {}
+    target, now = inner.get("target") or {}, (measured.get(source) or {}).get("current") or {}
+    averaged = "averageValue" in target
+    if source not in ("resource", "containerResource"):
+        amount = "averageValue" if averaged or source == "pods" else "value"
+        text = f"{now.get(amount, '<unknown>')}/{target.get(amount, '<unknown>')}"
+        return f"{text} (avg)" if averaged and source != "pods" else text
+    if averaged:
+        text = f"{now.get('averageValue', '<unknown>')}/{target['averageValue']}"
+        return f"{inner.get('name')}: {text}"
+    used, wanted = now.get("averageUtilization"), target.get("averageUtilization")
+    percent = "<unknown>" if used is None else f"{used}%"
+    return f"{inner.get('name')}: {percent}/{'<auto>' if wanted is None else f'{wanted}%'}"
+
+
 def _autoscaler_targets(obj: Object) -> str:
-    current = {
-        (each.get("resource") or {}).get("name"): (each.get("resource") or {}).get("current") or {}
-        for each in status(obj).get("currentMetrics") or ()
-    }
-    shown = []
-    for metric in spec(obj).get("metrics") or ():
-        resource = metric.get("resource")
-        if not resource:
-            inner = metric.get(str(metric.get("type", "")).lower()) or {}
-            target = inner.get("target") or {}
-            wanted = target.get("value") or target.get("averageValue") or "<auto>"
-            shown.append(f"<unknown>/{wanted}")
-            continue
-        target, now = resource.get("target") or {}, current.get(resource.get("name"), {})
-        if target.get("averageValue") is not None:
-            text = f"{now.get('averageValue', '<unknown>')}/{target['averageValue']}"
-        else:
-            used = now.get("averageUtilization")
-            percent = "<unknown>" if used is None else f"{used}%"
-            text = f"{percent}/{target.get('averageUtilization', '<auto>')}%"
-        shown.append(f"{resource.get('name')}: {text}")
+    measured = chain(status(obj).get("currentMetrics") or (), repeat({}))
+    shown = list(map(_metric, spec(obj).get("metrics") or (), measured))
     percent_v1 = spec(obj).get("targetCPUUtilizationPercentage")
     if percent_v1 is not None:
         used = status(obj).get("currentCPUUtilizationPercentage")

@@ -280,6 +280,7 @@ WIDGET = Kind(
                         },
                     },
                     "note": {"type": "string", "nullable": True},
+                    "sizes": {"type": "array", "items": {"type": "integer", "default": 7}},
                     "free": {"type": "object", "x-kubernetes-preserve-unknown-fields": True},
                     "port": {"x-kubernetes-int-or-string": True},
                 },
@@ -307,3 +308,8 @@ def test_a_custom_kind_is_pruned_and_defaulted_in_the_same_pass() -> None:
         "mode": {"name": "fast"},
     }
     assert validate_structure(WIDGET, found.obj).obj is found.obj
+
+
+def test_a_null_in_a_list_becomes_the_default_of_its_items() -> None:
+    spec = {"size": 1, "mode": {"name": "n"}, "sizes": [1, None]}
+    assert validate_structure(WIDGET, {"spec": spec}).obj["spec"]["sizes"] == [1, 7]

@@ -300,3 +300,24 @@ def test_every_built_in_kind_can_be_printed_whatever_is_missing() -> None:
     for kind in BUILTIN.all():
         for row in to_table(kind, broken, NOW_S)["rows"]:
             assert all(cell is not None for cell in row["cells"])
+
+
+@pytest.mark.parametrize(
+    ("type_", "target", "current", "text"),
+    [
+        ("Resource", {"averageValue": "1"}, {"averageValue": "2"}, "cpu: 2/1"),
+        ("ContainerResource", {"averageUtilization": 50}, {"averageUtilization": 0}, "cpu: 0%/50%"),
+        ("Pods", {"averageValue": "1"}, {"averageValue": "2"}, "2/1"),
+        ("Object", {"value": "1"}, {"value": "2"}, "2/1"),
+        ("External", {"averageValue": "1"}, {"averageValue": "2"}, "2/1 (avg)"),
+    ],
+)
+def test_an_autoscaler_shows_what_is_measured_of_each_metric(
+    type_: str, target: Object, current: Object, text: str
+) -> None:
+    source = type_[0].lower() + type_[1:]
+    metric = {"type": type_, source: {"name": "cpu", "target": target}}
+    measured = [{"type": ""}, {"type": type_, source: {"current": current}}]
+    obj = {"spec": {"metrics": [metric] * 2}, "status": {"currentMetrics": measured}}
+    unknown, known = cells("hpa", obj)["Targets"].split(", ")
+    assert ("<unknown>/" in unknown, known) == (True, text)
