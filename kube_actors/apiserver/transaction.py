@@ -156,11 +156,11 @@ async def _attempt(
                 raise
             current, fresh = latest, True
             continue
-        idle = plan is None or (plan.value == current.value and not (plan.also or plan.delete))
-        if plan is None or idle or dry_run:
+        plan = plan or Plan(value=current.value)
+        if dry_run or (plan.value == current.value and not (plan.also or plan.delete)):
             latest = current if fresh else await read(server, kind, namespace, name)
             if latest == current:
-                return Stored(plan.value or current.value, current.revision) if plan else current
+                return Stored(plan.value or current.value, current.revision)
             current, fresh = latest, True
             continue
         done, current, fresh = await _commit(server, key, current, plan)

@@ -46,7 +46,7 @@ async def bind(call: Call) -> Answer:
         return Plan(value=await call.value(bound(pod, node, metadata, timestamp)))
 
     await change(call.server, call.storage, call.namespace, call.name, decide, dry_run=call.dry_run)
-    return Answer(201, answer_success().body, warnings=tuple(call.warnings))
+    return call.answer_body(answer_success().body, 201)
 
 
 async def bind_named(call: Call) -> Answer:

@@ -65,7 +65,7 @@ async def evict(call: Call) -> Answer:
             # It has changed since it was looked at: perhaps it serves now.
             if error.code != 409 or options.resource_version or attempt == _ATTEMPTS - 1:
                 raise
-    return Answer(201, answer_success().body, warnings=tuple(call.warnings))
+    return call.answer_body(answer_success().body, 201)
 
 
 async def _read(call: Call) -> Object:
