@@ -51,6 +51,9 @@ def parse_target(kinds: Kinds, method: str, path: str, *, watching: bool = False
         group, version, rest = parts[1], parts[2], parts[3:]
     else:
         return Target(_NON_RESOURCE_VERBS.get(method, method.lower()), path)
+    # Deprecated since 1.11, and how Ruby's kubeclient and older JavaScript clients watch.
+    if by_path := method == "GET" and rest[0] == "watch" and len(rest) > 1:
+        watching, rest = True, rest[1:]
     namespace = ""
     if rest[0] == "namespaces" and len(rest) > 2 and rest[2] not in ("status", "finalize"):
         namespace, rest = rest[1], rest[2:]
@@ -69,6 +72,8 @@ def parse_target(kinds: Kinds, method: str, path: str, *, watching: bool = False
         verb = "watch"
     kind = kinds.by_resource(group, version, resource)
     if kind is not None and not kind.namespaced and namespace and resource != "namespaces":
+        kind = None
+    if by_path and subresource:
         kind = None
     return Target(verb, path, kind, group, version, resource, namespace, name, subresource)
 

@@ -1,12 +1,15 @@
 """Lists, pages, selectors and watches from the watch cache, also when it falls behind."""
 
 import anyio
+import orjson
 import pytest
 
 from kube_actors.actor import Blob
+from kube_actors.apiserver import create_app
 from kube_actors.client import ApiRefused, ApiRequest
 from kube_actors.client.messages import STORED
 from kube_actors.store.messages import DeleteRange, Put, Txn
+from tests.apiserver.doors.exchange import Exchange
 from tests.apiserver.memory_store import MemoryStore
 from tests.apiserver.world import (
     MAPS,
@@ -340,3 +343,27 @@ async def store_behind_the_watch(w: World, store: MemoryStore) -> None:
     await store.txn(Txn((), (DeleteRange(b"/registry/core/configmaps/default/a"),)))
     await store.txn(Txn((), (Put(b"/registry/core/configmaps/default/b", value),)))
     await store.compact(store.keyspace.revision)
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize(
+    ("path", "seen"),
+    [
+        ("configmaps", ["a", "b"]),
+        ("namespaces/default/configmaps", ["a", "b"]),
+        ("namespaces/default/configmaps/b", ["b"]),
+    ],
+)
+async def test_a_watch_may_be_asked_for_by_its_path(path: str, seen: list[str]) -> None:
+    async with world() as w:
+        since = (await w.ok("GET", MAPS))["metadata"]["resourceVersion"]
+        for name in "ab":
+            await w.ok("POST", MAPS, config_map(name))
+        watched = Exchange("GET", f"/api/v1/watch/{path}?resourceVersion={since}&timeoutSeconds=1")
+        lines = (await watched.run(create_app(w.server))).body.splitlines()
+        assert [orjson.loads(line)["object"]["metadata"]["name"] for line in lines] == seen
+        await w.ok("POST", PODS, pod("p"))
+        for method, below in (("DELETE", "pods/p"), ("GET", "pods/p/status")):
+            assert (await w.ask(method, f"/api/v1/watch/namespaces/default/{below}")).status == 404
+        refused = await w.ask("GET", f"/api/v1/watch/{path}", user="ann", groups=())
+        assert 'cannot watch resource "configmaps"' in refused.body["message"]
