@@ -110,7 +110,9 @@ async def run_member(actor: Actor, config: MemberConfig, disk: Disk) -> None:
         assert member is not None
         failure = member.failure
     except BaseExceptionGroup as group:
-        failure = only(group)
+        # A disk that fails does so for the log and a snapshot at once; the first says why.
+        of_disk = all(isinstance(each, DiskError) for each in group.exceptions)
+        failure = group.exceptions[0] if of_disk else only(group)
     finally:
         if member is not None:
             member.release()
