@@ -152,15 +152,20 @@ async def status_of(w: World, server: int, write: Write, **query: str) -> int:
     return response.status
 
 
+def start_second(w: World) -> None:
+    config = ApiServerConfig(stores=(Address("store/1"),), bootstrap=False)
+    w.supervisor.start(Child("apiserver/2", partial(run_apiserver, config=config)))
+
+
+async def release_soon(w: World) -> None:
+    await anyio.sleep(0.1)
+    w.network.release("store/1", "apiserver/2")
+
+
 @pytest.mark.parametrize("story", STORIES.values(), ids=STORIES)
 async def test_nobody_is_refused_for_what_was_acknowledged_before(story: Story) -> None:
-    async def release() -> None:
-        await anyio.sleep(0.1)
-        w.network.release("store/1", "apiserver/2")
-
     async with world() as w, anyio.create_task_group() as tasks:
-        config = ApiServerConfig(stores=(Address("store/1"),), bootstrap=False)
-        w.supervisor.start(Child("apiserver/2", partial(run_apiserver, config=config)))
+        start_second(w)
         for write in story.before:
             assert await status_of(w, 1, write) < 300, write
         await anyio.sleep(1)
@@ -168,24 +173,19 @@ async def test_nobody_is_refused_for_what_was_acknowledged_before(story: Story) 
         w.network.hold("store/1", "apiserver/2")
         for write in story.news:
             assert await status_of(w, 1, write) < 300, write
-        tasks.start_soon(release)
+        tasks.start_soon(release_soon, w)
         assert await status_of(w, 2, story.wanted) < 300
 
 
 @pytest.mark.parametrize("method", ["PATCH", "DELETE"])
 async def test_a_dry_run_is_of_what_was_acknowledged_before(method: str) -> None:
-    async def release() -> None:
-        await anyio.sleep(0.1)
-        w.network.release("store/1", "apiserver/2")
-
     async with world() as w, anyio.create_task_group() as tasks:
-        config = ApiServerConfig(stores=(Address("store/1"),), bootstrap=False)
-        w.supervisor.start(Child("apiserver/2", partial(run_apiserver, config=config)))
+        start_second(w)
         await w.ok("POST", MAPS, config_map("x"))
         await anyio.sleep(1)
         w.network.hold("store/1", "apiserver/2")
         await w.ok("DELETE", f"{MAPS}/x")
-        tasks.start_soon(release)
+        tasks.start_soon(release_soon, w)
         body = {"data": {"a": "b"}} if method == "PATCH" else {"dryRun": ["All"]}
         assert await status_of(w, 2, (method, f"{MAPS}/x", body), dryRun="All") == 404
 

@@ -11,6 +11,7 @@ import orjson
 import yaml
 
 from kube_actors.api import Object
+from tests.apiserver.custom.kinds import DEFINITIONS, definition, spec_schema, version
 from tests.apiserver.recorded.questions import FOLDER, objects
 from tests.apiserver.recorded.requests import OTHER_UID, PAST, Asking, by_kind, every_way
 from tests.apiserver.rules.table import collection as collection_of
@@ -18,26 +19,6 @@ from tests.apiserver.rules.table import collection as collection_of
 OUTCOMES = FOLDER / "outcomes.json.xz"
 HEADERS = {"user-agent": "asker"}
 _IN_EVERY_WAY = 8
-THINGS = yaml.safe_load("""
-metadata: {name: things.example.com}
-spec:
-  group: example.com
-  scope: Namespaced
-  names: {plural: things, kind: Thing}
-  versions:
-  - name: v1
-    served: true
-    storage: true
-    schema:
-      openAPIV3Schema:
-        type: object
-        properties:
-          spec: {type: object, properties: {replicas: {type: integer}}}
-          status: {type: object, properties: {replicas: {type: integer}}}
-    subresources:
-      status: {}
-      scale: {specReplicasPath: .spec.replicas, statusReplicasPath: .status.replicas}
-""")
 _UID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 _GOS_OWN = re.compile(r"(?s)(?<=patch: Invalid value).*|StorageError: .* AdditionalErrorMsg: |\n.*")
 """Where Go prints a whole object, a key of its store, or a difference."""
@@ -61,8 +42,20 @@ async def furnish(client: httpx.AsyncClient) -> None:
     """Make what the subjects need in a server without controllers."""
     account = {"metadata": {"name": "default"}}
     await client.post("/api/v1/namespaces/default/serviceaccounts", json=account)
-    await client.post("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", json=THINGS)
-    while (await client.get(_THINGS)).is_error:  # noqa: ASYNC110
+    counted = {"replicas": {"type": "integer"}}
+    await define(client, "Thing", counted, counted)
+
+
+async def define(client: httpx.AsyncClient, kind: str, spec: Object, status: Object) -> None:
+    """Have a kind of example.com served, with these properties, a status and a scale."""
+    schema = spec_schema(**spec)
+    schema["properties"]["status"] = {"type": "object", "properties": status}
+    scale = {"specReplicasPath": ".spec.replicas", "statusReplicasPath": ".status.replicas"}
+    served = version(schema=schema, subresources={"status": {}, "scale": scale})
+    plural = f"{kind.lower()}s"
+    given = definition(served, kind=kind, group="example.com")
+    await client.post(DEFINITIONS, json=given | {"metadata": {"name": f"{plural}.example.com"}})
+    while (await client.get(f"/apis/example.com/v1/{plural}")).is_error:  # noqa: ASYNC110
         await anyio.sleep(0.1)
 
 

@@ -7,55 +7,35 @@ all of the object is noted, with who holds which field.
 from random import Random
 from typing import Any
 
-import anyio
 import httpx
 import orjson
 import yaml
 
 from kube_actors.api import Object
+from tests.apiserver.recorded.asking import define
 from tests.apiserver.recorded.questions import FOLDER
 from tests.apiserver.recorded.requests import APPLY, JSON, MERGE, STRATEGIC
 
 HISTORIES = FOLDER / "histories.json.xz"
 CHOICES: dict[str, Object] = yaml.safe_load((FOLDER / "choices.yaml").read_text())
 SEEDS, STEPS = 100, 10
-_SHAPES = yaml.safe_load("""
-metadata: {name: shapes.example.com}
-spec:
-  group: example.com
-  scope: Namespaced
-  names: {plural: shapes, kind: Shape}
-  versions:
-  - name: v1
-    served: true
-    storage: true
-    subresources:
-      status: {}
-      scale: {specReplicasPath: .spec.replicas, statusReplicasPath: .status.replicas}
-    schema:
-      openAPIV3Schema:
-        type: object
-        properties:
-          spec:
-            type: object
-            properties:
-              replicas: {type: integer}
-              preset: {type: string, default: x}
-              nullable: {type: string, nullable: true}
-              map: {type: object, additionalProperties: &text {type: string}}
-              atom: {type: object, additionalProperties: *text, x-kubernetes-map-type: atomic}
-              set: &set {type: array, items: *text, x-kubernetes-list-type: set}
-              list: {type: array, items: *text}
-              keyed:
-                type: array
-                x-kubernetes-list-type: map
-                x-kubernetes-list-map-keys: [name, zone]
-                items:
-                  type: object
-                  required: [name]
-                  properties: {name: *text, zone: {type: string, default: z}, value: *text}
-              free: {type: object, x-kubernetes-preserve-unknown-fields: true}
-          status: {type: object, properties: {replicas: {type: integer}, set: *set}}
+_SPEC = yaml.safe_load("""
+replicas: {type: integer}
+preset: {type: string, default: x}
+nullable: {type: string, nullable: true}
+map: {type: object, additionalProperties: &text {type: string}}
+atom: {type: object, additionalProperties: *text, x-kubernetes-map-type: atomic}
+set: {type: array, items: *text, x-kubernetes-list-type: set}
+list: {type: array, items: *text}
+keyed:
+  type: array
+  x-kubernetes-list-type: map
+  x-kubernetes-list-map-keys: [name, zone]
+  items:
+    type: object
+    required: [name]
+    properties: {name: *text, zone: {type: string, default: z}, value: *text}
+free: {type: object, x-kubernetes-preserve-unknown-fields: true}
 """)
 _MEDIA = {"merge": MERGE, "strategic": STRATEGIC, "replace": JSON}
 _WAYS = ("apply",) * 4 + ("force",) * 4 + ("replace", "merge", "merge", "strategic", "strategic")
@@ -63,9 +43,7 @@ _WAYS = ("apply",) * 4 + ("force",) * 4 + ("replace", "merge", "merge", "strateg
 
 async def define_shapes(client: httpx.AsyncClient) -> None:
     """Have the custom kind served."""
-    await client.post("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", json=_SHAPES)
-    while (await client.get("/apis/example.com/v1/shapes")).is_error:  # noqa: ASYNC110
-        await anyio.sleep(0.1)
+    await define(client, "Shape", _SPEC, {name: _SPEC[name] for name in ("replicas", "set")})
 
 
 async def histories(client: httpx.AsyncClient, collection: str) -> list[list[Object]]:

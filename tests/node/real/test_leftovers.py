@@ -15,6 +15,7 @@ import pytest
 
 from kube_actors import Cluster, InvalidConfig
 from kube_actors.client import ApiRequest
+from kube_actors.network.tools import NoNetwork, find_tools
 from kube_actors.node.runtimes import Limits
 from kube_actors.node.runtimes.cri.engine import Engine, EngineError
 from kube_actors.node.runtimes.process.cgroups import Cgroup, find_parents
@@ -180,11 +181,15 @@ async def test_a_kernel_that_takes_no_rules_is_refused_at_the_start(
 ) -> None:
     if refused := namespaces_refused():
         pytest.skip(refused)
+    try:
+        find_tools()
+    except NoNetwork as lacking:
+        pytest.skip(str(lacking))
     (nft := tmp_path / "nft").write_text("#!/bin/sh\necho Operation not supported >&2; exit 1")
     nft.chmod(0o755)
     monkeypatch.setenv("PATH", str(tmp_path), prepend=os.pathsep)
     before = psutil.Process().children()
-    said = r'need nf_tables.*not supported.*"loopback" needs|needs the packages'
+    said = r'need nf_tables.*not supported.*"loopback" needs'
     with pytest.raises(InvalidConfig, match=said):
         async with Cluster(1, 1, listen=None, pod_network="namespaces"):
             pass
