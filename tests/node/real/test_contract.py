@@ -12,6 +12,7 @@ import psutil
 import pytest
 
 from kube_actors.api import StatusError
+from kube_actors.boundary import remove_tree
 from kube_actors.client import ApiRequest
 from kube_actors.node.runtimes.process.cgroups import find_parents
 from tests.node.real.site import IMAGE, Site, box
@@ -122,7 +123,8 @@ def test_a_mount_that_is_left_behind_loses_nothing(site: Site, tmp_path: Path) -
     if "cri" in site.mode:
         (left,) = site.cluster.cluster._files.glob(f"nodes/*/pods/{pod['metadata']['uid']}")
         subprocess.run(["umount", left / "volumes/v/a b"], check=True)
-        shutil.rmtree(left)
+        # The kubelet sweeps once more when it sees that the pod is gone, which may be right now.
+        remove_tree(left)
     else:
         site.comes(lambda: "out of the pod" in str(site.events("NotEnforced")), True)
 
