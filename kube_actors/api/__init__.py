@@ -48,9 +48,10 @@ from kube_actors.api.kinds import (
     Subresource,
     UnknownKind,
 )
+from kube_actors.api.names import decimal_of
 from kube_actors.api.node_labels import restricted_labels
 from kube_actors.api.quantities import MalformedQuantity, is_quantity, parse_quantity
-from kube_actors.api.shared_labels import shared_condition, shared_labels
+from kube_actors.api.sharing import remembered, shared_condition, shared_labels
 from kube_actors.api.taints import (
     HEALTHY_CONDITIONS,
     NOT_READY,
@@ -116,6 +117,8 @@ __all__ = [
     "readonly",
     "repelled",
     "resources_by_name",
+    "remembered",
+    "decimal_of",
     "restricted_labels",
     "service_unavailable",
     "shared_condition",

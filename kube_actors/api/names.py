@@ -203,6 +203,17 @@ def port_name(text: str) -> list[str]:
     return faults
 
 
+_PADDED = re.compile(r"\.".join(["0{0,2}(25[0-5]|2[0-4][0-9]|1?[0-9]?[0-9])"] * 4))
+
+
+def decimal_of(text: str) -> int | None:
+    """Return the number that up to 19 digits spell, None for any other text.
+
+    ``int`` takes more, and raises for thousands of digits and for some that ``isdigit`` takes.
+    """
+    return int(text) if len(text) <= 19 and text.isascii() and text.isdigit() else None
+
+
 def _zoneless(text: str) -> str:
     """Python takes any text behind a % for the zone of an IPv6 address; Kubernetes takes none."""
     return "" if "%" in text else text
@@ -213,6 +224,8 @@ def ip_address(text: str) -> list[str]:
     try:
         found = ipaddress.ip_address(_zoneless(text))
     except ValueError:
+        if _PADDED.fullmatch(text):
+            return ["must not have leading 0s"]
         return ["must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)"]
     if found.version == 6 and found.ipv4_mapped is not None:
         return ["must not be an IPv4-mapped IPv6 address"]
@@ -224,6 +237,8 @@ def cidr(text: str) -> list[str]:
     try:
         ipaddress.ip_interface(_zoneless(text))
     except ValueError:
+        if re.fullmatch(f"{_PADDED.pattern}/(3[0-2]|[12]?[0-9])", text):
+            return ["must not have leading 0s in IP or prefix length"]
         return ["must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)"]
     if "/" not in text:
         return ["must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)"]

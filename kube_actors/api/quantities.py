@@ -7,10 +7,11 @@ notations it was written in and keeps it through arithmetic, as apimachinery's `
 
 import re
 from enum import StrEnum
-from functools import lru_cache
 from typing import Any
 
 from attrs import field, frozen
+
+from kube_actors.api.sharing import remembered
 
 _NANO = 10**9
 _BINARY_MAX = (2**63 - 1) * _NANO
@@ -183,10 +184,11 @@ def is_quantity(value: Any) -> bool:
 
 
 # The same few amounts are written in every pod, and parsing is what costs.
-@lru_cache(maxsize=8192)
+@remembered(8192)
 def amount_of(value: str | int | float) -> Quantity | MalformedQuantity:
     """Return the amount, or why it is none."""
     try:
         return parse_quantity(value)
     except MalformedQuantity as error:
-        return error
+        # Its frames hold the whole request.
+        return error.with_traceback(None)

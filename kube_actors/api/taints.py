@@ -5,10 +5,11 @@ few tolerations, so they are read once: equal ones, of thousands of pods, are on
 """
 
 from collections.abc import Collection, Iterable, Mapping
-from functools import lru_cache
 from typing import Any
 
 from attrs import frozen
+
+from kube_actors.api.sharing import remembered
 
 NOT_READY = "node.kubernetes.io/not-ready"
 UNREACHABLE = "node.kubernetes.io/unreachable"
@@ -73,7 +74,7 @@ def tolerations_of(spec: Mapping[str, Any]) -> tuple[Toleration, ...]:
     )
 
 
-@lru_cache(maxsize=4096)
+@remembered(4096)
 def _shared(said: tuple[tuple[str, str, str, str, int | None], ...]) -> tuple[Toleration, ...]:
     return tuple(Toleration(*each) for each in said)
 

@@ -24,7 +24,7 @@ from kube_actors.apiserver.auditing import Audit, begin_audit, is_secret
 from kube_actors.apiserver.call import Call, unheard
 from kube_actors.apiserver.decoding import check_size, is_heavy_body, media_type
 from kube_actors.apiserver.metrics import Waited
-from kube_actors.apiserver.output import encode, negotiate, plain_type
+from kube_actors.apiserver.output import encode, negotiate, plain_type, recorded
 from kube_actors.apiserver.pages import pages
 from kube_actors.apiserver.request import (
     JSON,
@@ -259,7 +259,11 @@ async def _act(
         pins=(unchanged(*server.served.pin(kind)),) if custom else (),
         annotate=unheard if audit is None else audit.annotate,
     )
-    answer = await _in_time(_handler(target, call), call, timeout_s(asked))
+    try:
+        answer = await _in_time(_handler(target, call), call, timeout_s(asked))
+    except errors.StatusError as error:
+        # A field that was dropped as unknown is often why another one is missing.
+        return attrs.evolve(_refusal(request, error), warnings=recorded(call.warnings))
     return answer if call.output.media == JSON else await _written(call, answer)
 
 
@@ -307,7 +311,9 @@ def attributes(target: Target, query: Query) -> Attributes:
         # What cannot be read selects nothing, and is refused by the verb.
         with contextlib.suppress(errors.StatusError):
             fields = parse_field_selector(query.get("fieldSelector"))
-    name = target.name or fields.required("metadata.name") or ""
+    # A right to delete the collection is not had by way of one name.
+    named = "" if target.verb == "deletecollection" else fields.required("metadata.name")
+    name = target.name or named or ""
     return Attributes(
         target.verb,
         target.group,

@@ -302,8 +302,8 @@ def answer_error(error: errors.StatusError) -> Answer:
     return Answer(error.code, orjson.dumps(error.status()), headers=headers)
 
 
-def answer_success(details: dict[str, Any] | None = None) -> Answer:
-    """Answer with a Status that says Success, and ``details``."""
+def answer_success(details: dict[str, Any] | None = None, *, code: int = 0) -> Answer:
+    """Answer with a Status that says Success, and ``details`` or a ``code``."""
     status: dict[str, Any] = {
         "kind": "Status",
         "apiVersion": "v1",
@@ -312,4 +312,6 @@ def answer_success(details: dict[str, Any] | None = None) -> Answer:
     }
     if details:
         status["details"] = details
+    if code:
+        status["code"] = code
     return answer_object(status)

@@ -1,7 +1,7 @@
 """The elements of lists that merge: each has a step of its own, by its keys or by its value."""
 
 from contextlib import suppress
-from functools import lru_cache, partial
+from functools import partial
 from operator import itemgetter
 from typing import Any
 
@@ -65,9 +65,6 @@ def _spelled(shape: Shape, element: Any) -> str:
     return "k:" + orjson.dumps(keys, option=orjson.OPT_SORT_KEYS).decode()
 
 
-# The same few names of containers, ports and conditions come in nearly every write. Every pod's
-# address comes too, and would fill whatever room there is.
-@lru_cache(maxsize=256, typed=True)
 def _by_keys(names: tuple[str, ...], *values: Any) -> str:
     return "k:" + orjson.dumps(dict(zip(names, values, strict=True))).decode()
 

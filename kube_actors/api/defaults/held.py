@@ -7,12 +7,13 @@ which there can be anything to do.
 """
 
 from collections.abc import Callable
-from functools import cache, lru_cache
+from functools import cache
 from typing import Any
 
 from kube_actors.api.copy_on_write import Tree, dropped
 from kube_actors.api.data import Zeros, definitions, zeros
 from kube_actors.api.quantities import Quantity, amount_of
+from kube_actors.api.sharing import remembered
 
 _Hold = Callable[[Any], Any]
 
@@ -96,7 +97,7 @@ def _field(schema: Tree, owner: str) -> _Hold | None:
     return hold_list if "items" in schema else hold_map
 
 
-@lru_cache(maxsize=8192)
+@remembered(8192)
 def _rounded(text: str) -> str:
     amount = amount_of(text)
     if not isinstance(amount, Quantity) or not amount.nano % _MILLI:

@@ -192,11 +192,24 @@ def _addresses(status: Tree) -> Tree:
 
 
 def _whole_requests(spec: Tree) -> Tree:
-    """A pod that is limited as a whole requests what its containers do, else its limits."""
+    """A pod that is limited as a whole requests what its containers do, else its limits.
+
+    Its limits of huge pages are its containers', if it says nothing of them.
+    """
     whole = spec.get("resources") or {}
+    if not whole:
+        return spec
+    inside = dropped(spec, "resources")
+    pages = {
+        name: str(amount)
+        for name, amount in pod_amounts(inside, "limits").items()
+        if name.startswith("hugepages-") and name not in (whole.get("requests") or {})
+    }
+    if pages:
+        whole = replaced(whole, "limits", filled(whole.get("limits") or {}, pages))
     if not whole.get("limits"):
         return spec
-    summed = pod_amounts(dropped(spec, "resources"), "requests")
+    summed = pod_amounts(inside, "requests")
     wanted = {**whole["limits"], **{name: str(amount) for name, amount in summed.items()}}
     requests = filled(whole.get("requests") or {}, {n: wanted[n] for n in wanted if of_pod(n)})
     return replaced(spec, "resources", replaced(whole, "requests", requests)) if requests else spec

@@ -132,6 +132,11 @@ def _job_spec(spec: Tree) -> Tree:
             "manualSelector": False,
         },
     )
+    return _within_job(spec)
+
+
+def _within_job(spec: Tree) -> Tree:
+    """What lies deeper in a Job's spec has its defaults in a CronJob too."""
     spec = edited(
         spec, "podFailurePolicy", lambda policy: edited_each(policy, "rules", _failure_rule)
     )
@@ -153,7 +158,7 @@ def _cron_job_spec(spec: Tree) -> Tree:
             "failedJobsHistoryLimit": 1,
         },
     )
-    return edited_at(spec, ("jobTemplate", "spec"), _with_template)
+    return edited_at(spec, ("jobTemplate", "spec"), _within_job)
 
 
 def cron_job(tree: Tree) -> Tree:

@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from datetime import UTC, tzinfo
 from zoneinfo import ZoneInfo
 
+from kube_actors.api.names import decimal_of
 from kube_actors.api.schedules.due_times import Every, Schedule
 from kube_actors.api.schedules.durations import duration_s
 
@@ -111,7 +112,7 @@ def _number(text: str, words: Mapping[str, int]) -> int:
     known = words.get(text.lower())
     if known is not None:
         return known
-    if not (text.isascii() and text.isdecimal()):
+    if (number := decimal_of(text)) is None:
         why = f'strconv.Atoi: parsing "{text}": invalid syntax'
         raise BadSchedule(f"failed to parse int from {text}: {why}")
-    return int(text)
+    return number

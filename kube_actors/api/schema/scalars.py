@@ -10,12 +10,12 @@ import binascii
 import re
 from collections.abc import Callable
 from datetime import UTC, datetime
-from functools import lru_cache
 from typing import Any, NamedTuple
 
 from kube_actors.api import quantities
 from kube_actors.api.causes import shortened
 from kube_actors.api.errors import STRICT_ERRORS_MAX
+from kube_actors.api.sharing import remembered
 
 Clean = Callable[[Any], bool]
 
@@ -183,7 +183,7 @@ def _walk_int_or_string(value: Any, place: Place, report: Report) -> Any:
 INT_OR_STRING = Node(_is_int_or_string, _walk_int_or_string, "intstr.IntOrString", int)
 
 
-@lru_cache(maxsize=8192)
+@remembered(8192)
 def _canonical_quantity(text: str | int | float) -> str | None:
     try:
         return quantities.canonicalize(text)
@@ -216,7 +216,7 @@ def _time(layout: str, *, micro: bool) -> Node:
     go_type = "v1.MicroTime" if micro else "v1.Time"
 
     # A cluster's objects repeat few timestamps, and parsing one costs as much as ten checks.
-    @lru_cache(maxsize=8192)
+    @remembered(8192)
     def parsed(text: str) -> str | None:
         found = _RFC3339.fullmatch(text)
         if found is None or (micro and len(found[3] or "") != 7):

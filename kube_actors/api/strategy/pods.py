@@ -1,8 +1,9 @@
 """What the server decides about pods: how they begin, and what partial updates take."""
 
 from kube_actors.api.amounts import quality_of_service
-from kube_actors.api.copy_on_write import Tree, edited, edited_at, edited_each, replaced
+from kube_actors.api.copy_on_write import Tree, edited, edited_at, edited_each, filled, replaced
 from kube_actors.api.kinds import Object
+from kube_actors.api.validation import APP_ARMOR, profile_of
 
 _REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 _PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
@@ -12,7 +13,23 @@ def fresh(pod: Object) -> Object:
     """Return a new pod with its first status, and its labels in selectors that ask for them."""
     status = {"phase": "Pending", "qosClass": quality_of_service(pod)}
     spec = _with_label_keys(pod["spec"], pod["metadata"].get("labels") or {})
+    if (notes := pod["metadata"].get("annotations")) and spec.get("os") != {"name": "windows"}:
+        spec = _with_app_armor(spec, notes)
     return _with_gated_condition({**pod, "spec": spec, "status": status})
+
+
+def _with_app_armor(spec: Tree, notes: dict[str, str]) -> Tree:
+    """Say in each container's field what its annotation says, unless the pod's field does."""
+    shared = (spec.get("securityContext") or {}).get("appArmorProfile")
+
+    def confined(container: Tree) -> Tree:
+        note = notes.get(APP_ARMOR + container.get("name", ""), "")
+        if (profile := profile_of(note)) in (None, shared) or note.endswith("/"):
+            return container
+        context = filled(container.get("securityContext") or {}, {"appArmorProfile": profile})
+        return replaced(container, "securityContext", context)
+
+    return edited_each(edited_each(spec, "initContainers", confined), "containers", confined)
 
 
 def _with_label_keys(spec: Tree, labels: dict[str, str]) -> Tree:
@@ -48,6 +65,7 @@ def _with_gated_condition(pod: Object) -> Object:
         "reason": "SchedulingGated",
         "message": "Scheduling is blocked due to non-empty scheduling gates",
     }
+    condition["lastTransitionTime"] = pod["metadata"].get("creationTimestamp", "")
     return {**pod, "status": {**pod["status"], "conditions": [condition]}}
 
 

@@ -12,8 +12,10 @@ from typing import Any
 from kube_actors.api.copy_on_write import Tree, dropped, edited, edited_each, filled, only, replaced
 from kube_actors.api.defaults import default_status
 from kube_actors.api.kinds import Kind, Object
+from kube_actors.api.names import decimal_of
 from kube_actors.api.strategy import pods as strategy_pods
 from kube_actors.api.strategy.services import kept_allocations, with_families
+from kube_actors.api.validation import own_labels
 
 # Kinds whose generation counts. A custom kind with a status subresource counts too.
 _GENERATION = {
@@ -122,25 +124,23 @@ def _namespace_finalizer(obj: Object) -> Object:
 
 def _job_selector(obj: Object) -> Object:
     spec, metadata = obj.get("spec") or {}, obj["metadata"]
-    uid, name = metadata.get("uid", ""), metadata.get("name", "")
-    if spec.get("manualSelector") or not uid:
+    if spec.get("manualSelector") or not metadata.get("uid"):
         return obj
-    owned = {
-        "batch.kubernetes.io/controller-uid": uid,
-        "batch.kubernetes.io/job-name": name,
-        "controller-uid": uid,
-        "job-name": name,
-    }
     template = spec.get("template") or {}
-    template_meta = template.get("metadata") or {}
-    labels = {**(template_meta.get("labels") or {}), **owned}
-    template = {**template, "metadata": {**template_meta, "labels": labels}}
-    selector = filled(
-        spec.get("selector") or {},
-        {"matchLabels": {"batch.kubernetes.io/controller-uid": uid}},
-    )
-    spec = {**spec, "template": template, "selector": selector}
-    return {**obj, "metadata": filled(metadata, {"labels": labels}), "spec": spec}
+    given = (template.get("metadata") or {}).get("labels") or {}
+    labels = {**own_labels(metadata), **given}
+    template = {**template, "metadata": {**(template.get("metadata") or {}), "labels": labels}}
+    selector = spec.get("selector") or {}
+    matched = {"batch.kubernetes.io/controller-uid": metadata["uid"]}
+    selector = {**selector, "matchLabels": matched | selector.get("matchLabels", {})}
+    # A Job without labels has got its template's as a default, and upstream they are one map.
+    if metadata.get("labels", given) == given:
+        metadata = {**metadata, "labels": labels}
+    return {
+        **obj,
+        "metadata": metadata,
+        "spec": {**spec, "template": template, "selector": selector},
+    }
 
 
 def _stored_versions(obj: Object) -> Object:
@@ -159,7 +159,7 @@ def _template_generation(new: Object, old: Object | None = None) -> Object:
     if old is not None:
         said = (old["metadata"].get("annotations") or {}).get(_TEMPLATE_GENERATION, "")
         changed = new["spec"]["template"] != old["spec"]["template"]
-        count = (int(said) if said.isdecimal() else 1) + changed
+        count = (decimal_of(said) or 1) + changed
     notes = {**(new["metadata"].get("annotations") or {}), _TEMPLATE_GENERATION: str(count)}
     return {**new, "metadata": {**new["metadata"], "annotations": notes}}
 

@@ -2,12 +2,17 @@
 
 from kube_actors.api.copy_on_write import Tree, dropped, filled, only, replaced
 from kube_actors.api.kinds import Object
+from kube_actors.api.validation import is_exposed
 
 
 def with_families(new: Object) -> Object:
     """Return it with its families; they are no defaults, for an update keeps the old ones."""
     spec = new.get("spec") or {}
-    return new if spec.get("type") == "ExternalName" else replaced(new, "spec", _ip_families(spec))
+    if spec.get("type") == "ExternalName":
+        # It has no use for one; what is no policy at all is left to be refused.
+        known = spec.get("internalTrafficPolicy") in ("Cluster", "Local")
+        return replaced(new, "spec", dropped(spec, "internalTrafficPolicy")) if known else new
+    return replaced(new, "spec", _ip_families(spec))
 
 
 def _ip_families(spec: Tree) -> Tree:
@@ -54,10 +59,11 @@ def _without_fields_of_old_type(spec: Tree, before: Tree) -> Tree:
     outside = {"NodePort", "LoadBalancer"}
     lost: list[str] = []
     if before.get("type") != "ExternalName" and spec.get("type") == "ExternalName":
-        lost += ["clusterIP", "clusterIPs", "internalTrafficPolicy", "ipFamilies", "ipFamilyPolicy"]
+        lost += ["clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy"]
     if before.get("type") in outside and spec.get("type") not in outside:
-        lost += [] if spec.get("externalIPs") else ["externalTrafficPolicy"]
         spec = _without_node_ports(spec, before)
+    if is_exposed(before) and not is_exposed(spec):
+        lost += ["externalTrafficPolicy"]
     if before.get("type") == "LoadBalancer" and spec.get("type") != "LoadBalancer":
         lost += ["allocateLoadBalancerNodePorts", "loadBalancerClass"]
     if (spec.get("type"), spec.get("externalTrafficPolicy")) == ("LoadBalancer", "Local"):

@@ -4,21 +4,29 @@ Validation never raises and never changes anything: it returns causes, and an em
 valid. A kind is one small function in the file of its family; ``objects`` finds it.
 """
 
+from kube_actors.api.validation.batch import own_labels
 from kube_actors.api.validation.certificates import anchors_of
 from kube_actors.api.validation.custom import at_path
 from kube_actors.api.validation.limits import is_extended, is_native
 from kube_actors.api.validation.metadata import annotations as metadata_annotations
 from kube_actors.api.validation.metadata import labels as metadata_labels
+from kube_actors.api.validation.networking import is_exposed
 from kube_actors.api.validation.objects import validate_create, validate_update
+from kube_actors.api.validation.pods import APP_ARMOR, MIRROR, profile_of
 from kube_actors.api.validation.warnings import warnings_on_write
 
 __all__ = [
+    "APP_ARMOR",
+    "MIRROR",
+    "profile_of",
     "anchors_of",
     "at_path",
+    "is_exposed",
     "is_extended",
     "is_native",
     "metadata_annotations",
     "metadata_labels",
+    "own_labels",
     "validate_create",
     "validate_update",
     "warnings_on_write",

@@ -23,6 +23,7 @@ _SYSTEM_PRIORITIES = {
     "system-node-critical": 2000001000,
     "system-cluster-critical": 2000000000,
 }
+_TOLERATED = ("key", "operator", "value", "effect")
 
 
 def namespace(obj: Tree) -> Causes:
@@ -130,7 +131,7 @@ def runtime_class(obj: Tree) -> Causes:
     yield from labels(scheduling.get("nodeSelector") or {}, "scheduling.nodeSelector")
     tolerated = scheduling.get("tolerations") or []
     yield from tolerations(tolerated, "scheduling.tolerations.tolerations")
-    for index in repeated(tuple(sorted(each.items())) for each in tolerated):
+    for index in repeated(tuple(each.get(key) for key in _TOLERATED) for each in tolerated):
         yield Cause.duplicate(f"scheduling.tolerations[{index}]", tolerated[index])
 
 

@@ -98,7 +98,8 @@ def count_or_percent(value: Any, path: str) -> Causes:
 def percent_of(value: Any) -> int | None:
     """Return a percentage's number, None if it is none."""
     if isinstance(value, str) and not names.percent(value):
-        return int(value[:-1])
+        # What is too long to be read is more than all.
+        return int(value[:-1].lstrip("0")[:19] or 0)
     return None
 
 

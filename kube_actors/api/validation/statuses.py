@@ -105,9 +105,13 @@ def load_balancer(new: Tree, old: Tree) -> Causes:
         yield Cause.forbidden(
             f"{path}.ingress", "may only be used when `spec.type` is 'LoadBalancer'"
         )
+        return
     for ingress, here in each_at(balancer, "ingress", path):
         yield from named(ingress.get("ip"), f"{here}.ip", names.ip_address)
         yield from named(ingress.get("hostname"), f"{here}.hostname", names.dns1123_subdomain)
+        if "hostname" in ingress and not names.ip_address(ingress["hostname"]):
+            detail = "must be a DNS name, not an IP address"
+            yield Cause.invalid(f"{here}.hostname", ingress["hostname"], detail)
         if "ipMode" in ingress and "ip" not in ingress:
             yield Cause.forbidden(f"{here}.ipMode", "may not be specified when `ip` is not set")
         else:

@@ -120,6 +120,12 @@ def claim_update(new: Tree, old: Tree) -> Causes:
         lines = differences(was, now, "spec")
         yield Cause.forbidden("spec", "\n".join([_CLAIM_FORBIDDEN, *lines]))
     yield from _no_less(new, old)
+    key, applied = "volumeAttributesClassName", "currentVolumeAttributesClassName"
+    emptied = after.get(key) != before.get(key) and not after.get(key)
+    if emptied and applied in (old.get("status") or {}):
+        empty = "empty string" if key in after else "nil"
+        detail = f"update to {empty} is forbidden when status.{applied} is not nil"
+        yield Cause.forbidden(f"spec.{key}", detail)
 
 
 def _no_less(new: Tree, old: Tree) -> Causes:

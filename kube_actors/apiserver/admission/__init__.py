@@ -22,9 +22,11 @@ from kube_actors.apiserver.admission.node import (
     restrict_token,
     restrict_update,
 )
+from kube_actors.apiserver.admission.service_account import lacks_default
 from kube_actors.apiserver.admission.turns import Turns
 
 __all__ = [
+    "lacks_default",
     "restrict_attesting",
     "Admission",
     "AdmissionRequest",

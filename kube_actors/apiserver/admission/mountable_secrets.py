@@ -44,6 +44,10 @@ def _used(spec: Object) -> Iterator[tuple[str, str]]:
                 if key is not None:
                     where = f"{kind} {container['name']} with envVar {variable['name']}"
                     yield f"{where} referencing", key.get("name", "")
+            for source in container.get("envFrom") or ():
+                if "secretRef" in source:
+                    where = f"{kind} {container['name']} with envFrom"
+                    yield f"{where} referencing", source["secretRef"].get("name", "")
 
 
 def _names(references: Any) -> set[str]:

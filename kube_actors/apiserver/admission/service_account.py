@@ -57,6 +57,11 @@ def admit(cache: WatchCache, namespace: str, pod: Object, random: Random | None)
         raise _refused(pod, text)
 
 
+def lacks_default(cache: WatchCache, namespace: str) -> bool:
+    """Say whether a pod would be admitted without a look at its default account."""
+    return cache.resource("", "serviceaccounts").get(namespace, DEFAULT) is None
+
+
 def _account(cache: WatchCache, namespace: str, name: str, pod: Object) -> Object:
     entry = cache.resource("", "serviceaccounts").get(namespace, name)
     if entry is not None:

@@ -11,7 +11,7 @@ from typing import Any
 import attrs
 import orjson
 
-from kube_actors.api import StatusError, errors
+from kube_actors.api import StatusError, decimal_of, errors
 from kube_actors.apiserver import protobuf
 from kube_actors.apiserver.decoding import decode_body, is_heavy_body
 from kube_actors.apiserver.faults.book import RuleBook, Standing, Subject
@@ -28,10 +28,12 @@ Bring = Callable[[Request, User, Target], Awaitable[Request]]
 Send = Callable[[dict[str, Any]], Awaitable[None]]
 
 INJECTED = "a fault was injected here"
-_STATUSES: Mapping[int, StatusError] = {
-    403: errors.forbidden(None, "", INJECTED),
-    410: errors.expired(f"too old resource version ({INJECTED})"),
-    500: errors.internal(INJECTED),
+# Made anew each time: an error keeps the frames of all who have raised it, and so their clusters.
+_STATUSES: Mapping[int, Callable[[str], StatusError]] = {
+    403: partial(errors.forbidden, None, ""),
+    410: lambda why: errors.expired(f"too old resource version ({why})"),
+    500: errors.internal,
+    503: errors.service_unavailable,
 }
 
 
@@ -135,7 +137,7 @@ class Injector:
         elif code < 300 and subject.resource and isinstance(answer, Answer):
             metadata = metadata_in(answer.body)
             name, said = metadata.get("name") or name, str(metadata.get("resourceVersion"))
-            version = int(said) if said.isdecimal() else 0
+            version = decimal_of(said) or 0
         newest = revision if self._as_of else 0
         self._book.trace(subject, code=code, name=name, version=version, newest=newest)
 
@@ -223,10 +225,8 @@ def _status(rule: FaultRule, target: Target) -> StatusError:
         error = errors.conflict(kind, target.name)
     elif rule.code == 429:
         error = errors.too_many_requests(INJECTED, retry_after_s=rule.retry_after_s)
-    elif rule.code == 503:
-        error = errors.service_unavailable(INJECTED)
     else:
-        error = _STATUSES[rule.code]
+        error = _STATUSES[rule.code](INJECTED)
     if not rule.retry_after_s:
         return error
     details = {**(error.details or {}), "retryAfterSeconds": rule.retry_after_s}

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from typing import Any
 
 from kube_actors.api import Object
+from kube_actors.api.validation import MIRROR
 
-MIRROR = "kubernetes.io/config.mirror"
 """The annotation of a pod that only shows what a kubelet runs by itself."""
 
 _SECRET_REFERENCES = (

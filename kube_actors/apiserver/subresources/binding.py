@@ -46,7 +46,7 @@ async def bind(call: Call) -> Answer:
         return Plan(value=await call.value(bound(pod, node, metadata, timestamp)))
 
     await change(call.server, call.storage, call.namespace, call.name, decide, dry_run=call.dry_run)
-    return call.answer_body(answer_success().body, 201)
+    return call.answer_body(answer_success(code=201).body, 201)
 
 
 async def bind_named(call: Call) -> Answer:

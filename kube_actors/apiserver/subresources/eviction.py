@@ -65,7 +65,7 @@ async def evict(call: Call) -> Answer:
             # It has changed since it was looked at: perhaps it serves now.
             if error.code != 409 or options.resource_version or attempt == _ATTEMPTS - 1:
                 raise
-    return call.answer_body(answer_success().body, 201)
+    return call.answer_body(answer_success(code=201).body, 201)
 
 
 async def _read(call: Call) -> Object:
@@ -122,7 +122,7 @@ async def _disrupt(call: Call, pod: Object, options: DeleteOptions) -> None:
         if _selects(budget := entry.decode(), labels)
     ]
     if len(found) > 1:
-        raise errors.internal(_TOO_MANY)
+        raise errors.unexpected(_TOO_MANY)
     if not found:
         await _delete(call, options)
         return
@@ -189,6 +189,11 @@ def spent(budget: Object, pod: str, timestamp: str) -> Object:
     if allowed <= 0:
         raise _refusal(budget, _why_none(status))
     left = {"disruptionsAllowed": allowed - 1, "disruptedPods": {**disrupted, pod: timestamp}}
+    if allowed == 1:
+        none = {"type": "DisruptionAllowed", "status": "False", "reason": "InsufficientPods"}
+        none |= {"message": "", "lastTransitionTime": timestamp}
+        others = [each for each in status.get("conditions") or () if each["type"] != none["type"]]
+        left["conditions"] = [*others, {**none, "observedGeneration": status["observedGeneration"]}]
     return {**budget, "status": {**status, **left}}
 
 

@@ -16,7 +16,7 @@ import anyio
 import attrs
 
 from kube_actors.actor import ActorError, MetricsText, ReadMetrics
-from kube_actors.api import CNI_LABEL, Kind, Object, errors, with_port
+from kube_actors.api import CNI_LABEL, Kind, Object, decimal_of, errors, with_port
 from kube_actors.apiserver.aggregation import Away, Response, exchange, links
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.freshness import catch_up
@@ -96,7 +96,7 @@ def _parts(call: Call) -> tuple[str, str, str]:
 
 
 def _number(port: str) -> int:
-    if not port.isdecimal() or not 0 < int(port) < 1 << 16:
+    if not 0 < (decimal_of(port) or 0) < 1 << 16:
         raise errors.bad_request(f'invalid port "{port}"')
     return int(port)
 
@@ -138,7 +138,7 @@ def _addresses(node: Object) -> list[str]:
 
 def _of_service(call: Call, service: Object, port: str) -> _Place:
     name = service["metadata"]["name"]
-    if port.isdecimal():
+    if decimal_of(port) is not None:
         ports = [each for each in service["spec"].get("ports") or () if each["port"] == int(port)]
         if not ports:
             text = f'no service port {port} found for service "{name}"'

@@ -61,9 +61,9 @@ def _access(call: Call, user: User, obj: Object) -> dict[str, Any]:
         assert path is not None
         asked = Attributes(path.get("verb", ""), path=path.get("path", ""))
     authorizer = call.server.authorizer
-    if authorizer.allows(user, asked):
-        return {"allowed": True}
-    return {"allowed": False, "reason": authorizer.refusal(user, asked)}
+    allowed = authorizer.allows(user, asked)
+    reason = authorizer.reason(user, asked) if allowed else authorizer.refusal(user, asked)
+    return {"allowed": allowed, "reason": reason} if reason else {"allowed": allowed}
 
 
 def _fields(selector: Object) -> FieldSelector:
@@ -124,12 +124,10 @@ def _self_rules(call: Call, obj: Object) -> dict[str, Any]:
     for rule in call.server.authorizer.rules_of(call.user):
         if rule.namespace not in ("", namespace):
             continue
-        (path_rules if rule.paths else resource_rules).append(rule.source)
-    return {
-        "resourceRules": resource_rules,
-        "nonResourceRules": path_rules,
-        "incomplete": False,
-    }
+        (path_rules if "nonResourceURLs" in rule.source else resource_rules).append(rule.source)
+    status = {"resourceRules": resource_rules, "nonResourceRules": path_rules, "incomplete": False}
+    absent = call.server.authorizer.unresolved(call.user, namespace)
+    return {**status, "evaluationError": absent} if absent else status
 
 
 def _self_subject(call: Call, obj: Object) -> dict[str, Any]:

@@ -10,7 +10,7 @@ from kube_actors.actor import Blob
 from kube_actors.api import Object, errors
 from kube_actors.api.apply import Writer, created
 from kube_actors.api.validation import warnings_on_write
-from kube_actors.apiserver.admission import Admission, admit_create, changeable
+from kube_actors.apiserver.admission import Admission, admit_create, changeable, lacks_default
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.decoding import decode_object
 from kube_actors.apiserver.objects import generate_name, object_key, rules
@@ -130,6 +130,9 @@ async def _prepared(call: Call, obj: Object) -> Object:
     admission = Admission(
         server.cache, server.config, call.user, call.kind, call.namespace, server.random
     )
+    if call.kind.group_resource == "pods" and lacks_default(server.cache, call.namespace):
+        # It may have been made a moment ago, and say that no token is to be mounted.
+        await server.read_index.wait()
     admit = partial(admit_create, admission)
     obj = await admitting.changed(call, "CREATE", admit, obj)
     check_namespace(call, obj)

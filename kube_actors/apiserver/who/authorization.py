@@ -4,12 +4,12 @@ Rules are gathered per user from the watch cache and kept until a role or bindin
 ``system:masters`` may do everything.
 """
 
-from collections.abc import Iterable
+from collections.abc import Callable
 from typing import Any
 
 import attrs
 
-from kube_actors.api import Object, errors, readonly
+from kube_actors.api import Object, errors, readonly, remembered
 from kube_actors.api.selectors import FieldSelector
 from kube_actors.apiserver.cache import WatchCache
 from kube_actors.apiserver.request import User
@@ -74,6 +74,14 @@ class Rule:
         return bool(asked.subresource) and f"*/{asked.subresource}" in resources
 
 
+@attrs.frozen
+class _Bound:
+    """What bindings give one user; ``absent`` names each role that is not there, and where."""
+
+    rules: tuple[Rule, ...]
+    absent: tuple[tuple[str, str], ...]
+
+
 class Authorizer:
     """Decides from what ``cache`` holds now."""
 
@@ -83,7 +91,7 @@ class Authorizer:
             for plural in ("clusterroles", "clusterrolebindings", "roles", "rolebindings")
         )
         self._versions: tuple[int, ...] = ()
-        self._rules: dict[User, tuple[Rule, ...]] = {}
+        self._known: Callable[[User], _Bound] = self._gather
         self._compiled: dict[tuple[str, str, str], tuple[Rule, ...]] = {}
 
     def allows(self, user: User, asked: Attributes) -> bool:
@@ -105,7 +113,7 @@ class Authorizer:
     def reason(self, user: User, asked: Attributes) -> str:
         """Say which binding allows it, in Kubernetes' words; "" for ``system:masters``.
 
-        Looks at every binding: for the audit log, not for deciding.
+        Looks at every binding: for reviews and the audit log, not for deciding.
         """
         if "system:masters" in user.groups:
             return ""
@@ -125,17 +133,22 @@ class Authorizer:
                 return _reason(binding, subject, namespace)
         return ""
 
+    def unresolved(self, user: User, namespace: str) -> str:
+        """Say which roles are not there that the user is bound to: often why somebody may not."""
+        absent = self._bound_to(user).absent
+        texts = list(dict.fromkeys(text for where, text in absent if where in ("", namespace)))
+        return f"[{', '.join(texts)}]" if texts[1:] else "".join(texts)
+
     def rules_of(self, user: User) -> tuple[Rule, ...]:
         """Return every rule bound to ``user`` or one of its groups."""
+        return self._bound_to(user).rules
+
+    def _bound_to(self, user: User) -> _Bound:
         versions = tuple(source.version for source in self._sources)
-        if versions != self._versions or len(self._rules) > _USERS_MAX:
-            self._versions = versions
-            self._rules = {}
-            self._compiled = {}
-        found = self._rules.get(user)
-        if found is None:
-            found = self._rules[user] = tuple(self._gather(user))
-        return found
+        if versions != self._versions:
+            self._versions, self._compiled = versions, {}
+            self._known = remembered(_USERS_MAX)(self._gather)
+        return self._known(user)
 
     def rules_held(self, user: User, namespace: str) -> list[Object]:
         """Return the PolicyRules that hold for ``user`` in a namespace; "" is the whole cluster."""
@@ -150,17 +163,19 @@ class Authorizer:
             entry = cluster_roles.get("", reference["name"])
         return None if entry is None else list(entry.decode().get("rules") or ())
 
-    def _gather(self, user: User) -> Iterable[Rule]:
+    def _gather(self, user: User) -> _Bound:
         _, cluster_bindings, _, bindings = self._sources
-        for entry in cluster_bindings.entries():
-            yield from self._bound(user, entry.decode(), "")
-        for entry in bindings.entries():
-            yield from self._bound(user, entry.decode(), entry.namespace)
-
-    def _bound(self, user: User, binding: Object, namespace: str) -> Iterable[Rule]:
-        subjects = binding.get("subjects") or ()
-        if any(_is_subject(user, subject, namespace) for subject in subjects):
-            yield from self._compiled_role(binding["roleRef"], namespace)
+        rules: list[Rule] = []
+        absent = []
+        for entry in (*cluster_bindings.entries(), *bindings.entries()):
+            binding, namespace = entry.decode(), entry.namespace
+            if any(_is_subject(user, each, namespace) for each in binding.get("subjects") or ()):
+                role = binding["roleRef"]
+                rules += (found := self._compiled_role(role, namespace))
+                if not found and self.role_rules(role, namespace) is None:
+                    text = f'{role["kind"].lower()}.{GROUP} "{role["name"]}" not found'
+                    absent.append((namespace, text))
+        return _Bound(tuple(rules), tuple(absent))
 
     def _compiled_role(self, reference: Object, namespace: str) -> tuple[Rule, ...]:
         """Return a role's rules as all who are bound to it in one namespace share them."""

@@ -72,21 +72,22 @@ def url_matches(pattern: str, url: str) -> bool:
     return url == pattern or (pattern.endswith(ANY) and url.startswith(pattern.rstrip(ANY)))
 
 
-def described(rules: Iterable[Object]) -> str:
-    """Return rules as Kubernetes names those that are missing: a line each, in order.
+def described(missing: Iterable[Object]) -> str:
+    """Return atoms as Kubernetes names those that are missing: a line each, in order.
 
-    Atoms of one group and resource without names become one line with all their verbs.
+    Atoms of one group, resource and name become one line with all their verbs.
     """
-    simple: dict[tuple[str, str], list[str]] = {}
+    verbs: dict[tuple[str, ...], list[str]] = {}
     lines = set()
-    for rule in rules:
-        groups, resources = rule.get("apiGroups") or [], rule.get("resources") or []
-        if len(groups) == 1 and len(resources) == 1 and not rule.get("resourceNames"):
-            simple.setdefault((groups[0], resources[0]), []).extend(rule["verbs"])
+    for atom in missing:
+        if "nonResourceURLs" in atom:
+            lines.add(_line(atom))
         else:
-            lines.add(_line(rule))
-    for (group, resource), verbs in simple.items():
-        lines.add(_line({"apiGroups": [group], "resources": [resource], "verbs": verbs}))
+            about = (*atom["apiGroups"], *atom["resources"], *atom.get("resourceNames", ()))
+            verbs.setdefault(about, []).extend(atom["verbs"])
+    for (group, resource, *names), found in verbs.items():
+        rule = {"apiGroups": [group], "resources": [resource], "resourceNames": names}
+        lines.add(_line({**rule, "verbs": found}))
     return "\n".join(sorted(lines))
 
 

@@ -7,7 +7,6 @@ waits. The room that is taken is kept as sums, so the thousandth pod costs what 
 
 from collections import Counter
 from collections.abc import Mapping
-from functools import lru_cache
 
 import orjson
 from attrs import frozen
@@ -21,6 +20,7 @@ from kube_actors.api import (
     pod_requests,
     ports_collide,
     read_amounts,
+    remembered,
     repelled,
     resources_by_name,
     shared_labels,
@@ -81,7 +81,7 @@ def share_of(spec: Object) -> Share:
     return _share(kept_json(asked | {key: spec.get(key) for key in ("resources", "overhead")}))
 
 
-@lru_cache(maxsize=1024)
+@remembered(2048)
 def _share(asked: bytes) -> Share:
     spec = orjson.loads(asked)
     return Share(

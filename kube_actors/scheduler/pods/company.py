@@ -7,13 +7,12 @@ that ``matchLabelKeys`` and ``mismatchLabelKeys`` take from the pod itself.
 
 import sys
 from collections.abc import Mapping
-from functools import lru_cache
 from typing import Any
 
 import attrs
 import orjson
 
-from kube_actors.api import Object, StatusError
+from kube_actors.api import Object, StatusError, remembered
 from kube_actors.api.manifest import kept_json
 from kube_actors.api.selectors import (
     EVERYTHING,
@@ -117,7 +116,7 @@ def company_of(pod: Object) -> Company:
     return _company(kept_json(said))
 
 
-@lru_cache(maxsize=4096)
+@remembered(8192)
 def _company(said: bytes) -> Company:
     namespace, labels, owner, near, far, spread = orjson.loads(said)
     liked = [_pod_term(t, namespace, labels) for t in near.get(SOFT) or ()]
@@ -135,9 +134,7 @@ def _company(said: bytes) -> Company:
                 c["maxSkew"],
                 c["topologyKey"],
                 c.get("whenUnsatisfiable", "DoNotSchedule") == "DoNotSchedule",
-                Scope(
-                    _narrowed(c.get("labelSelector"), labels, c.get("matchLabelKeys")), (namespace,)
-                ),
+                Scope(_spread_among(c, labels), (namespace,)),
                 c.get("minDomains") or 1,
                 c.get("nodeAffinityPolicy", "Honor") == "Honor",
                 c.get("nodeTaintsPolicy", "Ignore") == "Honor",
@@ -161,6 +158,12 @@ def _pod_term(entry: Any, namespace: str, labels: Mapping[str, str]) -> PodTerm:
         None if chosen is None else from_label_selector(chosen),
     )
     return PodTerm(scope, term["topologyKey"], entry.get("weight", 0))
+
+
+def _spread_among(constraint: Object, labels: Mapping[str, str]) -> LabelSelector:
+    """An empty selector counts no pod here (``countPodsMatchSelector``), where elsewhere all."""
+    selector = _narrowed(constraint.get("labelSelector"), labels, constraint.get("matchLabelKeys"))
+    return NOTHING if selector.empty else selector
 
 
 def _narrowed(

@@ -5,8 +5,6 @@ one of them it need not be asked for the next. They are told apart by ``asked``,
 everything that was read.
 """
 
-from functools import lru_cache
-
 import attrs
 import orjson
 
@@ -17,19 +15,19 @@ from kube_actors.api import (
     host_ports_of,
     in_units,
     pod_requests,
+    remembered,
     tolerations_of,
 )
 from kube_actors.api.manifest import kept_json
 from kube_actors.api.selectors import NAME_FIELD, NodeTerm, Operator, node_term, required_terms
 from kube_actors.scheduler.pods.quantities import Amounts
 
-DEFAULT_CPU_MILLI = 100
-DEFAULT_MEMORY_BYTES = 200 * 1024 * 1024
+_ASSUMED = {"cpu": "100m", "memory": "200Mi"}
 
 
 @attrs.frozen
 class Needs:
-    """``cpu`` and ``memory`` are what scoring counts for a pod that requests nothing of them.
+    """``cpu`` and ``memory`` are what scoring counts: a little for each silent container.
 
     ``names`` are the only nodes that the required terms allow, None when they name none.
     """
@@ -71,10 +69,17 @@ def _container(container: Object) -> Object:
     }
 
 
-@lru_cache(maxsize=4096)
+def _assuming(container: Object) -> Object:
+    requests = (container["resources"] or {}).get("requests") or {}
+    return {**container, "resources": {"requests": _ASSUMED | requests}}
+
+
+@remembered(8192)
 def _needs(asked: bytes) -> Needs:
     spec = orjson.loads(asked)
     requests = in_units(pod_requests(spec))
+    assumed = {key: list(map(_assuming, spec[key])) for key in ("containers", "initContainers")}
+    scored = in_units(pod_requests(spec | assumed))
     preferred = ((spec["affinity"] or {}).get("nodeAffinity") or {}).get(
         "preferredDuringSchedulingIgnoredDuringExecution"
     )
@@ -82,8 +87,8 @@ def _needs(asked: bytes) -> Needs:
     return Needs(
         asked,
         requests,
-        cpu=requests.get("cpu") or DEFAULT_CPU_MILLI,
-        memory=requests.get("memory") or DEFAULT_MEMORY_BYTES,
+        cpu=scored.get("cpu", 0),
+        memory=scored.get("memory", 0),
         host_ports=host_ports_of(spec),
         tolerations=tolerations_of(spec),
         node_selector=spec["nodeSelector"] or {},

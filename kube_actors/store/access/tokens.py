@@ -55,7 +55,7 @@ class Tokens:
         said, _, _ = token.rpartition(".")
         issued, _, name = said.partition(".")
         user = accounts.find(_unhex(name))
-        if user is None or not issued.isdecimal() or not accounts.token_key:
+        if user is None or not issued.isdecimal() or len(issued) > 19 or not accounts.token_key:
             raise AccessRefused(Refusal.INVALID_TOKEN)
         expected = _signed(accounts.token_key, user, int(issued))
         alive_s = max(int(issued), self._used_s.get(token, 0)) + TTL_S

@@ -190,6 +190,18 @@ async def test_a_dry_run_is_of_what_was_acknowledged_before(method: str) -> None
         assert await status_of(w, 2, (method, f"{MAPS}/x", body), dryRun="All") == 404
 
 
+async def test_a_pod_gets_what_a_default_account_says_that_was_made_a_moment_ago() -> None:
+    async with world() as w, anyio.create_task_group() as tasks:
+        start_second(w)
+        await anyio.sleep(1)
+        w.network.hold("store/1", "apiserver/2")
+        secrets = [{"name": "pull"}]
+        await w.ok(*post(f"{CORE}/serviceaccounts", "default", imagePullSecrets=secrets))
+        tasks.start_soon(release_soon, w)
+        assert await status_of(w, 2, pod_with()) == 201
+        assert (await w.ok("GET", f"{PODS}/x"))["spec"].get("imagePullSecrets") == secrets
+
+
 async def test_a_request_ends_at_its_own_timeout() -> None:
     async with world() as w:
         w.network.hold("store/1", "apiserver/1")

@@ -1,5 +1,6 @@
 """Every fault as an ordinary HTTP client meets it, over a real socket."""
 
+import gc
 from collections.abc import AsyncIterator
 from contextlib import aclosing, asynccontextmanager
 from typing import Any
@@ -12,6 +13,7 @@ import pytest
 
 from kube_actors.apiserver import StaticToken, create_app
 from kube_actors.apiserver.faults import RuleBook
+from kube_actors.apiserver.faults.injector import Injector
 from kube_actors.debug import FaultRule
 from tests.apiserver.http.loopback import served
 from tests.apiserver.world import MAPS, World, config_map, fill, names, world
@@ -98,6 +100,20 @@ async def test_every_status_has_its_reason() -> None:
             refused = await s.http.get(f"{MAPS}/a")
             found[refused.status_code] = refused.json()["reason"]
         assert found == reasons
+
+
+@pytest.mark.parametrize("code", [403, 404, 409, 410, 429, 500, 503])
+async def test_a_status_keeps_nothing_of_the_cluster_that_it_struck(code: int) -> None:
+    def kept() -> int:
+        gc.collect()
+        return sum(type(each) is Injector for each in gc.get_objects())
+
+    before = kept()
+    async with site() as s:
+        s.rules.add(FaultRule("status", code=code, beyond=True))
+        for _ in range(3):
+            assert (await s.http.get(f"{MAPS}/a")).status_code == code
+    assert kept() <= before + 1
 
 
 async def test_a_conflict_strikes_writes_and_a_410_who_names_a_revision() -> None:

@@ -1,11 +1,13 @@
 """Asks a real kube-apiserver, new and without controllers, and keeps its answers for the tests.
 
-    python -m tests.apiserver.recorded.record objects|requests|histories URL TOKEN
+    python -m tests.apiserver.recorded.record objects|requests|histories|scenes URL TOKEN
 
 The answers at hand are those of v1.34.3 with ``--allow-privileged`` and these gates, which are open
 in 1.36: ContainerRestartRules, EnvFiles, HostnameOverride, ImageVolume, HPAConfigurableTolerance,
 DeploymentReplicaSetTerminatingReplicas, MutableCSINodeAllocatableCount. The outcomes of
-requests and the histories are those of v1.34.3 with no gate.
+requests and the histories are those of v1.34.3 with no gate. For the scenes it had the first
+gates, StrictIPCIDRValidation, ``--authorization-mode Node,RBAC``, the plugin NodeRestriction, and
+Services in 10.96.0.0/16.
 """
 
 import lzma
@@ -22,6 +24,7 @@ from kube_actors.api.data import definitions
 from tests.apiserver.recorded.asking import HEADERS, OUTCOMES, furnish, outcomes, subjects
 from tests.apiserver.recorded.histories import CHOICES, HISTORIES, define_shapes, histories
 from tests.apiserver.recorded.questions import ANSWERS, Question, answers, objects
+from tests.apiserver.recorded.scenes.playing import SUBJECTS, outcomes_of, play
 from tests.apiserver.world import Answered
 
 Place = list[str | int]
@@ -130,6 +133,21 @@ async def _record_histories(url: str, token: str) -> None:
     HISTORIES.write_bytes(lzma.compress(orjson.dumps(kept)))
 
 
+async def _record_scenes(url: str, token: str) -> None:
+    headers = HEADERS | {"Authorization": f"Bearer {token}"}
+
+    async def record(subject: str) -> None:
+        async with httpx.AsyncClient(base_url=url, headers=headers, verify=False) as client:
+            client.timeout = httpx.Timeout(60)
+            kept = await play(client, subject)
+        outcomes_of(subject).write_bytes(lzma.compress(orjson.dumps(kept)))
+
+    async with anyio.create_task_group() as tasks:
+        for subject in SUBJECTS:
+            tasks.start_soon(record, subject)
+
+
 if __name__ == "__main__":
     recorders = {"objects": _record, "requests": _record_outcomes, "histories": _record_histories}
+    recorders["scenes"] = _record_scenes
     anyio.run(recorders[sys.argv[1]], *sys.argv[2:])

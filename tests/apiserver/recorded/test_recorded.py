@@ -8,6 +8,7 @@ import lzma
 import re
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
+from typing import Any
 
 import httpx
 import orjson
@@ -47,9 +48,9 @@ async def test_an_object_with_one_thing_changed_gets_kube_apiservers_answer(name
 
 
 @asynccontextmanager
-async def asker() -> AsyncIterator[httpx.AsyncClient]:
+async def asker(**options: Any) -> AsyncIterator[httpx.AsyncClient]:
     """Give an administrator's client at the HTTP door of a server that can serve custom kinds."""
-    async with site(static_tokens={"t": StaticToken("admin", ("system:masters",))}) as w:
+    async with site(static_tokens={"t": StaticToken("admin", ("system:masters",))}, **options) as w:
         app, headers = httpx.ASGITransport(create_app(w.server)), {"authorization": "Bearer t"}
         async with httpx.AsyncClient(
             transport=app, base_url="https://x", headers=HEADERS | headers

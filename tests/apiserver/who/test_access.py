@@ -118,3 +118,15 @@ async def test_what_comes_from_a_nodes_process_acts_for_that_node_only() -> None
             refused = await w.ask("GET", "/api/v1/nodes", user=user, groups=groups)
             assert (refused.status, refused.body["reason"]) == (403, "Forbidden")
             assert f"client/test acts for the node n1, not as {user!r}" in refused.body["message"]
+
+
+@pytest.mark.anyio
+async def test_one_name_may_be_listed_by_a_selector_but_not_be_deleted_so() -> None:
+    async with world() as w:
+        named = role("named", ["list", "deletecollection"])
+        named["rules"][0]["resourceNames"] = ["a"]
+        await w.ok("POST", f"{RBAC}/namespaces/default/roles", named)
+        await w.ok("POST", f"{RBAC}/namespaces/default/rolebindings", binding("named", "jane"))
+        how: Any = {"user": "jane", "groups": (), "query": {"fieldSelector": "metadata.name=a"}}
+        assert (await w.ask("GET", MAPS, **how)).status == 200
+        assert (await w.ask("DELETE", MAPS, **how)).status == 403

@@ -28,20 +28,20 @@ _LEFT_OUT = {"resourceVersion", "managedFields", "containerID", "ca.crt", "nodeI
 _LEFT_OUT |= {"generation", "addresses", "daemonEndpoints", "currentMetrics", "images"}
 
 
-def _lines(value: Any, path: str) -> Iterator[str]:
+def lines_of(value: Any, path: str) -> Iterator[str]:
     if isinstance(value, dict) and value:
         for key, member in value.items():
             if key not in _LEFT_OUT or path.endswith("subsets[]"):
-                yield from _lines(member, f"{path}.{key}")
+                yield from lines_of(member, f"{path}.{key}")
     elif isinstance(value, list):
         for member in value:
             sort = member.get("type", "") if isinstance(member, dict) else ""
-            yield from _lines(member, f"{path}[{sort}]")
+            yield from lines_of(member, f"{path}[{sort}]")
     elif value is not None:
         yield f"{path}={value}"
 
 
-def _masked(line: str) -> str:
+def masked(line: str) -> str:
     for pattern, mask in _MASKS.items():
         line = re.sub(pattern, mask, line)
     return line
@@ -52,10 +52,10 @@ async def facts(client: Client) -> set[str]:
     found: list[str] = []
     for kind in KINDS.split():
         for obj in (await client.list(kind, NAMESPACE))["items"]:
-            found += _lines(obj, f"{kind}/{obj['metadata']['name']} ")
+            found += lines_of(obj, f"{kind}/{obj['metadata']['name']} ")
     for event in (await client.list("events"))["items"]:
         about, source = event["involvedObject"], event.get("reportingComponent")
         if source != "kubelet" and about.get("namespace", NAMESPACE) == NAMESPACE:
             said = f"{event['type']} {event['reason']} {source}: {event.get('message')}"
             found.append(f"event {about['kind']}/{about['name']} {said}")
-    return set(map(_masked, found))
+    return set(map(masked, found))

@@ -62,7 +62,7 @@ def whole(what: str, said: Object) -> Object:
     return {**obj, "metadata": {**obj.get("metadata", {}), "name": name, **where}}
 
 
-async def _do(cluster: Cluster, step: str, said: Any) -> None:
+async def do(cluster: Cluster, step: str, said: Any) -> None:
     client, (verb, *what) = cluster.client, step.split()
     if verb == "wait":
         await anyio.sleep(said)
@@ -77,6 +77,8 @@ async def _do(cluster: Cluster, step: str, said: Any) -> None:
             name = found["items"][0]["metadata"]["name"]
         if verb == "delete":
             await client.delete(kind, name, NAMESPACE, propagation=said)
+        elif verb == "clear":
+            await client.delete_collection(kind, NAMESPACE, label_selector=f"a={name}")
         elif verb == "evict":
             await client.evict(NAMESPACE, name)
         elif verb == "image":
@@ -94,4 +96,4 @@ async def tell(cluster: Cluster, story: str) -> None:
     await anyio.sleep((10 - cluster.system.clock.now()) % 60)
     for steps in yaml.safe_load_all((FOLDER / f"stories/{story}.yaml").read_text()):
         for step, said in steps.items():
-            await _do(cluster, step, said)
+            await do(cluster, step, said)

@@ -9,6 +9,7 @@ import pytest
 from kube_actors import Cluster
 from kube_actors.actor import Clock
 from tests.controllers.recorded.facts import facts
+from tests.controllers.recorded.histories import NODES, SUBJECTS, histories
 from tests.controllers.recorded.telling import FOLDER, STORIES, tell
 
 _NO_HELP = "preemption: 0/2 nodes are available: 2 Preemption is not helpful for scheduling."
@@ -44,3 +45,25 @@ async def test_a_story_ends_as_it_did_in_kubernetes(story: str) -> None:
     known = known_differences(story)
     assert [line for line in found if not any(re.search(each, line) for each in known)] == []
     assert [each for each in known if not any(re.search(each, line) for line in found)] == []
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize("anyio_backend", ["asyncio"], indirect=True)
+@pytest.mark.parametrize("subject", SUBJECTS)
+async def test_a_workload_stands_after_each_round_as_it_did_in_kubernetes(subject: str) -> None:
+    async with Cluster(
+        1, NODES, runtime="simulated", dns=False, listen=None, seed=1, clock=Clock(1.8e9)
+    ) as cluster:
+        ours = await histories(cluster, subject)
+    runs = orjson.loads(lzma.decompress((FOLDER / f"drawn/{subject}.json.xz").read_bytes()))
+    parted = {}
+    for name, history in ours.items():
+        for number, (done, lines) in enumerate(history):
+            theirs = [run[name][number] for run in runs]
+            if theirs[0] != theirs[1]:
+                # It is chance there, and so is all that follows.
+                break
+            if [done, lines] != theirs[0]:
+                parted[name] = (number, done, set(lines) ^ set(theirs[0][1]))
+                break
+    assert parted.keys() == set(known_differences(subject)), parted

@@ -2,6 +2,7 @@
 
 import math
 import re
+from decimal import Decimal
 from typing import Any
 
 from kube_actors.api.cel.costs import (
@@ -80,20 +81,15 @@ def _text_of_bytes(value: bytes) -> str:
 
 
 def text_of_double(value: float) -> str:
-    """Write a double as Go's ``strconv`` does: shortest, with an exponent when it is far off."""
+    """Write a double as Go's ``%g`` does: shortest, with an exponent when it is far off."""
     if math.isnan(value):
         return "NaN"
     if math.isinf(value):
         return "+Inf" if value > 0 else "-Inf"
-    text = repr(value)
-    mantissa, _, exponent = text.partition("e")
-    if not exponent:
-        if value == 0 or 1e-4 <= abs(value) < 1e21:
-            return text.removesuffix(".0")
-        return text
-    if 1e-4 <= abs(value) < 1e21:
-        return str(int(value))
-    return f"{mantissa}e{exponent[0] if exponent[0] in '+-' else '+'}{exponent.lstrip('+-'):0>2}"
+    if value == 0 or 1e-4 <= abs(value) < 1e6:
+        return repr(value).removesuffix(".0")
+    mantissa, _, exponent = f"{Decimal(repr(value)).normalize():e}".partition("e")
+    return f"{mantissa}e{int(exponent):+03}"
 
 
 def _duration_of_text(text: str) -> Duration:

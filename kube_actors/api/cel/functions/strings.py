@@ -48,9 +48,11 @@ def _index(text: str, part: str, start: int = 0) -> int:
 def _last_index(text: str, part: str, end: int | None = None) -> int:
     if end is None:
         return text.rfind(part)
-    if not 0 <= end < max(1, len(text)):
+    if end < 0:
         raise _out_of_range(end)
-    return text.rfind(part, 0, end + len(part))
+    if not part:
+        return min(end, len(text))
+    return text.rfind(part, 0, end + len(part)) if end < len(text) else -1
 
 
 def _substring(text: str, start: int, end: int | None = None) -> str:

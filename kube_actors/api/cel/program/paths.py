@@ -99,7 +99,7 @@ def _entry(operand: Part, node: Select) -> Run:
         except KeyError:
             raise _no_such_key(key) from None
         except TypeError:
-            raise no_such_overload() from None
+            raise (_no_such_key(key) if found is None else no_such_overload()) from None
         if value is None and null_is_absent:
             raise _no_such_key(key)
         return value

@@ -59,9 +59,9 @@ class Builder:
     _total: int = 0
     _dear: list[tuple[int, str]] = field(factory=list)
 
-    def build(self, schema: Schema, path: str) -> Part:
-        """Build the whole of a resource's schema; its path begins those of the causes."""
-        part = self._part(schema, declared(schema, "selfType", root=True), path, 1, None)
+    def build(self, schema: Schema, path: str, *, root: bool) -> Part:
+        """Build a schema, a resource's if it is the ``root``; its path begins the causes'."""
+        part = self._part(schema, declared(schema, "selfType", root=root), path, 1, None)
         if self._total > _TOTAL_COST_MAX:
             for _, dear in sorted(self._dear, key=lambda each: -each[0])[:_SHOWN_MAX]:
                 wrong = (

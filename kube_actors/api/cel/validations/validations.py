@@ -33,13 +33,16 @@ class Validations:
     _root: Part | None = field(default=None, repr=False)
 
     @classmethod
-    def of(cls, schema: Mapping[str, Any], path: str = "") -> "Validations":
-        """Compile the rules of a structural schema whose place in its definition is ``path``."""
+    def of(cls, schema: Mapping[str, Any], path: str = "", *, root: bool = True) -> "Validations":
+        """Compile the rules of a structural schema whose place in its definition is ``path``.
+
+        It is that of a whole resource, or without ``root`` of some value in one.
+        """
         if not has_rules(schema):
             return cls(())
         builder = Builder()
-        root = builder.build(schema, path)
-        return cls((*builder.faults, *builder.causes), root)
+        whole = builder.build(schema, path, root=root)
+        return cls((*builder.faults, *builder.causes), whole)
 
     @property
     def present(self) -> bool:

@@ -25,7 +25,7 @@ from kube_actors.api.validation.numbers import Causes, Tree, required
 
 _ANNOTATIONS_MAX = 20
 _VALUE_BYTES_MAX = 5 * 1024
-_REASONS = ("Forbidden", "Invalid", "RequestEntityTooLarge", "Unauthorized")
+_REASONS = ("Forbidden", "Invalid", "RequestEntityTooLarge")
 _ACTIONS = ("Audit", "Deny", "Warn")
 _IDENTIFIER = re.compile(r"[_a-zA-Z][_a-zA-Z0-9]*")
 _BREAKS = re.compile(r"[\n\r]")

@@ -4,6 +4,7 @@ A CronJob's schedule and time zone must be readable here: nobody could tell its 
 """
 
 from kube_actors.api.validation.batch.cronjobs import cron_job
-from kube_actors.api.validation.batch.jobs import job, job_status, job_update
+from kube_actors.api.validation.batch.jobs import job, job_update, own_labels
+from kube_actors.api.validation.batch.statuses import job_status
 
-__all__ = ["cron_job", "job", "job_status", "job_update"]
+__all__ = ["cron_job", "job", "job_status", "job_update", "own_labels"]

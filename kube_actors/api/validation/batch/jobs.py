@@ -2,14 +2,12 @@
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause
-from kube_actors.api.validation.batch.policies import count_indexes, failure_policy, success_policy
+from kube_actors.api.validation.batch.policies import failure_policy, success_policy
 from kube_actors.api.validation.metadata import label_selector, selects
 from kube_actors.api.validation.numbers import (
     Causes,
     Tree,
-    each_at,
     none_negative,
-    once,
     one_of,
     unchanged,
 )
@@ -43,14 +41,28 @@ def job(obj: Tree) -> Causes:
             yield Cause.invalid(
                 "metadata.name", name, f"will not able to create pod with invalid DNS label: {last}"
             )
-    selector = spec.get("selector")
+    selector, found = spec.get("selector"), template_labels(spec.get("template"))
     if selector is None:
         yield Cause.required("spec.selector")
-        return
-    yield from label_selector(selector, "spec.selector")
-    found = template_labels(spec.get("template"))
-    if not selects(selector, found):
-        yield Cause.invalid("spec.template.metadata.labels", found, UNMATCHED)
+    else:
+        yield from label_selector(selector, "spec.selector")
+    if selector is None or not selects(selector, found):
+        yield Cause.invalid("spec.template.metadata.labels", found or None, UNMATCHED)
+    if selector is not None and not spec.get("manualSelector") and "uid" in obj["metadata"]:
+        # A copy of another Job would take that one's pods for its own.
+        own = own_labels(obj["metadata"])
+        for key, value in own.items():
+            if found.get(key, value) != value:
+                path = f"spec.template.metadata.labels[{key}]"
+                yield Cause.invalid(path, found, f"must be '{value}'")
+        if not selects(selector, own):
+            yield Cause.invalid("spec.selector", selector, "`selector` not auto-generated")
+
+
+def own_labels(metadata: Tree) -> dict[str, str]:
+    """Return the labels by which a Job knows its pods, unless it has a selector of its author's."""
+    own = {"controller-uid": metadata["uid"], "job-name": metadata.get("name", "")}
+    return {**{f"batch.kubernetes.io/{key}": value for key, value in own.items()}, **own}
 
 
 def job_spec(spec: Tree, path: str) -> Causes:
@@ -137,11 +149,10 @@ def job_update(new: Tree, old: Tree) -> Causes:
     started.
     """
     spec, before = new.get("spec") or {}, old.get("spec") or {}
-    elastic = (
-        spec.get("completionMode") == "Indexed"
-        and spec.get("completions") == spec.get("parallelism")
-        and before.get("completionMode") == "Indexed"
-    )
+    elastic, completions = spec.get("completionMode") == "Indexed", spec.get("completions")
+    if elastic and completions not in (before.get("completions"), spec.get("parallelism")):
+        detail = "can only be modified in tandem with spec.parallelism"
+        yield Cause.invalid("spec.completions", completions, detail)
     keys = ["selector", "completionMode", "podFailurePolicy", "backoffLimitPerIndex"]
     keys += ["managedBy", "successPolicy"]
     for key in keys if elastic else ["completions", *keys]:
@@ -158,43 +169,3 @@ def _fixed(spec: Tree, free: bool) -> Tree:
         return found
     inner = found.get("spec") or {}
     return {key: value for key, value in inner.items() if key not in _SUSPENDED_MUTABLE}
-
-
-def job_status(new: Tree, old: Tree) -> Causes:
-    """Apply ``ValidateJobStatusUpdate``: what was counted stays so, and a Job ends once."""
-    spec, status, before = new["spec"], new["status"], old.get("status") or {}
-    yield from none_negative(
-        status, ("active", "succeeded", "failed", "ready", "terminating"), "status"
-    )
-    elastic = spec.get("completionMode") == "Indexed" and spec["completions"] == spec["parallelism"]
-    for key in ("failed",) if elastic else ("failed", "succeeded"):
-        if status.get(key, 0) < before.get(key, 0):
-            yield Cause.invalid(
-                f"status.{key}", status.get(key, 0), f"cannot decrease the {key} counter"
-            )
-    if "ready" in status and status["ready"] > status.get("active", 0):
-        yield Cause.invalid(
-            "status.ready", status["ready"], "cannot set more ready pods than active"
-        )
-    for key in ("completedIndexes", "failedIndexes"):
-        if key in status and status[key] != before.get(key):
-            _, fault = count_indexes(status[key], spec.get("completions", 0))
-            if fault:
-                yield Cause.invalid(f"status.{key}", status[key], f"error parsing {key}: {fault}")
-    uncounted, path = status.get("uncountedTerminatedPods") or {}, "status.uncountedTerminatedPods"
-    for key in uncounted:
-        yield from once(uncounted[key], f"{path}.{key}")
-        for uid, here in each_at(uncounted, key, path):
-            if not uid:
-                yield Cause.invalid(here, uid, "must not be empty")
-    for end in ("Failed", "Complete", "FailureTarget"):
-        if _holds(before, end) and not _holds(status, end):
-            yield Cause.invalid(
-                "status.conditions", None, f"cannot disable the terminal {end}=True condition"
-            )
-
-
-def _holds(status: Tree, kind: str) -> bool:
-    return any(
-        (each["type"], each["status"]) == (kind, "True") for each in status.get("conditions") or ()
-    )

@@ -5,6 +5,7 @@ The rules are ``validatePodFailurePolicy`` and ``validateSuccessPolicy`` in pkg/
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause, quote
+from kube_actors.api.names import decimal_of
 from kube_actors.api.validation.numbers import Causes, Tree, not_negative
 
 _ACTIONS = ("Count", "FailIndex", "FailJob", "Ignore")
@@ -137,7 +138,7 @@ def count_indexes(text: str, completions: int) -> tuple[int, str]:
             rule = "an index interval can have at most two parts separated by '-'"
             return 0, f'the fragment "{part}" violates the requirement that {rule}'
         for end in ends:
-            if not end.isdecimal():
+            if decimal_of(end) is None:
                 return 0, f'cannot convert string to integer for index: "{end}"'
             if int(end) >= completions:
                 return 0, f'too large index: "{end}"'

@@ -14,7 +14,7 @@ Schema = Mapping[str, Any]
 
 
 def _broken_rules(schema: Schema, default: Any, place: str) -> Causes:
-    for cause in Validations.of(schema).check(default):
+    for cause in Validations.of(schema, root=False).check(default):
         below = "" if cause.field == "<nil>" else f".{cause.field}"
         yield Cause(cause.type, place + below, cause.message)
 

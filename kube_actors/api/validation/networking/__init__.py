@@ -5,5 +5,6 @@ free, or a backend exists, is not asked here: allocation and routing find that o
 """
 
 from kube_actors.api.validation.networking import addresses, ingresses, policies, services
+from kube_actors.api.validation.networking.services import is_exposed
 
-__all__ = ["addresses", "ingresses", "policies", "services"]
+__all__ = ["addresses", "ingresses", "is_exposed", "policies", "services"]

@@ -11,6 +11,7 @@ from kube_actors.api.validation.numbers import (
     unchanged,
 )
 
+_CLASS = "kubernetes.io/ingress.class"
 _PATH_TYPES = ("Exact", "ImplementationSpecific", "Prefix")
 _NOT_IN_PATHS = ("//", "/./", "/../", "%2f", "%2F")
 _NOT_AT_END = ("/..", "/.")
@@ -23,6 +24,10 @@ def ingress(obj: Tree) -> Causes:
     if not rules and spec.get("defaultBackend") is None:
         detail = "either `defaultBackend` or `rules` must be specified"
         yield Cause.invalid("spec", spec.get("rules"), detail)
+    noted = (obj["metadata"].get("annotations") or {}).get(_CLASS)
+    if noted is not None and spec.get("ingressClassName", noted) != noted:
+        detail = "must match `ingressClassName` when both are specified"
+        yield Cause.invalid(f"annotations.{_CLASS}", noted, detail)
     if "defaultBackend" in spec:
         yield from _backend(spec["defaultBackend"], "spec.defaultBackend")
     for index, rule in enumerate(rules):

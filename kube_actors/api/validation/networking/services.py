@@ -4,6 +4,7 @@ import ipaddress
 from typing import Any
 
 from kube_actors.api import names
+from kube_actors.api.addresses import ip_family
 from kube_actors.api.causes import Cause
 from kube_actors.api.validation.metadata import labels
 from kube_actors.api.validation.networking.families import families, headless
@@ -150,10 +151,16 @@ def _load_balancer(spec: Tree) -> Causes:
         yield Cause.invalid("spec.loadBalancerClass", kind, fault)
 
 
+def is_exposed(spec: Tree) -> bool:
+    """Say whether a Service is reached from outside, and so has a policy for that traffic."""
+    kind = spec.get("type")
+    return kind in _OUTSIDE or (kind == "ClusterIP" and bool(spec.get("externalIPs")))
+
+
 def _traffic(spec: Tree) -> Causes:
     both, kind = ("Cluster", "Local"), spec.get("type")
     policy = spec.get("externalTrafficPolicy")
-    if kind in _OUTSIDE or (kind == "ClusterIP" and spec.get("externalIPs")):
+    if is_exposed(spec):
         yield from one_of(spec, "externalTrafficPolicy", "spec", both, required=True)
     elif policy:
         detail = "may only be set for externally-accessible services"
@@ -270,6 +277,9 @@ def _endpoint(endpoint: Tree, path: str, kind: Any) -> Causes:
         yield Cause.too_many(f"{path}.addresses", len(addresses), _ADDRESSES_MAX)
     rule = names.dns1123_subdomain if kind == "FQDN" else _special_ip
     for index, address in enumerate(addresses):
+        is_address = kind in ("IPv4", "IPv6") and not names.ip_address(address)
+        if is_address and ip_family(address) != kind:
+            yield Cause.invalid(f"{path}.addresses", address, f"must be an {kind} address")
         for fault in rule(address):
             yield Cause.invalid(f"{path}.addresses[{index}]", address, fault)
     yield from _place(endpoint, path)

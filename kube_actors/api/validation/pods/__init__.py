@@ -5,6 +5,13 @@ in a pod that exists. Workloads check their templates by the same functions.
 """
 
 from kube_actors.api.validation.pods import pods, updates
+from kube_actors.api.validation.pods.annotations import (
+    APP_ARMOR,
+    MIRROR,
+    SECCOMP,
+    SECCOMP_OF_POD,
+    profile_of,
+)
 from kube_actors.api.validation.pods.claims import VOLUME_MODES, access_modes, claim_spec
 from kube_actors.api.validation.pods.containers import PROTOCOLS
 from kube_actors.api.validation.pods.pods import template
@@ -15,6 +22,11 @@ from kube_actors.api.validation.pods.volumes import one_source, token_lifetime
 
 __all__ = [
     "PROTOCOLS",
+    "APP_ARMOR",
+    "MIRROR",
+    "SECCOMP",
+    "SECCOMP_OF_POD",
+    "profile_of",
     "VOLUME_MODES",
     "access_modes",
     "claim_spec",

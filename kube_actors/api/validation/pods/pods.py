@@ -10,6 +10,7 @@ from kube_actors.api.validation.numbers import (
     one_of,
     within,
 )
+from kube_actors.api.validation.pods.annotations import as_their_fields, pod_annotations
 from kube_actors.api.validation.pods.containers import container, lively
 from kube_actors.api.validation.pods.mounts import Volumes
 from kube_actors.api.validation.pods.network import (
@@ -23,6 +24,7 @@ from kube_actors.api.validation.pods.resources import device_claims, resources, 
 from kube_actors.api.validation.pods.scheduling import affinity, spread_constraints, tolerations
 from kube_actors.api.validation.pods.security import pod_security
 from kube_actors.api.validation.pods.volumes import volumes
+from kube_actors.api.validation.pods.windows import on_windows
 
 _RESTART = ("Always", "OnFailure", "Never")
 _NOT_EPHEMERAL = (
@@ -53,6 +55,9 @@ _NAMED = (
 def pod(obj: Tree) -> Causes:
     """Apply ``ValidatePodCreate``, metadata aside."""
     spec = obj.get("spec") or {}
+    if notes := (obj.get("metadata") or {}).get("annotations"):
+        yield from pod_annotations(notes, spec, "metadata.annotations")
+        yield from as_their_fields(notes, spec, "spec")
     yield from pod_spec(spec, "spec")
     if spec.get("ephemeralContainers"):
         yield Cause.forbidden("spec.ephemeralContainers", "cannot be set on create")
@@ -70,6 +75,9 @@ def template(tree: Tree | None, path: str) -> Causes:
     yield from labels(metadata.get("labels") or {}, f"{path}.labels")
     yield from annotations(metadata.get("annotations") or {}, f"{path}.annotations")
     spec = tree.get("spec") or {}
+    if notes := metadata.get("annotations"):
+        yield from pod_annotations(notes, spec, f"{path}.annotations")
+        yield from as_their_fields(notes, spec, f"{path}.spec")
     yield from pod_spec(spec, f"{path}.spec", of_pod=False)
     if spec.get("ephemeralContainers"):
         detail = "ephemeral containers not allowed in pod template"
@@ -82,7 +90,7 @@ def pod_spec(spec: Tree, path: str, *, of_pod: bool = True) -> Causes:
     yield from volumes(spec, path, mountable, of_pod=of_pod)
     yield from _containers(spec, path, mountable)
     yield from device_claims(spec, path)
-    if "resources" in spec:
+    if "resources" in spec and spec.get("os") != {"name": "windows"}:
         yield from whole_resources(spec, path)
     if "overhead" in spec:
         yield from resources({"limits": spec["overhead"]}, f"{path}.overhead")
@@ -123,6 +131,8 @@ def pod_spec(spec: Tree, path: str, *, of_pod: bool = True) -> Causes:
     system = (spec.get("os") or {}).get("name")
     if system == "":
         yield Cause.required(f"{path}.os.name")
+    elif system == "windows":
+        yield from on_windows(spec, path)
     elif "os" in spec and system not in _SYSTEMS:
         yield Cause.not_supported(f"{path}.os", system or "", _SYSTEMS)
 

@@ -15,8 +15,10 @@ from kube_actors.api.validation.numbers import (
     once,
     quantity,
 )
+from kube_actors.api.validation.pods.annotations import MIRROR
 
 _RESIZED, _RESIZE_POLICIES = ("cpu", "memory"), ("NotRequired", "RestartContainer")
+_PAGES = "hugepages-"
 _CLAIMED_BY = ("resourceClaimName", "resourceClaimTemplateName")
 
 
@@ -31,6 +33,14 @@ def resources(tree: Tree, path: str) -> Causes:
             known = amount_of(amount)
             if isinstance(known, Quantity) and is_extended(name) and known.nano % 10**9:
                 yield Cause.invalid(here, amount, "must be an integer")
+            elif isinstance(known, Quantity) and name.startswith(_PAGES):
+                page = amount_of(name.removeprefix(_PAGES))
+                if not isinstance(page, Quantity) or page.nano <= 0 or known.nano % page.nano:
+                    detail = f"{amount} is not positive integer multiple of {name}"
+                    yield Cause.invalid(here, amount, detail)
+    asked = {*limits, *requests}
+    if asked.isdisjoint(_RESIZED) and any(name.startswith(_PAGES) for name in asked):
+        yield Cause.forbidden(path, "HugePages require cpu or memory")
     for name, amount in requests.items():
         limit = limits.get(name)
         if limit is not None:
@@ -125,6 +135,9 @@ def device_claims(spec: Tree, path: str) -> Causes:
 
 def resized(new: Tree, old: Tree) -> Causes:
     """Apply ``ValidatePodResize``: amounts of cpu and memory change, the pod's class does not."""
+    if MIRROR in (old["metadata"].get("annotations") or {}):
+        yield Cause.forbidden("[]", "static pods cannot be resized")
+        return
     if quality_of_service(new) != (before := quality_of_service(old)):
         yield Cause.invalid("spec", before, "Pod QOS Class may not change as a result of resizing")
     now = [(new["spec"], "spec"), *containers_at(new["spec"], "spec")]

@@ -14,6 +14,7 @@ from kube_actors.api.validation.numbers import (
     repeated,
     unchanged,
 )
+from kube_actors.api.validation.pods.annotations import MIRROR, annotations_update
 from kube_actors.api.validation.pods.pods import pod_spec
 from kube_actors.api.validation.pods.resources import resized
 
@@ -32,6 +33,7 @@ _DIFFERENCES_MAX = 20
 def pod_update(new: Tree, old: Tree) -> Causes:
     """Check an update through the main resource."""
     spec, before = new.get("spec") or {}, old.get("spec") or {}
+    yield from annotations_update(new, old)
     if spec == before:
         return
     yield from pod_spec(spec, "spec")
@@ -82,9 +84,8 @@ def _narrowed(spec: Tree, before: Tree) -> Causes:
     now, were = _required_terms(spec), _required_terms(before)
     path = f"spec.affinity.nodeAffinity.{_REQUIRED}.nodeSelectorTerms"
     if were and len(now) != len(were):
-        yield Cause.invalid(
-            path, now, "no additions/deletions to non-empty NodeSelectorTerms list are allowed"
-        )
+        detail = "no additions/deletions to non-empty NodeSelectorTerms list are allowed"
+        yield Cause.invalid(path, now or None, detail)
         return
     for index, (term, was) in enumerate(zip(now, were, strict=False)):
         kept = all(term.get(key, [])[: len(asked)] == asked for key, asked in was.items())
@@ -153,6 +154,7 @@ def _shown(value: Any) -> str:
 def pod_status_update(new: Tree, old: Tree) -> Causes:
     """Check an update through the status subresource."""
     spec, before = new.get("spec") or {}, old.get("spec") or {}
+    yield from annotations_update(new, old)
     if spec.get("nodeName") != before.get("nodeName"):
         yield Cause.forbidden("status.nodeName", "may not be changed directly")
     finished = (old.get("status") or {}).get("phase") in {"Succeeded", "Failed"}
@@ -195,6 +197,7 @@ def _addresses(status: Tree, key: str) -> Causes:
 
 def resize_update(new: Tree, old: Tree) -> Causes:
     """Check an update that may only change amounts."""
+    yield from annotations_update(new, old)
     yield from pod_spec(new["spec"], "spec")
     yield from resized(new, old)
 
@@ -202,6 +205,10 @@ def resize_update(new: Tree, old: Tree) -> Causes:
 def ephemeral_containers_update(new: Tree, old: Tree) -> Causes:
     """Check an update that may only add ephemeral containers."""
     spec, before = new.get("spec") or {}, old.get("spec") or {}
+    if MIRROR in (old["metadata"].get("annotations") or {}):
+        yield Cause.forbidden("[]", "static pods do not support ephemeral containers")
+        return
+    yield from annotations_update(new, old)
     yield from pod_spec(spec, "spec")
     found = {each.get("name"): each for each in spec.get("ephemeralContainers") or ()}
     for each in before.get("ephemeralContainers") or ():

@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from kube_actors.api import Object, errors
+from kube_actors.api.validation import MIRROR
 from kube_actors.apiserver.admission.node.refused import Refused
 from kube_actors.apiserver.cache import WatchCache
 from kube_actors.apiserver.objects import references
@@ -17,7 +18,7 @@ def check_new_pod(node: str, pod: Object, cache: WatchCache) -> None:
     Raises ``StatusError`` 404 while the node has no Node that could own it.
     """
     if not references.is_mirror(pod):
-        text = f'pod does not have "{references.MIRROR}" annotation, node "{node}" can only create'
+        text = f'pod does not have "{MIRROR}" annotation, node "{node}" can only create'
         raise Refused(f"{text} mirror pods")
     if _node_of(pod) != node:
         raise Refused(f'node "{node}" can only create pods with spec.nodeName set to itself')

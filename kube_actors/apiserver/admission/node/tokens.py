@@ -9,7 +9,7 @@ from kube_actors.apiserver.objects import references
 from kube_actors.apiserver.request import User
 
 _ACCOUNTS = errors.Resource("", "serviceaccounts", "ServiceAccount")
-_PODS = errors.Resource("", "pods", "Pod")
+_PODS = errors.Resource("", "pod", "Pod")
 
 
 def restrict_token(

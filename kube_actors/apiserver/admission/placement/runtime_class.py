@@ -37,7 +37,8 @@ def admit(cache: WatchCache, pod: Object) -> None:
             text = "Pod's Overhead doesn't match RuntimeClass's defined Overhead"
             raise _refused(pod, f"pod rejected: {text}")
         spec["overhead"] = fixed
-    _schedule(pod, found.get("scheduling") or {})
+    if "scheduling" in found:
+        _schedule(pod, found["scheduling"])
 
 
 def _schedule(pod: Object, scheduling: dict[str, Any]) -> None:
@@ -52,8 +53,7 @@ def _schedule(pod: Object, scheduling: dict[str, Any]) -> None:
             )
     if wanted:
         spec["nodeSelector"] = {**selector, **wanted}
-    if scheduling.get("tolerations"):
-        given = (*(spec.get("tolerations") or ()), *scheduling["tolerations"])
+    if given := (*(spec.get("tolerations") or ()), *(scheduling.get("tolerations") or ())):
         spec["tolerations"] = merged_tolerations(given)
 
 
@@ -82,7 +82,7 @@ def _covers(one: dict[str, Any], other: dict[str, Any]) -> bool:
             return False
     if operator == "Exists":
         return True
-    equal = (other.get("operator") or "Equal") == "Equal"
+    equal = other.get("operator") == "Equal"
     return equal and (one.get("value") or "") == (other.get("value") or "")
 
 

@@ -36,7 +36,7 @@ MESSAGE_BYTES_MAX = 5 * 1024
 _ANNOTATION_CHARS_MAX = 10 * 1024
 _FAILURES_MAX = 50
 _FAILURES = "validation.policy.admission.k8s.io/validation_failure"
-_CODES = {"Forbidden": 403, "RequestEntityTooLarge": 413, "Unauthorized": 401}
+_CODES = {"Forbidden": 403, "RequestEntityTooLarge": 413}
 
 Values = Callable[[Invocation[Any]], Mapping[str, Any]]
 """Gives the variables of an invocation."""

@@ -28,7 +28,6 @@ from kube_actors.apiserver.admission.policies import (
 )
 from kube_actors.apiserver.cache import Entry
 from kube_actors.apiserver.call import Call
-from kube_actors.apiserver.decoding import options_of
 from kube_actors.apiserver.objects import decode_value, to_served, to_stored
 from kube_actors.apiserver.request import User
 from kube_actors.apiserver.who import Attributes
@@ -48,7 +47,8 @@ def admission_request(
     namespace = call.namespace
     if call.kind.plural == "namespaces" and not call.kind.group:
         namespace = name
-    options: Object = {"kind": options_of(call.request).kind, "apiVersion": "meta.k8s.io/v1"}
+    # A patch is an update by then, or a creation.
+    options: Object = {"kind": f"{operation.title()}Options", "apiVersion": "meta.k8s.io/v1"}
     options |= {each: given for each in _OPTIONS if (given := call.request.query.get(each))}
     if call.dry_run:
         options["dryRun"] = ["All"]

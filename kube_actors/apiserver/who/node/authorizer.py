@@ -40,8 +40,9 @@ class NodeAuthorizer(Authorizer):
         self.check(user, asked)
 
     def refusal(self, user: User, asked: Attributes) -> str:
-        """Say why a node may not do it, "" when there is nothing to say."""
-        return self._refusal(user, asked) or ""
+        """Say why it is not allowed, "" when there is nothing to say."""
+        absent = self.unresolved(user, asked.namespace)
+        return "\n".join(filter(None, (self._refusal(user, asked), absent and f"RBAC: {absent}")))
 
     def _refusal(self, user: User, asked: Attributes) -> str | None:
         node = user.node

@@ -91,6 +91,9 @@ class NodeRules:
         return self._related(node, asked)
 
     def _token(self, node: str, asked: Attributes) -> str | None:
+        if asked.verb == "get" and not asked.subresource:
+            # Its annotations are for providers of credentials to pull images with (KEP-4412).
+            return self._related(node, asked)
         if asked.verb != "create" or not asked.name:
             return "can only create tokens for individual service accounts"
         if asked.subresource != "token":
@@ -167,9 +170,7 @@ class NodeRules:
             return ""
         if asked.fields.required("spec.nodeName") == node:
             return None
-        return (
-            "can only list/watch/deletecollection resourceslices with spec.nodeName field selector"
-        )
+        return "can only list/watch/deletecollection resourceslices with nodeName field selector"
 
 
 def _only_get(asked: Attributes) -> str | None:

@@ -111,7 +111,9 @@ def _record(state: DaemonState, owner: Reference) -> tuple[Effect, ...]:
     used = frozenset(
         {present, *(f"{owner.name}-{pod.labels.get(HASH_LABEL, '')}" for pod in state.pods)}
     )
-    limit = spec.get("revisionHistoryLimit", 10)
+    # Those that pods still have count for the limit here, unlike a StatefulSet's.
+    held = sum(each.name in used and each.name != present for each in state.revisions)
+    limit = max(0, spec.get("revisionHistoryLimit", 10) - held)
     return (
         *record_template(state.daemonset, state.revisions),
         *forget_old(state.revisions, used, limit),

@@ -170,8 +170,15 @@ def _has_pods(replicaset: RevisionRecord) -> bool:
 
 
 def _clean_up(situation: Situation) -> tuple[Effect, ...]:
-    """Delete the oldest empty ReplicaSets beyond the history limit."""
-    limit = situation.deployment["spec"].get("revisionHistoryLimit", 10)
+    """Delete the oldest empty ReplicaSets beyond the history limit.
+
+    Not while a rollout goes on: it may fail, and have to be undone.
+    """
+    deployment = situation.deployment
+    counts = statuses.counts(deployment, situation.new, situation.everything)
+    if not deployment["spec"].get("paused") and not statuses.is_complete(deployment, counts):
+        return ()
+    limit = deployment["spec"].get("revisionHistoryLimit", 10)
     alive = [one for one in situation.old if not one.deleting]
     surplus = len(alive) - limit
     if surplus <= 0:

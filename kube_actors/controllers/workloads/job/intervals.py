@@ -9,6 +9,8 @@ from collections.abc import Iterable
 
 from attrs import frozen
 
+from kube_actors.api import decimal_of
+
 
 @frozen
 class Intervals:
@@ -60,8 +62,7 @@ def read_intervals(text: str | None, completions: int) -> Intervals:
     pairs = []
     for part in (text or "").split(","):
         head, _, tail = part.partition("-")
-        if head.isdecimal() and (not tail or tail.isdecimal()):
-            first, last = int(head), min(int(tail or head), completions - 1)
-            if first <= last:
-                pairs.append((first, last))
+        first, last = decimal_of(head), decimal_of(tail or head)
+        if first is not None and last is not None and first <= min(last, completions - 1):
+            pairs.append((first, min(last, completions - 1)))
     return _joined(pairs)

@@ -52,8 +52,10 @@ def surplus(state: JobState, now: Count) -> tuple[JobPod, ...]:
     return tuple([*twins, *others[: max(0, excess - len(twins))]][:MOVED_MAX])
 
 
-def _removal_rank(pod: JobPod) -> tuple[bool, int, bool, int, str]:
-    return (pod.bound, _PHASES.get(pod.phase, 0), pod.ready, -pod.restarts, pod.name)
+def _removal_rank(pod: JobPod) -> tuple[bool, int, bool, float, int, str]:
+    """Who has got least far goes first, and of those who work the one that has done least."""
+    phase = _PHASES.get(pod.phase, 0)
+    return (pod.bound, phase, pod.ready, -pod.since_s, -pod.restarts, pod.name)
 
 
 def _without_a_place(state: JobState, ranked: Sequence[JobPod]) -> list[JobPod]:

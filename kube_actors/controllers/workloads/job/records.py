@@ -10,7 +10,7 @@ from typing import Any
 
 from attrs import frozen
 
-from kube_actors.api import Object
+from kube_actors.api import Object, decimal_of
 from kube_actors.controllers.loop import (
     Record,
     Reference,
@@ -41,7 +41,8 @@ class JobRecord(Whole):
 
 @frozen
 class JobPod(Record):
-    """One pod; ``ended_s`` is when it ended, as well as can be told.
+    """One pod; ``ended_s`` is when it ended, as well as can be told, ``since_s`` when it became
+    ready or else was made.
 
     ``exits`` are (container, exit code) of those that failed, containers before init containers;
     they and ``conditions``, (type, status), are kept of failed pods only. ``failures`` and
@@ -58,6 +59,7 @@ class JobPod(Record):
     index: int | None
     restarts: int
     ended_s: float
+    since_s: float = 0.0
     failures: int = 0
     ignored: int = 0
     exits: tuple[tuple[str, int], ...] = ()
@@ -126,28 +128,25 @@ def job_pod(obj: Object) -> JobPod:
     phase = sys.intern(status.get("phase", ""))
     failed = phase == "Failed"
     runs = [*(status.get("containerStatuses") or ()), *(status.get("initContainerStatuses") or ())]
+    ready_s = ready_since_s(obj)
     return JobPod(
         *identity(obj),
         owner_uid=controller_uid(obj),
         labels=labels_of(obj),
         phase=phase,
         bound=bool((obj.get("spec") or {}).get("nodeName")),
-        ready=ready_since_s(obj) is not None,
+        ready=ready_s is not None,
         deleting=bool(meta.get("deletionTimestamp")),
         tracked=TRACKING in (meta.get("finalizers") or ()),
-        index=_number(notes, INDEX),
+        index=decimal_of(notes.get(INDEX, "")),
         restarts=sum(run.get("restartCount", 0) for run in runs),
         ended_s=_ended_s(meta, status),
-        failures=_number(notes, FAILURES) or 0,
-        ignored=_number(notes, IGNORED) or 0,
+        since_s=ready_s or seconds(meta.get("creationTimestamp")) or 0.0,
+        failures=decimal_of(notes.get(FAILURES, "")) or 0,
+        ignored=decimal_of(notes.get(IGNORED, "")) or 0,
         exits=_exits(runs) if failed else (),
         conditions=_conditions(status) if failed else (),
     )
-
-
-def _number(notes: Mapping[str, str], key: str) -> int | None:
-    text = notes.get(key, "")
-    return int(text) if text.isdecimal() else None
 
 
 def _exits(runs: Sequence[Mapping[str, Any]]) -> tuple[tuple[str, int], ...]:

@@ -53,8 +53,11 @@ def job_status(
         conditions, final = _with_ending(state, now, ending, moved, round_)
         if final:
             events += _farewell(state, now, ending)
+            if state.job["spec"].get("completions") != 0:
+                status.setdefault("startTime", round_.timestamp)
             if not ending.failed:
-                status["completionTime"] = round_.timestamp
+                # It may have been started by a master whose clock is ahead of this one's.
+                status["completionTime"] = max(round_.timestamp, status.get("startTime", ""))
     status |= {"conditions": conditions} if conditions else {}
     _write_numbers(status, state, now, moved)
     return status, tuple(events)

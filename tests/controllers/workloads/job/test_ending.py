@@ -192,3 +192,13 @@ def test_an_elastic_job_grows_and_shrinks_with_its_indexes():
     world.settle(JOB)
     assert active(world) == [of_index(world, 0)]
     assert (status(world)["completedIndexes"], status(world).get("succeeded")) == ("", None)
+
+
+def test_a_job_does_not_end_before_it_began_by_the_clock_of_another_master():
+    world = World(job())
+    world.settle(JOB)
+    began = status(world)["startTime"]
+    end(world, "Succeeded")
+    world.now_s -= 5
+    world.settle(JOB)
+    assert status(world)["completionTime"] == began

@@ -1,0 +1,29 @@
+"""Labels of nodes that have successors."""
+
+from collections.abc import Iterator
+
+from kube_actors.api.validation.numbers import Tree, each_at
+
+_SINCE = {
+    "beta.kubernetes.io/arch": ("v1.14", "kubernetes.io/arch"),
+    "beta.kubernetes.io/os": ("v1.14", "kubernetes.io/os"),
+    "beta.kubernetes.io/instance-type": ("v1.17", "node.kubernetes.io/instance-type"),
+    "failure-domain.beta.kubernetes.io/region": ("v1.17", "topology.kubernetes.io/region"),
+    "failure-domain.beta.kubernetes.io/zone": ("v1.17", "topology.kubernetes.io/zone"),
+}
+_ADVICE = {
+    **{old: f'deprecated since {v}; use "{new}" instead' for old, (v, new) in _SINCE.items()},
+    "node-role.kubernetes.io/master": 'use "node-role.kubernetes.io/control-plane" instead',
+}
+
+
+def label(key: str, path: str, *, named: bool = False) -> Iterator[str]:
+    """Warn of the label at ``path``; it is ``named`` where the path does not show it."""
+    if key in _ADVICE:
+        yield f"{path}: {key} is {_ADVICE[key]}" if named else f"{path}: {_ADVICE[key]}"
+
+
+def term(tree: Tree, path: str) -> Iterator[str]:
+    """Warn of the labels in a NodeSelectorTerm."""
+    for requirement, here in each_at(tree, "matchExpressions", path):
+        yield from label(requirement["key"], f"{here}.key", named=True)

@@ -1,0 +1,72 @@
+"""Volumes, claims and what is mounted: parts of bytes, old ways, keys that are none."""
+
+import base64
+from collections.abc import Iterator
+
+from kube_actors.api.amounts import read_amounts
+from kube_actors.api.causes import quote
+from kube_actors.api.kinds import Object
+from kube_actors.api.validation.numbers import Tree, each_at
+from kube_actors.api.validation.warnings import node_labels
+
+_CLASS = "volume.beta.kubernetes.io/storage-class"
+_BYTES = ("memory", "storage", "ephemeral-storage")
+
+
+def fractions(resources: Tree, path: str) -> Iterator[str]:
+    """``100m`` of memory is a tenth of a byte, and was meant to be ``100M``."""
+    for side in ("limits", "requests"):
+        for name, amount in read_amounts(resources.get(side)).items():
+            if name in _BYTES and amount.milli() % 1000:
+                yield (
+                    f"{path}.{side}[{name}]: fractional byte value {quote(str(amount))} "
+                    "is invalid, must be an integer"
+                )
+
+
+def claim_spec(spec: Tree, path: str) -> Iterator[str]:
+    """Warn of a claim or a template of one."""
+    return fractions(spec["resources"], f"{path}.resources")
+
+
+def _class_by_annotation(obj: Object) -> Iterator[str]:
+    if _CLASS in (obj["metadata"].get("annotations") or {}):
+        yield (
+            f"metadata.annotations[{_CLASS}]: deprecated since v1.8; "
+            'use "storageClassName" attribute instead'
+        )
+
+
+def claim(obj: Object) -> Iterator[str]:
+    """Warn of a PersistentVolumeClaim."""
+    yield from _class_by_annotation(obj)
+    yield from claim_spec(obj["spec"], "spec")
+
+
+def volume(obj: Object) -> Iterator[str]:
+    """Warn of a PersistentVolume."""
+    yield from _class_by_annotation(obj)
+    if obj["spec"].get("persistentVolumeReclaimPolicy") == "Recycle":
+        yield (
+            "spec.persistentVolumeReclaimPolicy: The Recycle reclaim policy is deprecated. "
+            "Instead, the recommended approach is to use dynamic provisioning."
+        )
+    needed = (obj["spec"].get("nodeAffinity") or {}).get("required") or {}
+    for term, here in each_at(needed, "nodeSelectorTerms", "spec.nodeAffinity.required"):
+        yield from node_labels.term(term, here)
+
+
+def storage_class(obj: Object) -> Iterator[str]:
+    """Warn of the labels that a StorageClass is confined by."""
+    for index, term in enumerate(obj.get("allowedTopologies") or ()):
+        for each, here in each_at(term, "matchLabelExpressions", f"allowedTopologies[{index}]"):
+            yield from node_labels.label(each["key"], f"{here}.key")
+
+
+def secret(obj: Object) -> Iterator[str]:
+    """Warn of a TLS Secret that holds something else; certificate and key are not compared."""
+    if obj.get("type") == "kubernetes.io/tls":
+        for key, noun in (("tls.crt", "certificate"), ("tls.key", "key")):
+            if b"-----BEGIN " not in base64.b64decode(obj["data"][key] or ""):
+                yield f"tls: failed to find any PEM data in {noun} input"
+                return

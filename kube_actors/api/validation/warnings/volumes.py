@@ -1,0 +1,52 @@
+"""A pod's volumes: files that hide each other."""
+
+from collections.abc import Iterator
+
+from kube_actors.api.causes import quote
+from kube_actors.api.validation.numbers import Tree
+from kube_actors.api.validation.warnings import storage
+
+_NOUNS = {
+    "configMap": "ConfigMap",
+    "secret": "Secret",
+    "downwardAPI": "DownwardAPI",
+    "serviceAccountToken": "ServiceAccountToken",
+    "clusterTrustBundle": "ClusterTrustBundle",
+}
+_COMPARED_MAX = 64
+"""Files are held against each other up to so many: the work stays linear."""
+
+
+def volume(tree: Tree, path: str) -> Iterator[str]:
+    """Warn of one volume."""
+    name = quote(tree["name"])
+    if template := (tree.get("ephemeral") or {}).get("volumeClaimTemplate"):
+        yield from storage.claim_spec(
+            template["spec"], f"{path}.ephemeral.volumeClaimTemplate.spec"
+        )
+    for (one, source), (other, _) in _overlaps(list(_files(tree))):
+        yield f"volume {name} ({source}): overlapping paths: {quote(one)} with {quote(other)}"
+    sources = (tree.get("projected") or {}).get("sources") or ()
+    if {} in sources:
+        yield f"volume {name} (Projected) has no sources provided"
+    for pair in _overlaps([file for source in sources for file in _files(source)]):
+        both = " with ".join(f"{quote(file)} ({source})" for file, source in pair)
+        yield f"volume {name} (Projected): overlapping paths: {both}"
+
+
+def _files(holder: Tree) -> Iterator[tuple[str, str]]:
+    """Give the paths that a volume or a projection names, each with where it is from."""
+    for key, source in holder.items():
+        if key in _NOUNS:
+            name = source.get("name") or source.get("secretName")
+            told = f"{_NOUNS[key]} {quote(name)}" if name else _NOUNS[key]
+            for item in (source,) if "path" in source else source.get("items") or ():
+                yield item["path"].rstrip("/"), told
+
+
+def _overlaps(files: list[tuple[str, str]]) -> Iterator[tuple[tuple[str, str], ...]]:
+    for index, later in enumerate(files[:_COMPARED_MAX]):
+        for earlier in files[:index]:
+            short, long = sorted((earlier[0], later[0]), key=len)
+            if long == short or long.startswith(f"{short}/"):
+                yield later, earlier

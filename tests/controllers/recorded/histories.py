@@ -1,0 +1,84 @@
+"""Histories of workloads, each drawn from a seed, and how they stand after every round.
+
+A subject is a file of choices in ``drawn/`` (see ``tests.drawing``): how each workload is made at
+``first``, and what is ``then`` done to it in each round, in the steps of ``telling``.
+"""
+
+import re
+from collections import Counter
+from collections.abc import Iterator
+from contextlib import suppress
+from random import Random
+
+import anyio
+import orjson
+
+from kube_actors import Cluster
+from kube_actors.api import Object, StatusError
+from kube_actors.client import Client
+from tests.controllers.recorded.facts import lines_of, masked
+from tests.controllers.recorded.telling import FOLDER, NAMESPACE, do, whole
+from tests.drawing import Drawing, choices_in
+
+SUBJECTS = sorted(path.stem for path in (FOLDER / "drawn").glob("*.yaml"))
+NODES = 5
+_ROUND_S = 25
+_KINDS = """deployments replicasets statefulsets daemonsets controllerrevisions jobs
+    persistentvolumeclaims"""
+_TOLD = re.compile(r".(status.(?!observed)|spec.replicas|revision|metadata.(annot|owner.*kind))")
+_HASH = re.compile(r"(?<=\d-)[bcdf4-9]{6,10}\b")
+_WORKLOAD = re.compile(r"w\d+")
+
+History = list[tuple[str, list[str]]]
+"""For each round what was done, and some lines on how things stand."""
+
+
+async def histories(cluster: Cluster, subject: str) -> dict[str, History]:
+    """Return that of each workload."""
+    choices = choices_in(FOLDER / f"drawn/{subject}.yaml")
+    draws = {f"w{n}": Drawing(Random(n), choices["words"]) for n in range(choices["workloads"])}
+    found: dict[str, History] = {name: [] for name in draws}
+    await cluster.client.create(whole(f"namespace/{NAMESPACE}", {}))
+    await anyio.sleep(2)
+    for part in ("first", *["then"] * choices["rounds"]):
+        done = {}
+        for name, draw in draws.items():
+            done[name] = orjson.dumps(draw(choices[part])).decode().replace("$n", name)
+            for step in orjson.loads(done[name]):
+                with suppress(StatusError):
+                    await do(cluster, *step.popitem())
+        await anyio.sleep(_ROUND_S)
+        standing = await _standing(cluster.client)
+        for name, history in found.items():
+            history.append((done[name], sorted(standing.get(name, ()))))
+    return found
+
+
+async def _standing(client: Client) -> dict[str, list[str]]:
+    lines: Counter[tuple[str, str]] = Counter()
+    for kind in (*_KINDS.split(), "pods"):
+        for obj in (await client.list(kind, NAMESPACE))["items"]:
+            if owner := _WORKLOAD.search(obj["metadata"]["name"]):
+                told = (_pod(obj),) if kind == "pods" else _told(kind, obj)
+                lines.update((owner[0], masked(_HASH.sub("X", line))) for line in told)
+    found: dict[str, list[str]] = {}
+    for (name, line), count in lines.items():
+        found.setdefault(name, []).append(f"{count} of {line}" if count > 1 else line)
+    return found
+
+
+def _told(kind: str, obj: Object) -> Iterator[str]:
+    notes = obj["metadata"].get("annotations") or {}
+    revision = notes.get("deployment.kubernetes.io/revision") if kind == "replicasets" else ""
+    for line in lines_of(obj, ""):
+        if _TOLD.match(line):
+            yield f"{kind}/{obj['metadata']['name']}{f'@{revision}' if revision else ''} {line}"
+
+
+def _pod(pod: Object) -> str:
+    metadata, status = pod["metadata"], pod["status"]
+    version = (metadata.get("annotations") or {}).get("v", "0")
+    going = " going" * ("deletionTimestamp" in metadata) + " held" * ("finalizers" in metadata)
+    ready = {"type": "Ready", "status": "True"}.items()
+    serving = " ready" * any(ready <= each.items() for each in status.get("conditions") or ())
+    return f"pods/{metadata['name']} v{version} {status['phase']}{serving}{going}"

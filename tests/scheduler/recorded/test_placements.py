@@ -1,0 +1,20 @@
+"""A pod is placed, held back or preempts as it did with Kubernetes' own scheduler."""
+
+import lzma
+
+import orjson
+import pytest
+
+from kube_actors import Cluster
+from tests.scheduler.recorded.playing import OUTCOMES, play
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize("anyio_backend", ["asyncio"], indirect=True)
+async def test_a_pod_goes_where_kube_scheduler_might_have_put_it() -> None:
+    async with Cluster(1, 0, runtime="simulated", dns=False, listen=None, seed=1) as cluster:
+        cluster.chaos("kill", "controllers/1")
+        ours = await play(cluster.client)
+    recorded = orjson.loads(lzma.decompress(OUTCOMES.read_bytes()))
+    assert ours.keys() == recorded.keys()
+    assert {pod: got for pod, got in ours.items() if got not in recorded[pod]} == {}
