@@ -96,6 +96,13 @@ def project_volume(volume: Object) -> Volume:
     )
 
 
-def smallest(volumes: Iterable[Volume]) -> Volume | None:
-    """Choose of volumes that suit a claim: one that is kept for it, else the smallest."""
-    return min(volumes, key=lambda v: (v.claimed is None, v.size, v.name), default=None)
+def smallest(volumes: Iterable[Volume], *, fewest_modes: bool = False) -> Volume | None:
+    """Choose of volumes that suit a claim: one that is kept for it, else the smallest.
+
+    Kubernetes' controller, unlike its scheduler, first looks among those of the ``fewest_modes``.
+    """
+
+    def rank(volume: Volume) -> tuple[bool, int, int, str]:
+        return volume.claimed is None, len(volume.modes) * fewest_modes, volume.size, volume.name
+
+    return min(volumes, key=rank, default=None)

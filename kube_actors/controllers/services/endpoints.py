@@ -1,8 +1,8 @@
 """Writes the older Endpoints object of each Service: ready addresses, and those not ready.
 
-Pods that share port numbers form one subset. Terminating pods are left out unless the Service
-publishes not-ready addresses. At most 1000 addresses are written, ready ones first, and the
-annotation ``endpoints.kubernetes.io/over-capacity`` tells when that cut some off.
+Ports that the same pods serve form one subset (``RepackSubsets``). Terminating pods are left out
+unless the Service publishes not-ready addresses. At most 1000 addresses are written, ready ones
+first, and the annotation ``endpoints.kubernetes.io/over-capacity`` tells when that cut some off.
 """
 
 from collections.abc import Mapping, Sequence
@@ -123,18 +123,21 @@ def subsets(service: ServiceRecord, pods: Sequence[BackendPod]) -> tuple[list[An
             ready = pod.ready or service.publish_not_ready
             placed.append((not ready, address, pod))
     placed.sort(key=lambda place: place[:2])
-    groups: dict[str, dict[str, Any]] = {}
-    for not_ready, address, pod in placed[:ADDRESSES_MAX]:
-        ports = [_endpoint_port(port) for port in backends.ports_for(service, pod)]
-        if service.ports and not ports:
-            continue
-        key = orjson.dumps(ports).decode()
-        subset = groups.setdefault(key, {"addresses": [], "notReadyAddresses": [], "ports": ports})
-        member = "notReadyAddresses" if not_ready else "addresses"
-        subset[member].append(_address(service, pod, address))
-    result = [
-        {member: value for member, value in groups[key].items() if value} for key in sorted(groups)
-    ]
+    serving: dict[bytes, list[int]] = {}
+    for place, (_, _, pod) in enumerate(placed[:ADDRESSES_MAX]):
+        # A headless Service without ports has addresses all the same.
+        for port in backends.ports_for(service, pod) if service.ports else ({},):
+            serving.setdefault(orjson.dumps(_endpoint_port(port)), []).append(place)
+    groups: dict[tuple[int, ...], list[Any]] = {}
+    for key, places in sorted(serving.items()):
+        groups.setdefault(tuple(places), []).append(orjson.loads(key))
+    result = []
+    for group, ports in groups.items():
+        subset: dict[str, Any] = {}
+        for not_ready, address, pod in map(placed.__getitem__, group):
+            member = "notReadyAddresses" if not_ready else "addresses"
+            subset.setdefault(member, []).append(_address(service, pod, address))
+        result.append({**subset, "ports": ports} if service.ports else subset)
     return result, "truncated" if len(placed) > ADDRESSES_MAX else ""
 
 

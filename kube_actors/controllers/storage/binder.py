@@ -99,7 +99,8 @@ def reconcile(state: Wanting | Offered, round_: Round) -> tuple[Effect, ...]:
     made_for = [one for one in state.suiting if one.volume.claimed]
     found = state.storage_class
     waits = found is not None and found.storage_class.waits
-    volume = smallest(one.volume for one in (made_for if waits else state.suiting))
+    offered = made_for if waits else state.suiting
+    volume = smallest((one.volume for one in offered), fewest_modes=True)
     if volume is not None:
         return _bound(record, next(one for one in state.suiting if one.volume is volume))
     if waits and not claim.selected_node:

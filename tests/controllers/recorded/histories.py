@@ -1,7 +1,8 @@
 """Histories of workloads, each drawn from a seed, and how they stand after every round.
 
 A subject is a file of choices in ``drawn/`` (see ``tests.drawing``): how each workload is made at
-``first``, and what is ``then`` done to it in each round, in the steps of ``telling``.
+``first``, and what is ``then`` done to it in each round, in the steps of ``telling``. Of its
+``kinds`` the fields are compared whose paths match ``told``.
 """
 
 import re
@@ -22,10 +23,12 @@ from tests.drawing import Drawing, choices_in
 
 SUBJECTS = sorted(path.stem for path in (FOLDER / "drawn").glob("*.yaml"))
 NODES = 5
-_ROUND_S = 25
-_KINDS = """deployments replicasets statefulsets daemonsets controllerrevisions jobs
-    persistentvolumeclaims"""
-_TOLD = re.compile(r".(status.(?!observed)|spec.replicas|revision|metadata.(annot|owner.*kind))")
+_USUAL = {
+    "round_s": 25,
+    "kinds": """deployments replicasets statefulsets daemonsets controllerrevisions jobs
+        persistentvolumeclaims""",
+    "told": ".(status.(?!observed)|spec.replicas|revision|metadata.(annot|owner.*kind))",
+}
 _HASH = re.compile(r"(?<=\d-)[bcdf4-9]{6,10}\b")
 _WORKLOAD = re.compile(r"w\d+")
 
@@ -35,7 +38,7 @@ History = list[tuple[str, list[str]]]
 
 async def histories(cluster: Cluster, subject: str) -> dict[str, History]:
     """Return that of each workload."""
-    choices = choices_in(FOLDER / f"drawn/{subject}.yaml")
+    choices = _USUAL | choices_in(FOLDER / f"drawn/{subject}.yaml")
     draws = {f"w{n}": Drawing(Random(n), choices["words"]) for n in range(choices["workloads"])}
     found: dict[str, History] = {name: [] for name in draws}
     await cluster.client.create(whole(f"namespace/{NAMESPACE}", {}))
@@ -47,31 +50,31 @@ async def histories(cluster: Cluster, subject: str) -> dict[str, History]:
             for step in orjson.loads(done[name]):
                 with suppress(StatusError):
                     await do(cluster, *step.popitem())
-        await anyio.sleep(_ROUND_S)
-        standing = await _standing(cluster.client)
+        await anyio.sleep(choices["round_s"])
+        standing = await _standing(cluster.client, choices["kinds"], choices["told"])
         for name, history in found.items():
             history.append((done[name], sorted(standing.get(name, ()))))
     return found
 
 
-async def _standing(client: Client) -> dict[str, list[str]]:
+async def _standing(client: Client, kinds: str, told: str) -> dict[str, list[str]]:
     lines: Counter[tuple[str, str]] = Counter()
-    for kind in (*_KINDS.split(), "pods"):
+    for kind in (*kinds.split(), "pods"):
         for obj in (await client.list(kind, NAMESPACE))["items"]:
             if owner := _WORKLOAD.search(obj["metadata"]["name"]):
-                told = (_pod(obj),) if kind == "pods" else _told(kind, obj)
-                lines.update((owner[0], masked(_HASH.sub("X", line))) for line in told)
+                own = (_pod(obj),) if kind == "pods" else _told(kind, obj, told)
+                lines.update((owner[0], masked(_HASH.sub("X", line))) for line in own)
     found: dict[str, list[str]] = {}
     for (name, line), count in lines.items():
         found.setdefault(name, []).append(f"{count} of {line}" if count > 1 else line)
     return found
 
 
-def _told(kind: str, obj: Object) -> Iterator[str]:
+def _told(kind: str, obj: Object, told: str) -> Iterator[str]:
     notes = obj["metadata"].get("annotations") or {}
     revision = notes.get("deployment.kubernetes.io/revision") if kind == "replicasets" else ""
     for line in lines_of(obj, ""):
-        if _TOLD.match(line):
+        if re.match(told, line):
             yield f"{kind}/{obj['metadata']['name']}{f'@{revision}' if revision else ''} {line}"
 
 

@@ -62,6 +62,11 @@ def whole(what: str, said: Object) -> Object:
     return {**obj, "metadata": {**obj.get("metadata", {}), "name": name, **where}}
 
 
+def _reference(owner: Object, blocks: bool) -> Object:
+    named = {key: owner["metadata"][key] for key in ("name", "uid")}
+    return {"apiVersion": "v1", "kind": owner["kind"], **named, "blockOwnerDeletion": blocks}
+
+
 async def do(cluster: Cluster, step: str, said: Any) -> None:
     client, (verb, *what) = cluster.client, step.split()
     if verb == "wait":
@@ -79,6 +84,9 @@ async def do(cluster: Cluster, step: str, said: Any) -> None:
             await client.delete(kind, name, NAMESPACE, propagation=said)
         elif verb == "clear":
             await client.delete_collection(kind, NAMESPACE, label_selector=f"a={name}")
+        elif verb == "own":
+            owners = [_reference(await client.get(kind, one, NAMESPACE), said[one]) for one in said]
+            await client.patch(kind, name, {"metadata": {"ownerReferences": owners}}, NAMESPACE)
         elif verb == "evict":
             await client.evict(NAMESPACE, name)
         elif verb == "image":

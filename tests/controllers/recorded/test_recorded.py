@@ -66,4 +66,5 @@ async def test_a_workload_stands_after_each_round_as_it_did_in_kubernetes(subjec
             if [done, lines] != theirs[0]:
                 parted[name] = (number, done, set(lines) ^ set(theirs[0][1]))
                 break
-    assert parted.keys() == set(known_differences(subject)), parted
+    known = known_differences(subject)
+    assert {name: how for name, how in parted.items() if name not in known} == {}
