@@ -150,6 +150,7 @@ _UPDATES: dict[tuple[str, str], _UpdateCheck] = {
     ("storage.k8s.io", "VolumeAttributesClass"): drivers.attributes_class_update,
     ("storagemigration.k8s.io", "StorageVersionMigration"): registrations.migration_update,
 }
+_ONLY_NEW: dict[tuple[str, str], _Check] = {("networking.k8s.io", "Ingress"): ingresses.new_ingress}
 # A stored pod is checked again only where an update touches it: it may have been valid by an older
 # rule. A definition's update checks all of it by itself.
 _NOT_RECHECKED = {
@@ -196,9 +197,9 @@ def validate_create(kind: Kind, obj: Object) -> list[Cause]:
     if kind.definition is not None:
         return [*causes, *custom_on_create(kind, obj)]
     causes += _known_finalizers(kind, metadata)
-    check = _CHECKS.get((kind.group, kind.kind))
-    if check is not None:
-        causes += check(obj)
+    for checks in (_CHECKS, _ONLY_NEW):
+        if check := checks.get((kind.group, kind.kind)):
+            causes += check(obj)
     return causes
 
 

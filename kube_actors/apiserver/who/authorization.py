@@ -76,9 +76,10 @@ class Rule:
 
 @attrs.frozen
 class _Bound:
-    """What bindings give one user; ``absent`` names each role that is not there, and where."""
+    """One user's rules with a reason each; which bound roles are ``absent``, and where."""
 
     rules: tuple[Rule, ...]
+    reasons: tuple[str, ...]
     absent: tuple[tuple[str, str], ...]
 
 
@@ -111,26 +112,13 @@ class Authorizer:
             raise forbidden(user, asked)
 
     def reason(self, user: User, asked: Attributes) -> str:
-        """Say which binding allows it, in Kubernetes' words; "" for ``system:masters``.
-
-        Looks at every binding: for reviews and the audit log, not for deciding.
-        """
+        """Say which binding allows it, in Kubernetes' words; "" for ``system:masters``."""
         if "system:masters" in user.groups:
             return ""
-        _, cluster_bindings, _, bindings = self._sources
-        for entry in (*cluster_bindings.entries(), *bindings.entries()):
-            namespace = entry.namespace
-            if namespace and namespace != asked.namespace:
-                continue
-            binding = entry.decode()
-            subjects = binding.get("subjects") or ()
-            subject = next((s for s in subjects if _is_subject(user, s, namespace)), None)
-            if subject is None:
-                continue
-            if any(
-                rule.allows(asked) for rule in self._compiled_role(binding["roleRef"], namespace)
-            ):
-                return _reason(binding, subject, namespace)
+        bound = self._bound_to(user)
+        for rule, reason in zip(bound.rules, bound.reasons, strict=True):
+            if rule.namespace in ("", asked.namespace) and rule.allows(asked):
+                return reason
         return ""
 
     def unresolved(self, user: User, namespace: str) -> str:
@@ -166,16 +154,21 @@ class Authorizer:
     def _gather(self, user: User) -> _Bound:
         _, cluster_bindings, _, bindings = self._sources
         rules: list[Rule] = []
+        reasons: list[str] = []
         absent = []
         for entry in (*cluster_bindings.entries(), *bindings.entries()):
             binding, namespace = entry.decode(), entry.namespace
-            if any(_is_subject(user, each, namespace) for each in binding.get("subjects") or ()):
-                role = binding["roleRef"]
-                rules += (found := self._compiled_role(role, namespace))
-                if not found and self.role_rules(role, namespace) is None:
-                    text = f'{role["kind"].lower()}.{GROUP} "{role["name"]}" not found'
-                    absent.append((namespace, text))
-        return _Bound(tuple(rules), tuple(absent))
+            subjects, role = binding.get("subjects") or (), binding["roleRef"]
+            subject = next((each for each in subjects if _is_subject(user, each, namespace)), None)
+            if subject is None:
+                continue
+            found = self._compiled_role(role, namespace)
+            rules += found
+            reasons += [_reason(binding, subject, namespace)] * len(found)
+            if not found and self.role_rules(role, namespace) is None:
+                text = f'{role["kind"].lower()}.{GROUP} "{role["name"]}" not found'
+                absent.append((namespace, text))
+        return _Bound(tuple(rules), tuple(reasons), tuple(absent))
 
     def _compiled_role(self, reference: Object, namespace: str) -> tuple[Rule, ...]:
         """Return a role's rules as all who are bound to it in one namespace share them."""

@@ -24,10 +24,6 @@ def ingress(obj: Tree) -> Causes:
     if not rules and spec.get("defaultBackend") is None:
         detail = "either `defaultBackend` or `rules` must be specified"
         yield Cause.invalid("spec", spec.get("rules"), detail)
-    noted = (obj["metadata"].get("annotations") or {}).get(_CLASS)
-    if noted is not None and spec.get("ingressClassName", noted) != noted:
-        detail = "must match `ingressClassName` when both are specified"
-        yield Cause.invalid(f"annotations.{_CLASS}", noted, detail)
     if "defaultBackend" in spec:
         yield from _backend(spec["defaultBackend"], "spec.defaultBackend")
     for index, rule in enumerate(rules):
@@ -39,6 +35,14 @@ def ingress(obj: Tree) -> Causes:
         )
         for place, host in enumerate(tls.get("hosts") or ()):
             yield from _host(host, f"spec.tls[{index}].hosts[{place}]")
+
+
+def new_ingress(obj: Tree) -> Causes:
+    """Check that its class is said alike twice; later one may be changed before the other."""
+    noted = (obj["metadata"].get("annotations") or {}).get(_CLASS)
+    if noted is not None and (obj.get("spec") or {}).get("ingressClassName", noted) != noted:
+        detail = "must match `ingressClassName` when both are specified"
+        yield Cause.invalid(f"annotations.{_CLASS}", noted, detail)
 
 
 def _host(host: str, path: str) -> Causes:
