@@ -2,7 +2,7 @@
 
 from kube_actors.controllers.workloads import JOB, TTL_AFTER_FINISHED
 from tests.controllers.objects import condition
-from tests.controllers.workloads.job.jobs import active, end, job, status
+from tests.controllers.workloads.job.jobs import active, end, indexed, job, of_index, status
 from tests.controllers.world import World
 
 
@@ -153,3 +153,15 @@ def test_a_job_that_is_being_deleted_makes_no_more_pods():
     world.delete("Pod", active(world)[0])
     world.settle(JOB)
     assert world.all("pods") == []
+
+
+def test_of_pods_that_work_the_one_goes_that_began_last():
+    world = World(indexed(parallelism=1))
+    for parallelism in (2, 1):
+        world.settle(JOB)
+        world.run(of_index(world, 2 - parallelism))
+        world.now_s += 60
+        world.edit("Job", "work", {"spec": {"parallelism": parallelism}})
+    world.settle(JOB)
+    world.finish()
+    assert active(world) == [of_index(world, 0)]
