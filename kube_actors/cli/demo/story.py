@@ -205,9 +205,12 @@ class _Story:
         await self.patch(patch, "json")
         deployment = await self.steps.until(self.rolled_out)
         await self.steps.until(self.all_ready)
-        page = await self.page()
-        if page["version"] != "1":
-            raise self.steps.fail(f"version {page['version']} answers")
+
+        async def is_back() -> bool | None:
+            return (await self.page())["version"] == "1" or None
+
+        # Slices and proxies follow the Deployment's status, and old pods serve until they have.
+        await self.steps.until(is_back)
         revision = deployment["metadata"]["annotations"][key]
         return f"version 1 answers again, as revision {revision}"
 
