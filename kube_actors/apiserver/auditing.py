@@ -44,7 +44,6 @@ from kube_actors.apiserver.target import Target
 from kube_actors.apiserver.who import Attributes
 
 T = TypeVar("T")
-_LONG_RUNNING = frozenset(("log", "proxy", "exec", "attach", "portforward"))
 _DECISION = "authorization.k8s.io/decision"
 _REASON = "authorization.k8s.io/reason"
 _PATCH = "patch.webhook.admission.k8s.io/"
@@ -135,7 +134,7 @@ class Audit:
             answer = await answer.whole()
         await self._note_answer(self._trail, answer)
         if isinstance(answer, Answer | PiecesAnswer):
-            if self._is_long_running:
+            if self._target.is_long_running:
                 await self._log("ResponseStarted")
             await self._complete()
             return answer
@@ -226,11 +225,6 @@ class Audit:
             event["objectRef"] = {name: value for name, value in reference.items() if value}
         event["requestReceivedTimestamp"] = self._received_at
         return event
-
-    @property
-    def _is_long_running(self) -> bool:
-        subresource = self._target.subresource.partition("/")[0]
-        return self._target.verb == "watch" or subresource in _LONG_RUNNING
 
     async def _read(self, decode: Callable[[], Any], *, heavy: bool) -> Any:
         """Read a body once more, a large one beside the loop again; None if it cannot be read."""

@@ -202,8 +202,7 @@ async def _serve(
         if not remote.available:
             # Only who checks it waits for it to answer again.
             raise errors.service_unavailable("service unavailable")
-        streamed = target.verb == "watch"
-        return await server.forwarder.forward(remote, request, user, streamed=streamed)
+        return await server.forwarder.forward(remote, request, target, user)
     if not target.is_resource:
         return await pages.answer(server, request, target, user)
     if target.kind is None:

@@ -17,6 +17,7 @@ VERBS = frozenset(
     ("watch", *_VERBS_ONE.values(), *_VERBS_MANY.values(), *_NON_RESOURCE_VERBS.values())
 )
 """What a method that is known can mean."""
+_LONG_RUNNING = frozenset(("log", "proxy", "exec", "attach", "portforward"))
 
 
 @readonly
@@ -40,6 +41,11 @@ class Target:
     def is_resource(self) -> bool:
         """Whether the path means a resource rather than a page."""
         return bool(self.resource)
+
+    @property
+    def is_long_running(self) -> bool:
+        """Whether the answer may go on for as long as the client listens."""
+        return self.verb == "watch" or self.subresource.partition("/")[0] in _LONG_RUNNING
 
 
 def parse_target(kinds: Kinds, method: str, path: str, *, watching: bool = False) -> Target:

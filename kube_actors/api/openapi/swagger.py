@@ -29,32 +29,41 @@ _ABOUT_GROUPS = _VERSIONS, _GROUPS, _GROUP, _RESOURCES = tuple(
 _PRODUCED = ("application/json", "application/yaml", "application/vnd.kubernetes.protobuf")
 
 
-def swagger(kinds: Kinds) -> bytes:
-    """Return the JSON body of ``/openapi/v2``, some megabytes; it is kept until kinds change."""
-    return _swagger(tuple(kind for kind in kinds.all() if kind.definition is not None))
+def swagger(kinds: Kinds, others: tuple[bytes, ...] = ()) -> bytes:
+    """Return the JSON body of ``/openapi/v2``, some megabytes; it is kept until kinds change.
+
+    ``others`` are documents of ``paths`` and ``definitions`` to take in; of two alike ours counts.
+    """
+    return _swagger(tuple(kind for kind in kinds.all() if kind.definition is not None), others)
 
 
 @lru_cache(maxsize=1)
-def _swagger(custom: tuple[Kind, ...]) -> bytes:
+def _swagger(custom: tuple[Kind, ...], others: tuple[bytes, ...]) -> bytes:
     own = {openapi_schemas.component_name(kind) for kind in custom}
     own |= {f"{name}List" for name in own}
     schemas = openapi_schemas.components(custom).items() if custom else ()
     definitions = {name: _custom(found) for name, found in schemas if name in own}
-    builtin_paths, builtin_definitions = _builtin()
+    builtin_paths, builtin_definitions, known = _builtin()
+    paths = _paths(custom)
+    for other in map(orjson.loads, others):
+        for part, ours in (("paths", paths), ("definitions", definitions)):
+            for name in other[part]:
+                if name not in known:
+                    ours.setdefault(name, other[part][name])
     return b'{"swagger":"2.0","info":%b,"paths":%b,"definitions":%b}' % (
         orjson.dumps({"title": TITLE, "version": VERSION}),
-        _joined(builtin_paths, orjson.dumps(_paths(custom))),
+        _joined(builtin_paths, orjson.dumps(paths)),
         _joined(builtin_definitions, orjson.dumps(definitions)),
     )
 
 
 @cache
-def _builtin() -> tuple[bytes, bytes]:
-    """Return the paths and the definitions of the built-in kinds, as JSON objects."""
-    pages = _discovery_pages()
+def _builtin() -> tuple[bytes, bytes, frozenset[str]]:
+    """Return the paths and the definitions of the built-in kinds as JSON, and their names."""
+    paths = _discovery_pages() | _paths(BUILTIN.all())
     schemas = openapi_schemas.components(BUILTIN.all(), also=_ABOUT_GROUPS)
     definitions = {name: _schema(schema) for name, schema in schemas.items()}
-    return orjson.dumps(pages | _paths(BUILTIN.all())), orjson.dumps(definitions)
+    return orjson.dumps(paths), orjson.dumps(definitions), frozenset((*paths, *definitions))
 
 
 def _discovery_pages() -> Document:

@@ -2,15 +2,26 @@
 
 import ssl
 from collections.abc import AsyncGenerator, AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import aclosing, asynccontextmanager
 
 import anyio
 import httptools
 from anyio.abc import ByteStream
 from anyio.streams.tls import TLSStream
 
+from kube_actors.apiserver.request import Relayed, Request
 from kube_actors.apiserver.webhooks import told
 from kube_actors.network import connect_tcp
+
+Headers = list[tuple[bytes, bytes]]
+_OURS = frozenset(
+    (
+        b"authorization", b"connection", b"content-length", b"expect", b"host", b"keep-alive",
+        b"proxy-authorization", b"proxy-connection", b"te", b"trailer", b"transfer-encoding",
+        b"upgrade", b"sec-websocket-extensions",
+    )
+)  # fmt: skip
+"""Headers that are about one connection, or say who asks."""
 
 
 class Away(Exception):
@@ -78,19 +89,47 @@ class Response:
                     raise
                 return
 
-    async def upgraded(self) -> AsyncGenerator[bytes, None]:
-        """Give what comes after a 101, until the server ends its side."""
+    @asynccontextmanager
+    async def relayed(self, method: str) -> AsyncIterator[Relayed]:
+        """Give this answer to a request of that method as a door passes it on."""
+        headers = [e for e in self.fields if e[0] not in _OURS or e[0] == b"content-length"]
+        async with aclosing(self._upgraded() if self.status == 101 else self._body()) as pieces:
+            body = None if method == "HEAD" else pieces
+            yield Relayed(self.status, headers, body, self._stream.send)
+
+    async def _body(self) -> AsyncGenerator[bytes, None]:
+        try:
+            async for piece in self.pieces():
+                yield piece
+        except Away as error:
+            raise anyio.BrokenResourceError from error
+
+    async def _upgraded(self) -> AsyncGenerator[bytes, None]:
         yield b"".join(self._pieces)
         async for piece in self._stream:
             yield piece
 
-    async def say(self, data: bytes) -> None:
-        """Send bytes after a 101; raises as a stream does."""
-        await self._stream.send(data)
-
     def close(self) -> None:
         """Let the parser go: it and this hold each other."""
         del self._parser
+
+
+def is_websocket(request: Request) -> bool:
+    """Whether the client asks for its connection to become one."""
+    return dict(request.headers).get(b"upgrade", b"").lower() == b"websocket"
+
+
+def framing(request: Request) -> bytes:
+    """Return the header lines that say what becomes of the connection that carries it on."""
+    if is_websocket(request):
+        return b"Connection: Upgrade\r\nUpgrade: websocket\r\n"
+    return b"Connection: close\r\nContent-Length: %d\r\n" % len(request.body)
+
+
+def passed_on(request: Request) -> Headers:
+    """Return the headers that are for who is behind this server."""
+    own = (each for each in request.headers if each[0] not in _OURS)
+    return [each for each in own if not each[0].startswith(b"impersonate-")]
 
 
 @asynccontextmanager

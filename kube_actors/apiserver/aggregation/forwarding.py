@@ -1,7 +1,7 @@
 """A request as another API server is asked it, on behalf of a user whom this one knows.
 
 The headers are those of Kubernetes' authenticating proxy: ``X-Remote-User``, ``-Uid``, ``-Group``
-and ``-Extra-…``. What the client sent of them never gets here: only what is named is passed on.
+and ``-Extra-…``. What the client sent of them never gets there.
 """
 
 import ssl
@@ -15,17 +15,26 @@ import anyio
 import orjson
 
 from kube_actors.api import errors
-from kube_actors.apiserver.aggregation.exchange import Away, Response, exchange
+from kube_actors.apiserver.aggregation.exchange import (
+    Away,
+    Response,
+    exchange,
+    framing,
+    is_websocket,
+    passed_on,
+)
 from kube_actors.apiserver.aggregation.registered import Remote
 from kube_actors.apiserver.cache import WatchCache
-from kube_actors.apiserver.request import Answer, Request, StreamAnswer, User
+from kube_actors.apiserver.request import Answer, ProxyAnswer, Relayed, Request, StreamAnswer, User
+from kube_actors.apiserver.target import Target
 from kube_actors.apiserver.webhooks import WebhookFailed, endpoint_of
 
 ANSWER_BYTES_MAX = 32 * 1024 * 1024
 ANSWER_S = 60.0
 """How long an answer may take that is no watch, as a request has in kube-apiserver."""
 _PATH_SAFE = "/:@!$&'()*+,;=~-._"
-_PASSED_ON = ("cache-control", "retry-after", "warning")
+_PASSED_BACK = (b"cache-control", b"content-disposition", b"location", b"retry-after", b"warning")
+_WRITTEN_HERE = (b"accept", b"accept-encoding", b"content-type", b"user-agent", b"x-forwarded-for")
 
 
 class Forwarder:
@@ -49,19 +58,34 @@ class Forwarder:
         self._context = context
 
     async def forward(
-        self, remote: Remote, request: Request, user: User, *, streamed: bool
-    ) -> Answer | StreamAnswer:
+        self, remote: Remote, request: Request, target: Target, user: User
+    ) -> Answer | StreamAnswer | ProxyAnswer:
         """Return what the server says; raises ``StatusError`` 503 while it is away."""
-        if streamed:
+        if is_websocket(request) or (target.is_long_running and target.verb != "watch"):
+            return ProxyAnswer(self._relayed(remote, request, user))
+        if target.verb == "watch":
             return StreamAnswer(self._stream(remote, request, user), _type(request))
+        return await self.fetch(remote, request, user)
+
+    async def fetch(self, remote: Remote, request: Request, user: User) -> Answer:
+        """Return a whole answer; raises ``StatusError`` 503 or 504."""
         with anyio.move_on_after(ANSWER_S):
-            async with self.asked(remote, request, user) as response:
+            async with self._asked(remote, request, user) as response:
                 return await _whole(response)
         raise errors.timeout(f"{remote.service.host} did not answer within {ANSWER_S:g} s")
 
     @asynccontextmanager
-    async def asked(self, remote: Remote, request: Request, user: User) -> AsyncIterator[Response]:
-        """Ask, and give the answer; raises ``StatusError`` 503."""
+    async def _relayed(
+        self, remote: Remote, request: Request, user: User
+    ) -> AsyncIterator[Relayed]:
+        async with (
+            self._asked(remote, request, user) as response,
+            response.relayed(request.method) as there,
+        ):
+            yield there
+
+    @asynccontextmanager
+    async def _asked(self, remote: Remote, request: Request, user: User) -> AsyncIterator[Response]:
         service = remote.service
         try:
             host, port = endpoint_of(self._cache, service, self._random)
@@ -79,7 +103,7 @@ class Forwarder:
     async def _stream(
         self, remote: Remote, request: Request, user: User
     ) -> AsyncIterator[AsyncIterator[bytes]]:
-        async with self.asked(remote, request, user) as response:
+        async with self._asked(remote, request, user) as response:
             if response.status != 200:
                 raise _refusal(await _whole(response))
 
@@ -116,16 +140,17 @@ async def _whole(response: Response) -> Answer:
                 raise Away(f"the answer is larger than {ANSWER_BYTES_MAX} bytes")
     except (OSError, anyio.EndOfStream, anyio.BrokenResourceError):
         raise Away("the answer broke off") from None
-    headers = response.headers
-    kept = tuple((name, headers[name]) for name in _PASSED_ON if name in headers)
-    kind = headers.get("content-type", "application/octet-stream")
+    back = (each for each in response.fields if each[0] in _PASSED_BACK)
+    kept = tuple((name.decode(), value.decode("latin-1")) for name, value in back)
+    kind = response.headers.get("content-type", "application/octet-stream")
     return Answer(response.status, b"".join(pieces), kind, headers=kept)
 
 
 def _lines(host: str, request: Request, user: User) -> Iterator[bytes]:
     query = request.query.text()
     target = quote(request.path, safe=_PATH_SAFE) + (f"?{query}" if query else "")
-    yield f"{request.method} {target} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n".encode()
+    yield f"{request.method} {target} HTTP/1.1\r\nHost: {host}\r\n".encode()
+    yield framing(request)
     headers = [
         ("Accept", request.accept),
         ("User-Agent", request.user_agent or "kube-actors"),
@@ -141,10 +166,12 @@ def _lines(host: str, request: Request, user: User) -> Iterator[bytes]:
     ]
     if request.body:
         headers.append(("Content-Type", request.content_type))
-    headers.append(("Content-Length", str(len(request.body))))
-    for name, value in headers:
+    for key, value in headers:
         if value:
-            yield f"{name}: {_on_one_line(value)}\r\n".encode()
+            yield f"{key}: {_on_one_line(value)}\r\n".encode()
+    for name, said in passed_on(request):
+        if name not in _WRITTEN_HERE and not name.startswith(b"x-remote-"):
+            yield b"%b: %b\r\n" % (name, said)
     yield b"\r\n"
     yield request.body
 

@@ -17,7 +17,7 @@ from kube_actors.apiserver.aggregation import Remote
 from kube_actors.apiserver.bootstrap.news import News
 from kube_actors.apiserver.custom import DEFINITIONS
 from kube_actors.apiserver.objects import created, encode_value, object_key
-from kube_actors.apiserver.request import Answer, Credentials, Query, Request, User
+from kube_actors.apiserver.request import Credentials, Query, Request, User
 from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.transaction import Plan, Stored, absent, change
 from kube_actors.apiserver.webhooks import endpoints, slices_of
@@ -146,10 +146,10 @@ async def _check(server: Server, remote: Remote) -> Found:
     try:
         answer = None
         with anyio.move_on_after(CHECK_S):
-            answer = await server.forwarder.forward(remote, request, _US, streamed=False)
+            answer = await server.forwarder.fetch(remote, request, _US)
     except errors.StatusError as error:
         return "False", _FAILED, f"{text}: {error}"
-    if not isinstance(answer, Answer):
+    if answer is None:
         return "False", _FAILED, f"timed out waiting for {url}"
     if not 200 <= answer.status < 300:
         return "False", _FAILED, f"{text}: bad status from {url}: {answer.status}"

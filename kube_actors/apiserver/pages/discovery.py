@@ -1,15 +1,26 @@
 """Discovery and OpenAPI pages, from what the api room knows of every kind."""
 
+from contextlib import suppress
 from functools import cache, lru_cache, partial
 from typing import Any
 
+import anyio
 import orjson
 
 from kube_actors.api import BUILTIN, Kinds, discovery, errors, with_port
 from kube_actors.api.openapi import documents as openapi
 from kube_actors.api.openapi import swagger
 from kube_actors.apiserver import protobuf
-from kube_actors.apiserver.request import JSON, Answer, Request, User, answer_object
+from kube_actors.apiserver.aggregation import Remote, part_below
+from kube_actors.apiserver.request import (
+    JSON,
+    Answer,
+    Credentials,
+    Query,
+    Request,
+    User,
+    answer_object,
+)
 from kube_actors.apiserver.server import Server
 
 
@@ -86,6 +97,7 @@ async def openapi_index(server: Server, request: Request) -> Answer:
 
 
 _AGGREGATOR = User("system:aggregator", ("system:authenticated",))
+_PATIENCE_S = 5.0
 _PARTS = ("paths", "definitions")
 _V2_PROTOBUF = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"
 
@@ -93,17 +105,45 @@ _V2_PROTOBUF = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"
 async def openapi_v2(server: Server, request: Request) -> Answer:
     """``/openapi/v2``: everything in one document, in protobuf for old Go clients.
 
-    It is made when somebody asks for it first, and again after a change of custom kinds.
+    It is made when somebody asks for it first, and again after a change of custom kinds or of
+    what other API servers say. One of those that has no document to give is left out.
     """
     await server.read_index.wait()
     binary = "proto-openapi.spec.v2" in request.accept
-    body = await server.side_thread.run(partial(_v2, server.kinds, binary=binary))
+    others = await _v2_of_others(server)
+    body = await server.side_thread.run(partial(_v2, server.kinds, others, binary=binary))
     return Answer(200, body, _V2_PROTOBUF if binary else JSON)
 
 
-def _v2(kinds: Kinds, *, binary: bool) -> bytes:
-    found = swagger(kinds)
+async def _v2_of_others(server: Server) -> dict[str, bytes]:
+    request = Request(method="GET", path="/openapi/v2", query=Query(), credentials=Credentials())
+    found: dict[str, bytes] = {}
+
+    async def fetch(remote: Remote) -> None:
+        with suppress(errors.StatusError), anyio.move_on_after(_PATIENCE_S):
+            found[remote.path] = (await server.forwarder.fetch(remote, request, _AGGREGATOR)).body
+
+    async with anyio.create_task_group() as tasks:
+        for remote in server.api_services.remotes:
+            if remote.available:
+                tasks.start_soon(fetch, remote)
+    return found
+
+
+def _v2(kinds: Kinds, others: dict[str, bytes], *, binary: bool) -> bytes:
+    parts = (_usable(path, body) for path, body in sorted(others.items()))
+    found = swagger(kinds, tuple(filter(None, parts)))
     return _binary(found) if binary else found
+
+
+def _usable(path: str, body: bytes) -> bytes:
+    """Return another server's part if it can be given in both syntaxes, else nothing."""
+    try:
+        part = part_below(f"{path}/", body)
+        protobuf.encode_openapi(part)
+        return orjson.dumps(part)
+    except (ValueError, LookupError, TypeError, AttributeError, RecursionError):
+        return b""
 
 
 @lru_cache(maxsize=1)
@@ -132,9 +172,7 @@ async def openapi_document(server: Server, request: Request) -> Answer:
     """
     remote = server.api_services.find(request.path.removeprefix("/openapi/v3"))
     if remote is not None:
-        answer = await server.forwarder.forward(remote, request, _AGGREGATOR, streamed=False)
-        assert isinstance(answer, Answer)
-        return answer
+        return await server.forwarder.fetch(remote, request, _AGGREGATOR)
     parts = request.path.strip("/").split("/")[2:]
     document = None
     if len(parts) == 2 and parts[0] == "api":

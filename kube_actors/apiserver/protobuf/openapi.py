@@ -128,12 +128,13 @@ def shaped(document: Tree) -> Tree:
 
 
 def _operation(told: Tree) -> Tree:
-    responses = {
-        code: {"response": {**answer, "schema": {"schema": _schema(answer["schema"])}}}
-        for code, answer in told["responses"].items()
-    }
-    parameters = _parameters(told["parameters"])
+    responses = {code: {"response": _response(each)} for code, each in told["responses"].items()}
+    parameters = _parameters(told.get("parameters", []))
     return {**_extended(told), "parameters": parameters, "responses": {"code": responses}}
+
+
+def _response(told: Tree) -> Tree:
+    return {**told, "schema": {"schema": _schema(told["schema"])}} if "schema" in told else told
 
 
 def _parameters(told: list[Tree]) -> list[Tree]:

@@ -17,7 +17,15 @@ import attrs
 
 from kube_actors.actor import ActorError, MetricsText, ReadMetrics
 from kube_actors.api import CNI_LABEL, Kind, Object, decimal_of, errors, with_port
-from kube_actors.apiserver.aggregation import Away, Response, exchange, links
+from kube_actors.apiserver.aggregation import (
+    Away,
+    Response,
+    exchange,
+    framing,
+    is_websocket,
+    links,
+    passed_on,
+)
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.freshness import catch_up
 from kube_actors.apiserver.request import Answer, ProxyAnswer, Relayed
@@ -30,14 +38,6 @@ _ASK_S = 5.0
 _KUBELET_PORT = "10250"
 _NO_PAGE = (101, 204, 206, 304)
 _Headers = list[tuple[bytes, bytes]]
-_OURS = frozenset(
-    (
-        b"authorization", b"connection", b"content-length", b"expect", b"host", b"keep-alive",
-        b"proxy-authorization", b"proxy-connection", b"te", b"trailer", b"transfer-encoding",
-        b"upgrade", b"sec-websocket-extensions",
-    )
-)  # fmt: skip
-"""Headers that are about the connection to this server, or say who asks."""
 
 
 @attrs.frozen
@@ -55,7 +55,7 @@ async def proxy(call: Call) -> Answer | ProxyAnswer:
     head, _, path = call.request.path.partition(f"/{call.name}/proxy")
     await connected(call, _options(call.kind), {"path": path} if path else {})
     scheme, name, port = _parts(call)
-    if not path and call.request.method in ("GET", "HEAD") and not _is_websocket(call):
+    if not path and call.request.method in ("GET", "HEAD") and not is_websocket(call.request):
         # Relative links of the page would lead elsewhere.
         query = call.request.query.text()
         there = f"{call.request.path}/" + (f"?{query}" if query else "")
@@ -187,30 +187,19 @@ async def _relayed(call: Call, place: _Place, path: str, prefix: str) -> AsyncIt
     try:
         async with exchange(place.address, place.port, place.address, context, raw) as response:
             where = place.host.encode(), quote(prefix, safe=_PATH_SAFE).encode()
-            headers = [
-                (name, links.led_back(*where, value) if name == b"location" else value)
-                for name, value in response.fields
-                if name not in _OURS or name == b"content-length"
-            ]
-            switched, empty = response.status == 101, call.request.method == "HEAD"
-            async with aclosing(response.upgraded() if switched else _body(response)) as pieces:
-                if empty or not _is_page(response):
-                    yield Relayed(response.status, headers, None if empty else pieces, response.say)
+            async with response.relayed(call.request.method) as there:
+                headers = [
+                    (name, links.led_back(*where, value) if name == b"location" else value)
+                    for name, value in there.headers
+                ]
+                if there.pieces is None or not _is_page(response):
+                    yield attrs.evolve(there, headers=headers)
                     return
-                headers, page = await _page(call, response, headers, pieces, where)
-                async with aclosing(_resumed(page, pieces)) as whole:
-                    yield Relayed(response.status, headers, whole, response.say)
+                headers, page = await _page(call, response, headers, there.pieces, where)
+                async with aclosing(_resumed(page, there.pieces)) as whole:
+                    yield attrs.evolve(there, headers=headers, pieces=whole)
     except Away as error:
         raise errors.service_unavailable(f"error trying to reach service: {error}") from None
-
-
-async def _body(response: Response) -> AsyncGenerator[bytes, None]:
-    """Give the body; raises EndOfStream or BrokenResourceError where it breaks off."""
-    try:
-        async for piece in response.pieces():
-            yield piece
-    except Away as error:
-        raise anyio.BrokenResourceError from error
 
 
 def _is_page(response: Response) -> bool:
@@ -250,22 +239,13 @@ async def _resumed(first: bytes, rest: AsyncIterator[bytes]) -> AsyncGenerator[b
         yield piece
 
 
-def _is_websocket(call: Call) -> bool:
-    return dict(call.request.headers).get(b"upgrade", b"").lower() == b"websocket"
-
-
 def _lines(call: Call, place: _Place, path: str, prefix: str) -> Iterator[bytes]:
     request = call.request
     query = request.query.text()
     target = quote(path, safe=_PATH_SAFE) + (f"?{query}" if query else "")
     yield f"{request.method} {target} HTTP/1.1\r\nHost: {place.host}\r\n".encode()
-    if _is_websocket(call):
-        yield b"Connection: Upgrade\r\nUpgrade: websocket\r\n"
-    else:
-        yield b"Connection: close\r\nContent-Length: %d\r\n" % len(request.body)
+    yield framing(request)
     yield f"X-Forwarded-Uri: {quote(prefix + path, safe=_PATH_SAFE)}\r\n".encode()
-    for name, value in request.headers:
-        if name not in _OURS and not name.startswith(b"impersonate-"):
-            yield b"%b: %b\r\n" % (name, value)
+    yield from (b"%b: %b\r\n" % each for each in passed_on(request))
     yield b"\r\n"
     yield request.body

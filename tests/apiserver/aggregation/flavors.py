@@ -33,6 +33,27 @@ OPENAPI = {
     },
     "components": {"schemas": {"com.example.v1.Flavor": SCHEMA}},
 }
+META = "io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"
+LISTING = {
+    "parameters": [{"$ref": "#/parameters/limit-1"}],
+    "responses": {
+        "200": {"description": "OK", "schema": {"$ref": "#/definitions/com.example.v1.Flavor"}},
+        "401": {"description": "Unauthorized"},
+    },
+}
+SWAGGER = {
+    "swagger": "2.0",
+    "parameters": {"limit-1": {"name": "limit", "in": "query", "type": "integer"}},
+    "paths": {f"{ROOT}/flavors": {"get": LISTING}, "/apis/apps/v1/flavors": {"get": LISTING}},
+    "definitions": {
+        "com.example.v1.Flavor": {
+            **SCHEMA,
+            "properties": {"metadata": {"$ref": f"#/definitions/{META}"}},
+        },
+        META: {"type": "string"},
+        "com.example.v1.Unused": {"type": "string"},
+    },
+}
 
 
 def flavor(name: str) -> dict[str, Any]:
@@ -47,6 +68,7 @@ class Flavors:
     """
 
     port: int = 0
+    swagger: Any = SWAGGER
     asked: list[tuple[str, dict[str, list[str]]]] = attrs.field(factory=list)
     proxies: set[str] = attrs.field(factory=set)
     more: anyio.Event = attrs.field(factory=anyio.Event)
@@ -58,7 +80,14 @@ class Flavors:
         self.asked.append((scope["path"], headers))
         shown = scope["extensions"]["kube_actors.client_certificate"]
         self.proxies.add(shown["common_name"] if shown else "")
-        await self._answer(scope["path"], b"watch=" in scope["query_string"], send)
+        if scope["type"] == "websocket":
+            await receive()
+            await send({"type": "websocket.accept", "subprotocol": scope["subprotocols"][0]})
+            while (said := await receive())["type"] == "websocket.receive":
+                await send({"type": "websocket.send", "text": said["text"].upper()})
+            return
+        endless = b"watch=" in scope["query_string"] or scope["path"].endswith("/log")
+        await self._answer(scope["path"], endless, send)
 
     async def _answer(self, path: str, watching: bool, send: Any) -> None:
         status, body = 200, {"kind": "APIResourceList", "resources": [RESOURCE]}
@@ -69,7 +98,7 @@ class Flavors:
             status = 409
             body = {"apiVersion": "v1", "kind": "Status", "status": "Failure", **refused}
         elif path.startswith("/openapi/"):
-            body = OPENAPI
+            body = self.swagger if path == "/openapi/v2" else OPENAPI
         elif path != ROOT:
             body = flavor(path.rpartition("/")[2])
         kind = (b"content-type", b"application/json")

@@ -1,15 +1,17 @@
 """A real API server of somebody else stands behind an APIService, and kubectl sees one API."""
 
 import random
+import ssl
 import time
 from base64 import b64encode
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, closing
 from pathlib import Path
 from typing import Any
 
 import anyio
 import pytest
+import websocket
 
 from kube_actors.apiserver import create_app
 from kube_actors.apiserver.who import (
@@ -19,7 +21,7 @@ from kube_actors.apiserver.who import (
     issue_server,
     server_context,
 )
-from tests.apiserver.aggregation.flavors import ROOT, Flavors
+from tests.apiserver.aggregation.flavors import META, ROOT, Flavors
 from tests.apiserver.doors.test_doors import Exchange
 from tests.apiserver.http.loopback import served
 from tests.apiserver.test_kubectl import Site, site
@@ -104,8 +106,12 @@ async def test_another_api_server_is_part_of_the_api(tmp_path: Path) -> None:
         assert "authorization" not in headers
         assert other.proxies == {"front-proxy-client"}
 
-        # A watch is passed on as it comes.
-        watch = Exchange("GET", f"{ROOT}/flavors?watch=1")
+
+@pytest.mark.parametrize("path", ["flavors?watch=1", "namespaces/default/flavors/mint/log"])
+async def test_what_goes_on_is_passed_on_as_it_comes(tmp_path: Path, path: str) -> None:
+    async with site(tmp_path, **options()) as s, flavors(s) as other:
+        said = [(b"if-none-match", b"7"), (b"x-remote-group", b"forged")]
+        watch = Exchange("GET", f"{ROOT}/{path}", headers=said)
         async with anyio.create_task_group() as tasks:
             tasks.start_soon(watch.run, create_app(s.world.server))
             with anyio.fail_after(60):
@@ -114,6 +120,42 @@ async def test_another_api_server_is_part_of_the_api(tmp_path: Path) -> None:
             assert b"plum" not in watch.body
             other.more.set()
         assert watch.body.count(b"ADDED") == 2
+        [headers] = [each for _, each in other.asked if "if-none-match" in each]
+        assert "forged" not in headers["x-remote-group"]
+
+
+async def test_a_websocket_leads_there(tmp_path: Path) -> None:
+    def talk(port: int) -> tuple[str, str]:
+        keys = {"certfile": str(tmp_path / "admin.pem"), "cert_reqs": ssl.CERT_NONE}
+        url = f"wss://127.0.0.1:{port}{ROOT}/namespaces/default/flavors/mint/taste"
+        opened = websocket.create_connection(
+            url, 60, subprotocols=["chat"], sslopt=keys, http_no_proxy=["*"]
+        )
+        with closing(opened) as socket:
+            socket.send("fresh")
+            return str(socket.getsubprotocol()), str(socket.recv())
+
+    async with site(tmp_path, **options()) as s, flavors(s) as other:
+        (tmp_path / "admin.pem").write_bytes(s.admin.key_pem + s.admin.certificate_pem)
+        assert await anyio.to_thread.run_sync(talk, s.port) == ("chat", "FRESH")
+        [headers] = [each for path, each in other.asked if path.endswith("/taste")]
+        assert headers["x-remote-user"] == ["admin"]
+
+
+async def test_its_kinds_are_in_openapi_v2_and_its_rubbish_is_not(tmp_path: Path) -> None:
+    async with site(tmp_path, **options()) as s, flavors(s) as other:
+        old = ("--output", "plaintext-openapiv2")
+        assert "what a thing tastes of" in await s.kubectl("explain", "flavors", *old)
+        whole = await s.world.ok("GET", "/openapi/v2")
+        assert whole["paths"][f"{ROOT}/flavors"]["get"]["parameters"][0]["name"] == "limit"
+        assert "/apis/apps/v1/flavors" not in whole["paths"]
+        assert "com.example.v1.Unused" not in whole["definitions"]
+        assert whole["definitions"][META]["type"] == "object"
+
+        broken = {"get": {"responses": {}, "tags": [1], "parameters": [{"in": "body"}]}}
+        for other.swagger in ([], {"paths": 1}, {"paths": {ROOT: broken}}):
+            assert f"{ROOT}/flavors" not in (await s.world.ok("GET", "/openapi/v2"))["paths"]
+        assert "KIND:" in await s.kubectl("explain", "pods", *old)
 
 
 async def test_who_may_not_is_refused_before_it_gets_there(tmp_path: Path) -> None:

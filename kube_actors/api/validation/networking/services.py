@@ -27,6 +27,7 @@ _AFFINITY_SECONDS_MAX = 86400
 _ADDRESS_TYPES = ("FQDN", "IPv4", "IPv6")
 _ENDPOINTS_MAX, _ADDRESSES_MAX, _SLICE_PORTS_MAX = 1000, 100, 20000
 _LOCAL_GROUPS = (ipaddress.ip_network("224.0.0.0/24"), ipaddress.ip_network("ff02::/16"))
+_SOURCE_RANGES = "service.beta.kubernetes.io/load-balancer-source-ranges"
 _DISTRIBUTIONS = ("PreferClose", "PreferSameZone", "PreferSameNode")
 
 
@@ -50,7 +51,7 @@ def service(obj: Tree) -> Causes:
             yield Cause.invalid(f"spec.externalIPs[{index}]", address, fault)
     yield from one_of(spec, "type", "spec", _TYPES, required=True)
     yield from _repeated_ports(ports, kind)
-    yield from _load_balancer(spec)
+    yield from _load_balancer(spec, obj["metadata"].get("annotations") or {})
     yield from _traffic(spec)
 
 
@@ -127,19 +128,22 @@ def _repeated_ports(ports: list[Tree], kind: Any) -> Causes:
             seen.add(key)
 
 
-def _load_balancer(spec: Tree) -> Causes:
+def _load_balancer(spec: Tree, notes: Tree) -> Causes:
     """Check what only a LoadBalancer may have, and what it must be there."""
     balances, only = (
         spec.get("type") == "LoadBalancer",
         "may only be used when `type` is 'LoadBalancer'",
     )
-    ranges = spec.get("loadBalancerSourceRanges") or []
-    if ranges and not balances:
-        yield Cause.forbidden("spec.LoadBalancerSourceRanges", only)
-    for index, given in enumerate(ranges):
+    path = "spec.LoadBalancerSourceRanges"
+    ranges = [(f"{path}[{n}]", e) for n, e in enumerate(spec.get("loadBalancerSourceRanges") or ())]
+    if not ranges and _SOURCE_RANGES in notes:
+        path, text = f"metadata.annotations[{_SOURCE_RANGES}]", notes[_SOURCE_RANGES].strip()
+        ranges = [(path, each) for each in text.split(",") if text]
+    if (ranges or _SOURCE_RANGES in notes) and not balances:
+        yield Cause.forbidden(path, only)
+    for here, given in ranges:
         for fault in names.cidr(given.strip()):
-            path = f"spec.LoadBalancerSourceRanges[{index}]"
-            yield Cause.invalid(path, given.strip(), fault)
+            yield Cause.invalid(here, given.strip(), fault)
     if spec.get("allocateLoadBalancerNodePorts") is not None and not balances:
         yield Cause.forbidden("spec.allocateLoadBalancerNodePorts", only)
     kind = spec.get("loadBalancerClass")

@@ -24,7 +24,7 @@ from kube_actors.api.validation.pods.resources import device_claims, resources, 
 from kube_actors.api.validation.pods.scheduling import affinity, spread_constraints, tolerations
 from kube_actors.api.validation.pods.security import pod_security
 from kube_actors.api.validation.pods.volumes import volumes
-from kube_actors.api.validation.pods.windows import on_windows
+from kube_actors.api.validation.pods.windows import host_processes, on_windows
 
 _RESTART = ("Always", "OnFailure", "Never")
 _NOT_EPHEMERAL = (
@@ -107,6 +107,7 @@ def pod_spec(spec: Tree, path: str, *, of_pod: bool = True) -> Causes:
             for fault in rule(spec[key]):
                 yield Cause.invalid(f"{path}.{key}", spec[key], fault)
     yield from pod_security(spec, f"{path}.securityContext")
+    yield from host_processes(spec, path)
     if "affinity" in spec:
         yield from affinity(spec["affinity"], f"{path}.affinity")
     yield from name_service(spec, path)

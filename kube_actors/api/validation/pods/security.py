@@ -14,6 +14,7 @@ from kube_actors.api.validation.numbers import (
     within,
 )
 from kube_actors.api.validation.pods.mounts import relative_path
+from kube_actors.api.validation.pods.windows import windows_options
 
 _ID_MAX = 2147483647
 _PROFILES = ("Localhost", "RuntimeDefault", "Unconfined")
@@ -80,10 +81,11 @@ def _either(context: Tree, path: str, spec: Tree) -> Causes:
     for key, noun in (("seccompProfile", "seccomp"), ("appArmorProfile", "AppArmor")):
         if key in context:
             yield from _profile(context[key], path, key, noun)
-    if "windowsOptions" in context and spec.get("os") == {"name": "linux"}:
-        yield Cause.forbidden(
-            f"{path}.windowsOptions", "windows options cannot be set for a linux pod"
-        )
+    if "windowsOptions" in context:
+        here = f"{path}.windowsOptions"
+        yield from windows_options(context["windowsOptions"], here)
+        if spec.get("os") == {"name": "linux"}:
+            yield Cause.forbidden(here, "windows options cannot be set for a linux pod")
 
 
 def _profile(profile: Tree, path: str, key: str, noun: str) -> Causes:

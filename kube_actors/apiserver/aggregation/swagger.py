@@ -1,0 +1,49 @@
+"""What another API server's OpenAPI v2 adds to ours. Pure.
+
+As kube-aggregator filters it (``FilterSpecByPaths``): the paths of its group version, and the
+definitions that they lead to.
+"""
+
+from collections.abc import Iterator
+from typing import Any
+
+import orjson
+
+Document = dict[str, Any]
+_DEFINITIONS, _PARAMETERS = "#/definitions/", "#/parameters/"
+
+
+def part_below(root: str, body: bytes) -> Document:
+    """Return the ``paths`` at and below ``root``, and their ``definitions``.
+
+    Raises ValueError, LookupError, TypeError or AttributeError for what is no such document.
+    """
+    whole = orjson.loads(body)
+    paths = {path: told for path, told in whole["paths"].items() if f"{path}/".startswith(root)}
+    for item in paths.values():
+        # The names of shared parameters mean nothing in another document.
+        for holder in (item, *(each for each in item.values() if isinstance(each, dict))):
+            for place, each in enumerate(holder.get("parameters", ())):
+                if "$ref" in each:
+                    name = each["$ref"].removeprefix(_PARAMETERS)
+                    holder["parameters"][place] = whole["parameters"][name]
+    definitions: Document = {}
+    unread = [paths]
+    while unread:
+        for name in _referred(unread.pop()):
+            if name not in definitions:
+                definitions[name] = whole["definitions"][name]
+                unread.append(definitions[name])
+    return {"paths": paths, "definitions": definitions}
+
+
+def _referred(tree: Any) -> Iterator[str]:
+    unread = [tree]
+    while unread:
+        found = unread.pop()
+        if isinstance(found, list):
+            unread.extend(found)
+        elif isinstance(found, dict):
+            unread.extend(found.values())
+            if isinstance(target := found.get("$ref"), str):
+                yield target.removeprefix(_DEFINITIONS)
