@@ -1,12 +1,14 @@
 """Says what happens as Events, without ever making the one who says it wait.
 
 Events wait in a bounded queue: when it is full the new one is dropped and counted. One that says
-the same as before raises the count of the first. One object cannot flood the cluster: after a
-burst it gets one event in five minutes.
+the same as before raises the count of the first, and from the tenth message for one reason all are
+counted in one. One object cannot flood the cluster: after a burst it gets one event of each type in
+five minutes. The rules and numbers are those of client-go's ``EventCorrelator``.
 """
 
 from collections import OrderedDict
 from collections.abc import Mapping
+from typing import TypeVar
 
 import anyio
 from attrs import define, frozen
@@ -19,15 +21,18 @@ QUEUE_MAX = 1000
 REMEMBERED_MAX = 4096
 BURST = 25
 REFILL_S = 300.0
+SIMILAR_MAX = 10
+SIMILAR_S = 600.0
 LINGER_S = 0.05
 """What an event tells of is usually still under way, and in one process would wait for it."""
 _TRIES_MAX = 5
 _RETRY_S = 1.0
-_NAME_MAX = 253 - 17
+_NAME_MAX, _MESSAGE_MAX = 253 - 17, 1024
+_NAMES = ("apiVersion", "kind", "namespace", "name", "uid")
 
 Reference = Mapping[str, str]
-_Subject = tuple[str, str, str, str, str]
-_Sameness = tuple[_Subject, str, str, str]
+_Key = tuple[str, ...]
+_Value = TypeVar("_Value")
 
 
 @frozen
@@ -37,6 +42,8 @@ class _Said:
     reason: str
     message: str
     timestamp: str
+    key: _Key
+    """Who have the same are one event."""
 
 
 @define
@@ -50,13 +57,26 @@ class _Remembered:
 
 @define
 class _Bucket:
+    """What an object may still have said of one type."""
+
     tokens: float
     filled_s: float
 
 
-def _subject(about: Reference) -> _Subject:
-    names = ("apiVersion", "kind", "namespace", "name", "uid")
-    return tuple(about.get(each, "") for each in names)  # type: ignore[return-value]
+@define
+class _Similar:
+    """The last messages for one reason, oldest first."""
+
+    messages: list[str]
+    last_s: float
+
+
+def _used(recent: OrderedDict[_Key, _Value], key: _Key, new: _Value) -> _Value:
+    found = recent.setdefault(key, new)
+    recent.move_to_end(key)
+    if len(recent) > REMEMBERED_MAX:
+        recent.popitem(last=False)
+    return found
 
 
 class EventRecorder:
@@ -69,8 +89,9 @@ class EventRecorder:
         self._host = host
         self._queue: list[_Said] = []
         self._wake: anyio.Event | None = None
-        self._known: OrderedDict[_Sameness, _Remembered] = OrderedDict()
-        self._buckets: OrderedDict[_Subject, _Bucket] = OrderedDict()
+        self._known: OrderedDict[_Key, _Remembered] = OrderedDict()
+        self._buckets: OrderedDict[_Key, _Bucket] = OrderedDict()
+        self._similar: OrderedDict[_Key, _Similar] = OrderedDict()
         self.dropped = 0
 
     def record(self, about: Reference, type: str, reason: str, message: str) -> None:
@@ -79,20 +100,34 @@ class EventRecorder:
         ``about`` has apiVersion, kind, namespace, name, uid and maybe fieldPath; ``type`` is
         Normal or Warning.
         """
-        if len(self._queue) >= QUEUE_MAX or not self._allowed(_subject(about)):
+        source = (*(about.get(each, "") for each in _NAMES), type)
+        if len(self._queue) >= QUEUE_MAX or not self._allowed(source):
             self.dropped += 1
             return
-        said = _Said(dict(about), type, reason, message[:1024], self._clock.timestamp())
-        self._queue.append(said)
+        key, message = (*source, reason), message[:_MESSAGE_MAX]
+        if self._is_one_of_many(key, message):
+            message = f"(combined from similar events): {message}"[:_MESSAGE_MAX]
+        else:
+            key += (about.get("fieldPath", ""), message)
+        self._queue.append(_Said(dict(about), type, reason, message, self._clock.timestamp(), key))
         if self._wake is not None:
             self._wake.set()
 
-    def _allowed(self, subject: _Subject) -> bool:
+    def _is_one_of_many(self, key: _Key, message: str) -> bool:
         now_s = self._clock.now()
-        bucket = self._buckets.setdefault(subject, _Bucket(BURST, now_s))
-        self._buckets.move_to_end(subject)
-        if len(self._buckets) > REMEMBERED_MAX:
-            self._buckets.popitem(last=False)
+        similar = _used(self._similar, key, _Similar([], now_s))
+        if now_s - similar.last_s > SIMILAR_S:
+            similar.messages.clear()
+        similar.last_s = now_s
+        if message not in similar.messages:
+            similar.messages.append(message)
+        if many := len(similar.messages) >= SIMILAR_MAX:
+            del similar.messages[0]
+        return many
+
+    def _allowed(self, source: _Key) -> bool:
+        now_s = self._clock.now()
+        bucket = _used(self._buckets, source, _Bucket(BURST, now_s))
         bucket.tokens = min(BURST, bucket.tokens + (now_s - bucket.filled_s) / REFILL_S)
         bucket.filled_s = now_s
         if bucket.tokens < 1:
@@ -124,11 +159,14 @@ class EventRecorder:
         self.dropped += 1
 
     async def _write_once(self, said: _Said) -> None:
-        same = (_subject(said.about), said.type, said.reason, said.message)
-        known = self._known.get(same)
+        known = self._known.get(said.key)
         if known is not None:
-            self._known.move_to_end(same)
-            patch = {"count": known.count + 1, "lastTimestamp": said.timestamp}
+            self._known.move_to_end(said.key)
+            patch = {
+                "count": known.count + 1,
+                "lastTimestamp": said.timestamp,
+                "message": said.message,
+            }
             try:
                 await self._client.patch("events", known.name, patch, known.namespace)
                 known.count += 1
@@ -137,13 +175,11 @@ class EventRecorder:
                 if error.code != 404:
                     raise
                 # It expired: tell it anew.
-                del self._known[same]
+                del self._known[said.key]
         event = self._event(said)
         await self._client.create(event)
         meta = event["metadata"]
-        self._known[same] = _Remembered(meta["namespace"], meta["name"])
-        if len(self._known) > REMEMBERED_MAX:
-            self._known.popitem(last=False)
+        _used(self._known, said.key, _Remembered(meta["namespace"], meta["name"]))
 
     def _event(self, said: _Said) -> Object:
         about = dict(said.about)

@@ -66,15 +66,44 @@ async def test_an_object_that_floods_is_silenced_and_others_are_heard() -> None:
         recorder = EventRecorder(Client(actor, world.apiservers), "kubelet", actor.clock)
         actor.spawn(recorder.run)
         for number in range(100):
-            recorder.record(ABOUT, "Warning", "Failed", f"try {number}")
-        recorder.record({**ABOUT, "name": "other", "uid": "u2"}, "Normal", "Started", "x")
+            recorder.record(ABOUT, "Warning", f"Failed{number}", "x")
+        recorder.record({**ABOUT, "name": "other", "uid": "u2"}, "Warning", "Failed", "x")
+        recorder.record(ABOUT, "Normal", "Started", "x")
         await anyio.sleep(1)
-        assert len(events(world)) == 26
+        assert len(events(world)) == 27
         assert recorder.dropped == 75
         await anyio.sleep(301)
         recorder.record(ABOUT, "Warning", "Failed", "again")
         await anyio.sleep(1)
-        assert len(events(world)) == 27
+        assert len(events(world)) == 28
+
+
+@pytest.mark.anyio
+async def test_many_messages_for_one_reason_are_combined_until_it_has_been_quiet() -> None:
+    async with open_world() as world, world.system.client("client/a") as actor:
+        recorder = EventRecorder(Client(actor, world.apiservers), "kubelet", actor.clock)
+        actor.spawn(recorder.run)
+        for number in range(12):
+            recorder.record(ABOUT, "Normal", "Made", f"pod {number}")
+        await anyio.sleep(601)
+        recorder.record(ABOUT, "Normal", "Made", "later")
+        await anyio.sleep(1)
+        assert [(each["message"], each["count"]) for each in events(world)][8:] == [
+            ("pod 8", 1),
+            ("(combined from similar events): pod 11", 3),
+            ("later", 1),
+        ]
+
+
+@pytest.mark.anyio
+async def test_the_same_said_of_two_containers_is_two_events() -> None:
+    async with open_world() as world, world.system.client("client/a") as actor:
+        recorder = EventRecorder(Client(actor, world.apiservers), "kubelet", actor.clock)
+        actor.spawn(recorder.run)
+        for name in "ab":
+            recorder.record({**ABOUT, "fieldPath": name}, "Warning", "Unhealthy", "probe failed")
+        await anyio.sleep(1)
+        assert [each["involvedObject"]["fieldPath"] for each in events(world)] == ["a", "b"]
 
 
 @pytest.mark.anyio
