@@ -1,7 +1,7 @@
 """One request on its way through the pipeline: who asks for what, of which kind."""
 
-from collections.abc import Callable
-from typing import TypeVar
+from collections.abc import Callable, Mapping
+from typing import Any, TypeVar
 
 import attrs
 
@@ -38,7 +38,7 @@ class Call:
     ``heavy`` says that the body makes much work. ``annotate`` adds to the audit log.
     ``shown`` says how admission sees the objects of a subresource that takes others, as a Scale,
     and ``taken`` of which kind these are, where they can be changed.
-    ``waited`` counts the time that others take.
+    ``waited`` counts the time that others take. ``options`` are those of a deletion.
     """
 
     server: Server
@@ -57,6 +57,7 @@ class Call:
     annotate: Callable[[str, str], None] = unheard
     shown: Callable[[Object], Object] | None = None
     taken: Kind | None = None
+    options: Mapping[str, Any] | None = None
     namespace: str = attrs.field(init=False)
     """The namespace of the request; "" for a kind that lives in none."""
 

@@ -9,13 +9,13 @@ import contextlib
 import logging
 import math
 import traceback
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator
 from functools import partial
 
 import anyio
 import attrs
 
-from kube_actors.actor import ActorError
+from kube_actors.actor import ActorError, Histogram
 from kube_actors.actor.loop import shortage
 from kube_actors.api import errors, names
 from kube_actors.api.selectors import FieldSelector, parse_field_selector
@@ -38,7 +38,7 @@ from kube_actors.apiserver.request import (
 )
 from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.side_thread import is_heavy
-from kube_actors.apiserver.subresources import bind_named, find_review, find_subresource
+from kube_actors.apiserver.subresources import bind, find_review, find_subresource
 from kube_actors.apiserver.target import Target, check_served, parse_target
 from kube_actors.apiserver.transaction import KindChanged, unchanged
 from kube_actors.apiserver.verbs import (
@@ -88,7 +88,7 @@ _VERBS: dict[str, Handler] = {
 }
 # Kinds of which nothing is stored.
 _MADE_UP: dict[tuple[str, str, str], Handler] = {
-    ("", "bindings", "create"): bind_named,
+    ("", "bindings", "create"): bind,
     ("", "componentstatuses", "get"): get_component,
     ("", "componentstatuses", "list"): list_components,
     ("metrics.k8s.io", "nodes", "get"): get_usage,
@@ -134,8 +134,20 @@ async def _answer(
         server.requests.end(target)
     dry_run, code = request.query.has("dryRun"), getattr(answer, "status", 200)
     elapsed_s = server.clock.monotonic() - started_s
-    server.requests.answered(target, code, elapsed_s, waited, dry_run=dry_run)
+    sizes = server.requests.answered(target, code, elapsed_s, waited, dry_run=dry_run)
+    if sizes is not None and isinstance(answer, Answer):
+        sizes.observe(len(answer.body))
+    elif sizes is not None and isinstance(answer, PiecesAnswer):
+        return attrs.evolve(answer, pieces=_measured(answer.pieces, sizes))
     return answer
+
+
+def _measured(pieces: Iterator[bytes], sizes: Histogram) -> Iterator[bytes]:
+    size = 0
+    for piece in pieces:
+        size += len(piece)
+        yield piece
+    sizes.observe(size)
 
 
 def _fault(request: Request, target: Target, error: Exception) -> errors.StatusError:
@@ -231,7 +243,7 @@ async def _act(
     kind = check_served(target, request.method)
     restrict_subresource(user, kind, target.name, target.subresource, target.verb)
     # What a proxied request accepts and asks is for who is behind the proxy.
-    proxied = target.subresource.partition("/")[0] == "proxy"
+    proxied = target.subresource == "proxy"
     asked = attrs.evolve(request, accept=JSON, query=Query()) if proxied else request
     include = asked.query.get("includeObject")
     custom = kind.custom
@@ -317,7 +329,7 @@ def attributes(target: Target, query: Query) -> Attributes:
         target.verb,
         target.group,
         target.resource,
-        target.subresource.split("/")[0],
+        target.subresource,
         target.namespace,
         name if target.name or not names.path_segment(name) else "",
         fields=fields,

@@ -24,7 +24,8 @@ _LONG_RUNNING = frozenset(("log", "proxy", "exec", "attach", "portforward"))
 class Target:
     """``kind`` is None for a path that is no resource; then ``verb`` is the lower-case method.
 
-    ``group`` and ``resource`` name what was asked, even when it is not served.
+    ``group`` and ``resource`` name what was asked, even when it is not served. What follows
+    ``proxy`` is no part of the ``subresource``.
     """
 
     verb: str
@@ -45,7 +46,7 @@ class Target:
     @property
     def is_long_running(self) -> bool:
         """Whether the answer may go on for as long as the client listens."""
-        return self.verb == "watch" or self.subresource.partition("/")[0] in _LONG_RUNNING
+        return self.verb == "watch" or self.subresource in _LONG_RUNNING
 
 
 def parse_target(kinds: Kinds, method: str, path: str, *, watching: bool = False) -> Target:
@@ -65,7 +66,7 @@ def parse_target(kinds: Kinds, method: str, path: str, *, watching: bool = False
         namespace, rest = rest[1], rest[2:]
     resource = rest[0]
     name = rest[1] if len(rest) > 1 else ""
-    subresource = "/".join(rest[2:])
+    subresource, below = rest[2] if len(rest) > 2 else "", len(rest) > 3
     if resource == "namespaces" and name and not group:
         # Kubernetes authorizes requests for a namespace object inside that namespace.
         namespace = name
@@ -79,7 +80,7 @@ def parse_target(kinds: Kinds, method: str, path: str, *, watching: bool = False
     kind = kinds.by_resource(group, version, resource)
     if kind is not None and not kind.namespaced and namespace and resource != "namespaces":
         kind = None
-    if by_path and subresource:
+    if (by_path and subresource) or (below and subresource != "proxy"):
         kind = None
     return Target(verb, path, kind, group, version, resource, namespace, name, subresource)
 
@@ -90,7 +91,7 @@ def check_served(target: Target, method: str) -> Kind:
     if kind is None:
         raise errors.no_such_path()
     if target.subresource:
-        sub = kind.subresource(target.subresource.split("/")[0])
+        sub = kind.subresource(target.subresource)
         if sub is None:
             raise errors.no_such_path()
         # A proxy passes OPTIONS on, though discovery has no verb for it.

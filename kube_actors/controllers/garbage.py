@@ -8,22 +8,24 @@ is bound to the uid and version that were judged (pkg/controller/garbagecollecto
 """
 
 import sys
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from functools import lru_cache
 from typing import Any
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from kube_actors.api import BUILTIN, Kind, Kinds, Object, readonly
 from kube_actors.controllers.loop import (
     Controller,
     Delete,
     Effect,
+    Emit,
     Key,
     Look,
     OwnerReference,
     Patch,
     Record,
+    Reference,
     RequeueAfter,
     Round,
     Together,
@@ -66,21 +68,26 @@ class GraphNode(Record):
 
 @frozen
 class Owner:
-    """An owner as far as the view knows it; ``question`` finds out live (None: unknown kind)."""
+    """An owner as far as the view knows it; ``question`` finds out live (None: unknown kind).
+
+    It is ``elsewhere`` if it lives in a namespace that is not its dependent's: there it owns none.
+    """
 
     reference: OwnerReference
     node: GraphNode | None
     deleted: bool
     question: Look | None
+    elsewhere: bool = False
 
 
 @frozen
 class GraphState:
-    """An object, its owners and its dependents."""
+    """An object, its owners and its dependents; ``about`` is given if there is something to say."""
 
     node: GraphNode
     owners: tuple[Owner, ...] = ()
     dependents: tuple[GraphNode, ...] = ()
+    about: Reference | None = None
 
 
 def graph_kinds(kinds: Kinds) -> tuple[Kind, ...]:
@@ -111,8 +118,21 @@ def reconcile(state: GraphState, round_: Round) -> tuple[Effect, ...]:
         and owner.question is not None
         and not round_.asked(owner.question)
     )
-    if questions:
-        return questions
+    return questions or (*_complaints(state), *_fate(state, round_))
+
+
+def _complaints(state: GraphState) -> Iterator[Emit]:
+    here = state.node.namespace
+    for one in (owner.reference for owner in state.owners if owner.elsewhere):
+        assert state.about is not None
+        who = f"{one.api_version}/{one.kind}, namespace: {here}, name: {one.name}, uid: {one.uid}"
+        text = f'ownerRef [{who}] does not exist in namespace "{here}"'
+        yield Emit(state.about, "OwnerRefInvalidNamespace", text, "Warning")
+
+
+def _fate(state: GraphState, round_: Round) -> tuple[Effect, ...]:
+    """Decide for an object of whose owners all is known that can be."""
+    node = state.node
     solid, dangling, waiting = _sorted(state.owners, round_)
     unknown = any(owner.question is None and owner.node is None for owner in state.owners)
     later = (RequeueAfter(UNKNOWN_KIND_RECHECK_S),) if unknown else ()
@@ -267,9 +287,26 @@ def gather(view: View, key: Key) -> GraphState | None:
     node: GraphNode | None = view.get(kind, namespace, name) if view.shows(kind) else None
     if node is None:
         return None
-    owners = tuple(_owner_of(view, node, reference) for reference in node.owners)
-    needed = node.deleting or bool(node.owners)
-    return GraphState(node, owners, _dependents(view, node.uid) if needed else ())
+    owners = tuple(_placed(view, _owner_of(view, node, each)) for each in node.owners)
+    needed, about = node.deleting or bool(node.owners), None
+    if any(owner.elsewhere for owner in owners):
+        own = view.kinds.find(kind)
+        about = Reference(own.api_version, own.kind, namespace, name, node.uid)
+    return GraphState(node, owners, _dependents(view, node.uid) if needed else (), about)
+
+
+def _placed(view: View, owner: Owner) -> Owner:
+    """Look into the other namespaces for an owner that is missed, and was not seen to go."""
+    wanted = owner.reference
+    if owner.node is not None or owner.deleted:
+        return owner
+    kind = view.kinds.by_kind(wanted.api_version, wanted.kind)
+    if kind is None or not kind.namespaced or not view.shows(kind.group_resource):
+        return owner
+    namesakes = (
+        view.get(kind.group_resource, each.name, wanted.name) for each in view.values("namespaces")
+    )
+    return evolve(owner, elsewhere=any(each and each.uid == wanted.uid for each in namesakes))
 
 
 def keys(view: View, old: GraphNode | None, new: GraphNode | None) -> list[Key]:

@@ -1,5 +1,6 @@
 """Every component tells Prometheus its numbers, by the names that Kubernetes and etcd give them."""
 
+import anyio
 import attrs
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
@@ -55,7 +56,13 @@ async def test_each_component_tells_its_numbers() -> None:
             assert done.status == 200, done.body
             return Numbers.read(done.body.decode())
 
+        # A moment at which no component has a request under way.
+        await anyio.sleep(0.777)
+        listed = await Exchange("GET", "/api/v1/endpoints").run(cluster.app)
         api = await scrape("/metrics")
+        assert api.sum("apiserver_requested_deprecated_apis", resource="endpoints") == 1
+        assert api.sum("apiserver_response_sizes_sum", resource="endpoints") >= len(listed.body) - 1
+        assert api.sum("apiserver_storage_size_bytes") > 1000
         posted = {"verb": "POST", "resource": "pods", "scope": "namespace", "version": "v1"}
         assert api.sum("apiserver_request_total", code="201", **posted) >= 2
         assert api.sum("apiserver_request_duration_seconds_count", **posted) >= 2

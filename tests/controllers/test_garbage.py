@@ -113,3 +113,15 @@ def test_two_that_own_each_other_can_still_be_deleted_in_the_foreground():
     world.delete("cm", "a", propagation="Foreground")
     world.settle(COLLECTOR)
     assert names(world) == []
+
+
+def test_an_owner_in_another_namespace_is_none_and_an_event_says_so():
+    spaces = [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": n}} for n in "ab"]
+    world = World(*spaces, config_map("parent", namespace="a"))
+    (parent,) = world.all("cm")
+    world.create(config_map("child", namespace="b", ownerReferences=[owned_by(parent)]))
+    world.settle(COLLECTOR)
+    assert names(world) == ["parent"]
+    (event,) = world.events
+    assert event.startswith("ConfigMap OwnerRefInvalidNamespace: ownerRef [v1/ConfigMap, ")
+    assert event.endswith('does not exist in namespace "b"')

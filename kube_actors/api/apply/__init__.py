@@ -12,7 +12,7 @@ from kube_actors.api.apply.packing import packed, restamped, unpacked
 from kube_actors.api.apply.scaling import REPLICAS, SCALE, of_scale, of_workload
 from kube_actors.api.apply.unowned import Unmergeable, merged
 from kube_actors.api.apply.versions import Convert, unconverted
-from kube_actors.api.apply.writing import applied, created, is_same, updated
+from kube_actors.api.apply.writing import applied, created, is_same, rechecked, updated
 
 __all__ = [
     "Convert",
@@ -28,6 +28,7 @@ __all__ = [
     "of_scale",
     "of_workload",
     "packed",
+    "rechecked",
     "restamped",
     "unconverted",
     "unpacked",

@@ -77,6 +77,20 @@ def _entries(given: Any, before: list[dict[str, Any]], writer: Writer) -> Entrie
         return stored_entries(before)
 
 
+def rechecked(changed: Object, before: Object) -> tuple[Object, str]:
+    """Return what admission made of an object with entries that can be stored.
+
+    If it made others they are as ``before``, and the text says what was wrong.
+    """
+    given, held = (each["metadata"].get(MANAGED) or [] for each in (changed, before))
+    if given == held:
+        return changed, ""
+    try:
+        return _managed(changed, to_objects(given_entries(given))), ""
+    except MalformedFields as error:
+        return _managed(changed, held), str(error)
+
+
 def applied(
     kind: Kind,
     live: Object | None,

@@ -59,6 +59,14 @@ def escaped(name: str) -> str | None:
     return _UNCOMMON.sub(lambda match: _ESCAPES[match[0]], name)
 
 
+def spellings(name: str) -> tuple[str, ...]:
+    """Return all identifiers of a field: since 1.32 a reserved word needs no escaping."""
+    identifier = escaped(name)
+    if identifier is None:
+        return ()
+    return (identifier, name) if RESERVED.fullmatch(name) else (identifier,)
+
+
 @define(eq=False)
 class Declaration:
     """Data of one type.
@@ -181,8 +189,7 @@ def _object(schema: Schema, name: str) -> Declaration:
         declaration = declared(child, f"{name}.{identifier}")
         if declaration is None:
             continue
-        if identifier is not None:
-            fields[identifier] = (key, declaration)
+        fields |= dict.fromkeys(spellings(key), (key, declaration))
         if key in required and child.get("default") is None:
             bytes_min += len(key.encode()) + declaration.bytes_min + 4
     reads = {key: child.read for key, child in fields.values() if child.read is not None}

@@ -9,7 +9,14 @@ from typing import Any
 
 from kube_actors.api.data import descriptions
 from kube_actors.api.kinds import Kind, Subresource, schema_name
-from kube_actors.api.openapi.schemas import DELETE_OPTIONS, PATCH, STATUS, component_name, reference
+from kube_actors.api.openapi.schemas import (
+    DELETE_OPTIONS,
+    PATCH,
+    STATUS,
+    WATCH_EVENT,
+    component_name,
+    reference,
+)
 
 Document = dict[str, Any]
 _PATCH_TYPES = (
@@ -103,6 +110,7 @@ _SAID = {
     "post": "create {sub}{a}{kind}",
     "put": "replace {sub}the specified {kind}",
 }
+_WATCHED = "watch objects of kind {kind}. deprecated: use the 'watch' parameter of a list instead."
 _NAMES = {"deletecollection": "delete", "get": "read", "post": "create", "put": "replace"}
 """What an action is called in an operation's id."""
 _METHODS = {"create": "post", "update": "put"}
@@ -125,10 +133,35 @@ def of_kind(kind: Kind) -> Document:
         sub = kind.subresource(name)
         if sub is not None:
             found[f"{base}/{{name}}/{name}"] = _sub(kind, sub)
+    if (proxy := found.get(f"{base}/{{name}}/proxy")) is not None:
+        found[f"{base}/{{name}}/proxy/{{path}}"] = {
+            method: {**told, "operationId": f"{told['operationId']}WithPath"}
+            for method, told in proxy.items()
+        }
+    return _with_parameters(found)
+
+
+def watches_of(kind: Kind) -> Document:
+    """Return the deprecated paths below ``/watch``, which clients that are made from v2 take."""
+    found: Document = {}
+    for path in of_kind(kind) if "watch" in kind.verbs else ():
+        if "/{name}/" in path:
+            continue
+        one, everywhere = path.endswith("/{name}"), kind.namespaced and "{namespace}" not in path
+        told = _operation(kind, "list", _LIST, answer=WATCH_EVENT, suffix=_EVERYWHERE * everywhere)
+        name = told["operationId"].replace("list", "watch", 1).removesuffix(_EVERYWHERE)
+        told["operationId"] = name + "List" * (not one) + _EVERYWHERE * everywhere
+        told["x-kubernetes-action"] = "watch" if one else "watchlist"
+        told["description"] = _WATCHED.format(kind=kind.kind)
+        found[path.replace(f"/{kind.version}/", f"/{kind.version}/watch/", 1)] = {"get": told}
+    return _with_parameters(found)
+
+
+def _with_parameters(found: Document) -> Document:
     for path, operations in found.items():
         operations["parameters"] = [
             {"name": name, "in": "path", "required": True, "schema": {"type": "string"}}
-            for name in ("namespace", "name")
+            for name in ("namespace", "name", "path")
             if f"{{{name}}}" in path
         ]
     return found

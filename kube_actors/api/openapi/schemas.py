@@ -13,6 +13,7 @@ LIST_META = f"{_META}ListMeta"
 DELETE_OPTIONS = f"{_META}DeleteOptions"
 STATUS = f"{_META}Status"
 PATCH = f"{_META}Patch"
+WATCH_EVENT = f"{_META}WatchEvent"
 _ALWAYS = (DELETE_OPTIONS, STATUS, PATCH, LIST_META, OBJECT_META)
 _CONFIG_MAP = "io.k8s.api.core.v1.ConfigMap"
 _PRESERVE = "x-kubernetes-preserve-unknown-fields"
@@ -109,13 +110,30 @@ def _identity(kind: Kind, name: str) -> list[Schema]:
 
 
 def _custom(kind: Kind, definition: Mapping[str, Any]) -> Schema:
-    properties = definition.get("properties", {})
-    return {
-        **definition,
-        "type": "object",
-        "properties": {**properties, **_every_object(reference(OBJECT_META))},
-        "x-kubernetes-group-version-kind": _identity(kind, kind.kind),
-    }
+    made = _unfolded(definition)
+    made["type"] = "object"
+    made["properties"] = {**made.get("properties", {}), **_every_object(reference(OBJECT_META))}
+    made["x-kubernetes-group-version-kind"] = _identity(kind, kind.kind)
+    if kind.custom is not None and kind.custom.selectable:
+        fields = kind.custom.selectable
+        made["x-kubernetes-selectable-fields"] = [{"fieldPath": each} for each in fields]
+    return made
+
+
+def _unfolded(schema: Mapping[str, Any]) -> Schema:
+    """Return a custom schema with what its extensions imply said in OpenAPI's own words."""
+    made = dict(schema)
+    if "properties" in made:
+        made["properties"] = {key: _unfolded(each) for key, each in made["properties"].items()}
+    for key in ("items", "additionalProperties"):
+        if isinstance(made.get(key), Mapping):
+            made[key] = _unfolded(made[key])
+    if made.get("x-kubernetes-int-or-string") and not made.keys() & {"anyOf", "allOf"}:
+        made["anyOf"] = [{"type": "integer"}, {"type": "string"}]
+    if made.get("x-kubernetes-embedded-resource"):
+        made["properties"] = {**made.get("properties", {}), **_every_object(reference(OBJECT_META))}
+        made["required"] = list(dict.fromkeys((*made.get("required", ()), "kind", "apiVersion")))
+    return made
 
 
 def _every_object(metadata: Schema) -> Schema:

@@ -15,6 +15,8 @@ from kube_actors.api.kinds import BUILTIN, Kind, Kinds
 from kube_actors.api.openapi import paths as openapi_paths
 from kube_actors.api.openapi import schemas as openapi_schemas
 from kube_actors.api.openapi.documents import TITLE, VERSION
+from kube_actors.api.openapi.schemas import WATCH_EVENT
+from kube_actors.api.schema import undefaulted
 
 Document = dict[str, Any]
 _V3, _V2 = "#/components/schemas/", "#/definitions/"
@@ -25,6 +27,18 @@ _KIND = "x-kubernetes-group-version-kind"
 _ABOUT_GROUPS = _VERSIONS, _GROUPS, _GROUP, _RESOURCES = tuple(
     f"io.k8s.apimachinery.pkg.apis.meta.v1.{name}"
     for name in ("APIVersions", "APIGroupList", "APIGroup", "APIResourceList")
+)
+_INFO = "io.k8s.apimachinery.pkg.version.Info"
+_OF_VERSION = "get the version information for this server"
+_INFO_FIELDS = "major minor gitVersion gitCommit gitTreeState buildDate goVersion compiler platform"
+_INFO_SCHEMA = {
+    "type": "object",
+    "required": _INFO_FIELDS.split(),
+    "properties": {name: {"type": "string"} for name in _INFO_FIELDS.split()},
+}
+_SECURITY = (
+    b'"securityDefinitions":{"BearerToken":{"type":"apiKey","name":"authorization","in":"header"}},'
+    b'"security":[{"BearerToken":[]}]'
 )
 _PRODUCED = ("application/json", "application/yaml", "application/vnd.kubernetes.protobuf")
 
@@ -50,10 +64,11 @@ def _swagger(custom: tuple[Kind, ...], others: tuple[bytes, ...]) -> bytes:
             for name in other[part]:
                 if name not in known:
                     ours.setdefault(name, other[part][name])
-    return b'{"swagger":"2.0","info":%b,"paths":%b,"definitions":%b}' % (
+    return b'{"swagger":"2.0","info":%b,"paths":%b,"definitions":%b,%b}' % (
         orjson.dumps({"title": TITLE, "version": VERSION}),
         _joined(builtin_paths, orjson.dumps(paths)),
         _joined(builtin_definitions, orjson.dumps(definitions)),
+        _SECURITY,
     )
 
 
@@ -61,8 +76,9 @@ def _swagger(custom: tuple[Kind, ...], others: tuple[bytes, ...]) -> bytes:
 def _builtin() -> tuple[bytes, bytes, frozenset[str]]:
     """Return the paths and the definitions of the built-in kinds as JSON, and their names."""
     paths = _discovery_pages() | _paths(BUILTIN.all())
-    schemas = openapi_schemas.components(BUILTIN.all(), also=_ABOUT_GROUPS)
+    schemas = openapi_schemas.components(BUILTIN.all(), also=(*_ABOUT_GROUPS, WATCH_EVENT))
     definitions = {name: _schema(schema) for name, schema in schemas.items()}
+    definitions[_INFO] = _INFO_SCHEMA
     return orjson.dumps(paths), orjson.dumps(definitions), frozenset((*paths, *definitions))
 
 
@@ -72,6 +88,7 @@ def _discovery_pages() -> Document:
     found = {
         "/api/": _page("core", "getCoreAPIVersions", _VERSIONS, said),
         "/apis/": _page("apis", "getAPIVersions", _GROUPS, said),
+        "/version/": _page("version", "getCodeVersion", _INFO, _OF_VERSION),
     }
     for group in BUILTIN.groups():
         tag, title = openapi_paths.tag_of(group.name), openapi_paths.title_of(group.name)
@@ -109,7 +126,8 @@ def _paths(kinds: Iterable[Kind]) -> Document:
     found: Document = {}
     for kind in kinds:
         produced = _PRODUCED if kind.definition is None else _PRODUCED[:2]
-        for path, operations in openapi_paths.of_kind(kind).items():
+        old = openapi_paths.watches_of(kind) if kind.definition is None else {}
+        for path, operations in (openapi_paths.of_kind(kind) | old).items():
             found[path] = {
                 method: [_parameter(each) for each in told]
                 if method == "parameters"
@@ -144,7 +162,9 @@ def _parameter(told: Document) -> Document:
 
 def _custom(told: Mapping[str, Any]) -> Document:
     """Return a custom kind's schema; of one that keeps any field only that it is an object."""
-    return {"type": "object", _KIND: told[_KIND]} if told.get(_PRESERVE) else _schema(told)
+    if told.get(_PRESERVE):
+        return {"type": "object", _KIND: told[_KIND]}
+    return _schema(undefaulted(told))
 
 
 def _schema(told: Mapping[str, Any]) -> Document:

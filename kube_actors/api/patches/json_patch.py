@@ -19,6 +19,7 @@ OPERATIONS_MAX = 10_000
 COPIED_BYTES_MAX = 3 * 1024 * 1024
 COPIED_VALUES_MAX = 100_000
 _INDEX = re.compile(r"[-+]?[0-9]{1,10}\Z", re.ASCII)
+_GO_TYPES = {str: "string", bool: "bool", list: "array", dict: "object", type(None): "null"}
 
 Path = tuple[str, ...]
 
@@ -34,9 +35,14 @@ def _parse(pointer: Any, member: str) -> Path:
     return tuple(token.replace("~1", "/").replace("~0", "~") for token in tokens)
 
 
-def _missing(path: Path) -> StatusError:
-    pointer = "".join("/" + token.replace("~", "~0").replace("/", "~1") for token in path)
-    return unprocessable(f"doc is missing path: {shortened(pointer)}: missing value")
+def _pointer(path: Path) -> str:
+    return shortened("".join("/" + each.replace("~", "~0").replace("/", "~1") for each in path))
+
+
+def _missing(path: Path, operation: str = "") -> StatusError:
+    pointer = f'"{_pointer(path)}"' if operation in ("add", "remove") else _pointer(path)
+    before = f"{operation} operation does not apply: " if operation else ""
+    return unprocessable(f"{before}doc is missing path: {pointer}: missing value")
 
 
 def _index(token: str, length: int, path: Path) -> int:
@@ -78,10 +84,10 @@ class _Document:
         self._copies[id(made)] = made
         return made
 
-    def _container(self, path: Path) -> Any:
+    def _container(self, path: Path, operation: str) -> Any:
         """Give the container that ``path`` leads into, ready to be changed."""
         if not isinstance(self.root, dict | list):
-            raise _missing(path)
+            raise _missing(path, operation)
         self.root = doc = self._own(self.root)
         for token in path[:-1]:
             if isinstance(doc, list):
@@ -89,9 +95,9 @@ class _Document:
             elif token in doc:
                 step = token
             else:
-                raise _missing(path)
+                raise _missing(path, operation)
             if not isinstance(doc[step], dict | list):
-                raise _missing(path)
+                raise _missing(path, operation)
             doc[step] = doc = self._own(doc[step])
         return doc
 
@@ -99,7 +105,7 @@ class _Document:
         if not path:
             self.root = value
             return
-        container, token = self._container(path), path[-1]
+        container, token = self._container(path, "add"), path[-1]
         if isinstance(container, dict):
             container[token] = value
         elif token == "-":
@@ -111,19 +117,20 @@ class _Document:
         if not path:
             self.root = None
             return
-        container, token = self._container(path), path[-1]
+        container, token = self._container(path, "remove"), path[-1]
         if isinstance(container, list):
             del container[_index(token, len(container), path)]
         elif token in container:
             del container[token]
         else:
-            raise _missing(path)
+            why = f"Unable to remove nonexistent key: {shortened(token)}: missing value"
+            raise unprocessable(f"error in remove for path: '{_pointer(path)}': {why}")
 
     def replace(self, path: Path, value: Any) -> None:
         if not path:
             self.root = value
             return
-        container, token = self._container(path), path[-1]
+        container, token = self._container(path, "replace"), path[-1]
         if isinstance(container, list):
             container[_index(token, len(container), path)] = value
         else:
@@ -146,10 +153,23 @@ def _test(doc: Any, path: Path, operation: dict[str, Any]) -> None:
         raise unprocessable(f"testing value {shortened(operation['path'])} failed: test failed")
 
 
+def check_operations(operations: Any) -> None:
+    """Raise ``StatusError`` 400 for what is no list of objects."""
+    if not isinstance(operations, list):
+        raise _unfit(operations, "Patch")
+    for each in operations[: OPERATIONS_MAX + 1]:
+        if not isinstance(each, dict):
+            raise _unfit(each, "Operation")
+
+
+def _unfit(value: Any, wanted: str) -> StatusError:
+    given = _GO_TYPES.get(type(value), "number")
+    return bad_request(f"json: cannot unmarshal {given} into Go value of type jsonpatch.{wanted}")
+
+
 def json_patch(doc: Any, operations: Any) -> Any:
     """Give ``doc`` with ``operations`` applied in order; ``doc`` itself is not changed."""
-    if not isinstance(operations, list):
-        raise bad_request("json: cannot unmarshal object into Go value of type jsonpatch.Patch")
+    check_operations(operations)
     if len(operations) > OPERATIONS_MAX:
         raise too_large(
             f"The allowed maximum operations in a JSON patch is {OPERATIONS_MAX}, "
@@ -165,10 +185,6 @@ def json_patch(doc: Any, operations: Any) -> Any:
 def _applied(document: _Document, operations: list[Any]) -> Any:
     copied = nodes = 0
     for operation in operations:
-        if not isinstance(operation, dict):
-            raise bad_request(
-                "json: cannot unmarshal string into Go value of type jsonpatch.Operation"
-            )
         path = _parse(operation.get("path"), "path")
         match operation.get("op"):
             case "add":

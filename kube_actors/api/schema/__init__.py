@@ -6,7 +6,7 @@ place.
 """
 
 from kube_actors.api.schema.compiler import OBJECT_META
-from kube_actors.api.schema.custom import prunes
+from kube_actors.api.schema.custom import prunes, undefaulted, without_defaults
 from kube_actors.api.schema.structure import (
     Structure,
     decoding_error,
@@ -23,6 +23,8 @@ __all__ = [
     "field_warnings",
     "prunes",
     "strict_error",
+    "undefaulted",
     "validate_definition",
     "validate_structure",
+    "without_defaults",
 ]

@@ -8,6 +8,7 @@ there is anything to do.
 """
 
 from collections.abc import Callable, Mapping
+from functools import partial
 from typing import Any, NamedTuple
 
 from kube_actors.api.kinds import Definition
@@ -200,3 +201,23 @@ def _walk_object(
         return result
 
     return walk
+
+
+def without_defaults(definition: Definition) -> Definition:
+    """Return a schema that prunes as this one does, and fills nothing in."""
+    found: Definition | None = definition.derived.get("undefaulted")
+    if found is None:
+        found = Definition(partial(undefaulted, definition.tree))
+        definition.derived["undefaulted"] = found
+    return found
+
+
+def undefaulted(schema: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the same of a tree."""
+    made = {key: value for key, value in schema.items() if key != "default"}
+    if "properties" in made:
+        made["properties"] = {key: undefaulted(each) for key, each in made["properties"].items()}
+    for key in ("items", "additionalProperties"):
+        if isinstance(made.get(key), Mapping):
+            made[key] = undefaulted(made[key])
+    return made

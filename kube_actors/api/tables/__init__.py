@@ -7,5 +7,6 @@ from kube_actors.api.tables.durations import human_duration
 from kube_actors.api.tables.printer import Printer
 from kube_actors.api.tables.printers import printer_of
 from kube_actors.api.tables.table import to_table
+from kube_actors.api.tables.workloads import SCALES
 
-__all__ = ["Printer", "human_duration", "printer_of", "to_table"]
+__all__ = ["Printer", "SCALES", "human_duration", "printer_of", "to_table"]

@@ -6,6 +6,8 @@ Cells are those of apiextensions-apiserver's ``tableconvertor``.
 from collections.abc import Callable, Mapping
 from typing import Any
 
+import orjson
+
 from kube_actors.api.kinds import Custom
 from kube_actors.api.tables.durations import parse_time, since
 from kube_actors.api.tables.json_paths import BadPath, compile_path
@@ -13,6 +15,7 @@ from kube_actors.api.tables.printer import Column, Printer, columns
 from kube_actors.api.tables.words import Object, name
 
 Cell = Callable[[Object, float], Any]
+_SORTED = orjson.OPT_SORT_KEYS
 _AGE = {"name": "Age", "type": "date", "jsonPath": ".metadata.creationTimestamp"}
 
 
@@ -72,15 +75,11 @@ def _date(value: Any, now_s: float) -> str | None:
     return since(value, now_s) if parse_time(value) is not None else "<invalid>"
 
 
-def _text(value: Any, _now_s: float = 0.0) -> str:
-    """Write a value as Go's ``fmt.Print`` does."""
-    if isinstance(value, bool):
-        return "true" if value else "false"
-    if isinstance(value, dict):
-        return f"map[{' '.join(f'{key}:{_text(value[key])}' for key in sorted(value))}]"
-    if isinstance(value, list):
-        return f"[{' '.join(map(_text, value))}]"
-    return "<nil>" if value is None else str(value)
+def _text(value: Any, _now_s: float) -> str:
+    """Write a value as JSONPath prints it: a text as it is, all else as JSON."""
+    if value is None:
+        return "<no value>"
+    return value if isinstance(value, str) else orjson.dumps(value, option=_SORTED).decode()
 
 
 _SHOWN: dict[str, Cell] = {

@@ -1,4 +1,4 @@
-"""JSONPath as printer columns use it: fields, indexes, ranges, wildcards and filters.
+"""JSONPath as printer columns use it: fields, indexes, ranges, unions, wildcards, descent, filters.
 
 Compiled once into steps, each from a list of values to another. What is missing gives nothing. See
 https://kubernetes.io/docs/reference/kubectl/jsonpath; scripts and ranges over text are not here.
@@ -6,15 +6,18 @@ https://kubernetes.io/docs/reference/kubectl/jsonpath; scripts and ranges over t
 
 import re
 from collections.abc import Callable, Iterator
+from itertools import islice
 from typing import Any
 
 Step = Callable[[Any], Iterator[Any]]
 Values = Callable[[Any], list[Any]]
 
+_FOUND_MAX = 10_000
 _TOKEN = re.compile(
     r"""\.\.|\.?(?P<name>(?:\\.|[^.\[\]\\])+)|\[\?\((?P<filter>.*?)\)\]
     |\[(?P<quoted>'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*")\]|\[(?P<index>-?\d+)\]
-    |\[(?P<range>-?\d*:-?\d*)\]|\.?\[?(?P<all>\*)\]?""",
+    |\[(?P<range>-?\d*:-?\d*(?::[1-9]\d*)?)\]|\[(?P<union>[^\[\],]+(?:,[^\[\],]+)+)\]
+    |\.?\[?(?P<all>\*)\]?""",
     re.VERBOSE,
 )
 _FILTER = re.compile(r"\s*@?(?P<left>[^=!<>]*?)\s*(?:(?P<by>==|!=|<=|>=|<|>)\s*(?P<right>.*?)\s*)?")
@@ -38,7 +41,7 @@ def compile_path(text: str) -> Values:
     at = 0
     while at < len(text):
         token = _TOKEN.match(text, at)
-        if token is None or token[0] == "..":
+        if token is None or (token[0] == ".." and _descent in steps):
             raise BadPath(text)
         steps.append(_step(token))
         at = token.end()
@@ -46,13 +49,19 @@ def compile_path(text: str) -> Values:
     def values(obj: Any) -> list[Any]:
         found = [obj]
         for step in steps:
-            found = [each for value in found for each in step(value)]
+            # Unions in a row multiply.
+            found = list(islice((each for value in found for each in step(value)), _FOUND_MAX))
         return found
 
     return values
 
 
 def _step(token: re.Match[str]) -> Step:
+    if token[0] == "..":
+        return _descent
+    if token["union"] is not None:
+        parts = [compile_path(f"[{each.strip()}]") for each in token["union"].split(",")]
+        return lambda value: (found for part in parts for found in part(value))
     if token["all"] or token["name"] == "*":
         return _all
     if token["name"] is not None:
@@ -62,8 +71,7 @@ def _step(token: re.Match[str]) -> Step:
     if token["index"] is not None:
         return _index(int(token["index"]))
     if token["range"] is not None:
-        low, _, high = token["range"].partition(":")
-        return _range(slice(int(low) if low else None, int(high) if high else None))
+        return _range(slice(*(int(each) if each else None for each in token["range"].split(":"))))
     return _filtered(token["filter"])
 
 
@@ -96,6 +104,13 @@ def _all(value: Any) -> Iterator[Any]:
         yield from value
     elif isinstance(value, dict):
         yield from value.values()
+
+
+def _descent(value: Any) -> Iterator[Any]:
+    if isinstance(value, dict | list):
+        yield value
+        for each in _all(value):
+            yield from _descent(each)
 
 
 def _filtered(text: str) -> Step:

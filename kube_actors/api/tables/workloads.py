@@ -253,3 +253,11 @@ PRINTERS = {
         _autoscaler,
     ),
 }
+
+
+def _scale(obj: Object, now_s: float) -> list[Any]:
+    counts = (obj[part].get("replicas", 0) for part in ("spec", "status"))
+    return [name(obj), *counts, age(obj, now_s)]
+
+
+SCALES = Printer(columns("Name", "Desired:integer", "Available:integer", "Age"), _scale)

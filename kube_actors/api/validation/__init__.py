@@ -4,10 +4,12 @@ Validation never raises and never changes anything: it returns causes, and an em
 valid. A kind is one small function in the file of its family; ``objects`` finds it.
 """
 
+from kube_actors.api.validation.access import access_review
 from kube_actors.api.validation.batch import own_labels
 from kube_actors.api.validation.certificates import anchors_of
 from kube_actors.api.validation.custom import at_path
 from kube_actors.api.validation.limits import is_extended, is_native
+from kube_actors.api.validation.metadata import SET_OPERATORS
 from kube_actors.api.validation.metadata import annotations as metadata_annotations
 from kube_actors.api.validation.metadata import labels as metadata_labels
 from kube_actors.api.validation.networking import is_exposed
@@ -16,6 +18,8 @@ from kube_actors.api.validation.pods import APP_ARMOR, MIRROR, profile_of
 from kube_actors.api.validation.warnings import warnings_on_write
 
 __all__ = [
+    "SET_OPERATORS",
+    "access_review",
     "APP_ARMOR",
     "MIRROR",
     "profile_of",

@@ -2,8 +2,8 @@
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause
-from kube_actors.api.validation.metadata import label_selector
-from kube_actors.api.validation.numbers import Causes, Tree
+from kube_actors.api.validation.metadata import SET_OPERATORS, label_selector, set_operator
+from kube_actors.api.validation.numbers import Causes, Tree, each_at
 
 GROUP = "rbac.authorization.k8s.io"
 
@@ -101,3 +101,31 @@ def binding_update(new: Tree, old: Tree) -> Causes:
     """Refuse another ``roleRef``: who may bind a role must not get at others by an update."""
     if new.get("roleRef") != old.get("roleRef"):
         yield Cause.invalid("roleRef", new.get("roleRef"), "cannot change roleRef")
+
+
+def access_review(obj: Tree, *, local: bool) -> Causes:
+    """Check the metadata and the selectors of a review, which may be ``local`` to a namespace."""
+    allowed = ("managedFields", "namespace") if local else ("managedFields",)
+    if any(value for key, value in obj["metadata"].items() if key not in allowed):
+        detail = "must be empty except for namespace" if local else "must be empty"
+        yield Cause.invalid("metadata", obj["metadata"], detail)
+    attributes = obj["spec"].get("resourceAttributes") or {}
+    for key in ("fieldSelector", "labelSelector"):
+        if key in attributes:
+            yield from _review_selector(attributes[key], f"spec.resourceAttributes.{key}")
+
+
+def _review_selector(selector: Tree, path: str) -> Causes:
+    raw, required = selector.get("rawSelector"), selector.get("requirements")
+    if raw and required:
+        detail = "may not specified at the same time as requirements"
+        yield Cause.invalid(f"{path}.rawSelector", raw, detail)
+    if not raw and not required:
+        detail = f"when {path} is specified, requirements or rawSelector is required"
+        yield Cause.required(f"{path}.requirements", detail)
+    for each, here in each_at(selector, "requirements", path):
+        if not each.get("key"):
+            yield Cause.required(f"{here}.key", "must be specified")
+        # A newer client may know more operators: its selector is ignored.
+        if each.get("operator") in SET_OPERATORS:
+            yield from set_operator(each["operator"], each.get("values") or [], here)

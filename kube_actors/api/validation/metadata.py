@@ -26,6 +26,7 @@ _IMMUTABLE = (
 
 # A rule for names and one for generateName, which is only the beginning of a name.
 NameRules = tuple[Callable[[str], list[str]], Callable[[str], list[str]]]
+SET_OPERATORS = ("In", "NotIn", "Exists", "DoesNotExist")
 
 
 def _dns(rule: Callable[[str], list[str]]) -> NameRules:

@@ -208,12 +208,18 @@ def _known_finalizers(kind: Kind, metadata: Tree) -> Causes:
         yield from known_finalizers(metadata)
 
 
-def validate_update(kind: Kind, new: Object, old: Object, subresource: str = "") -> list[Cause]:
-    """Return what is wrong with replacing ``old`` by ``new``, nothing if it may be done."""
+def validate_update(
+    kind: Kind, new: Object, old: Object, subresource: str = "", warnings: list[str] | None = None
+) -> list[Cause]:
+    """Return what is wrong with replacing ``old`` by ``new``, nothing if it may be done.
+
+    What is let pass only because it was so before is added to ``warnings``.
+    """
     key = (kind.group, kind.kind)
     causes = list(metadata_on_update(new.get("metadata") or {}, old.get("metadata") or {}))
     if kind.definition is not None:
-        return [*causes, *custom_on_update(kind, new, old, subresource)]
+        told = [] if warnings is None else warnings
+        return [*causes, *custom_on_update(kind, new, old, subresource, told)]
     causes += _known_finalizers(kind, new.get("metadata") or {})
     if subresource:
         special = _SUBRESOURCES.get((*key, subresource))

@@ -18,6 +18,7 @@ from kube_actors.apiserver.request import User
 
 CREATE, UPDATE, DELETE, CONNECT = "CREATE", "UPDATE", "DELETE", "CONNECT"
 _GROUP = "admissionregistration.k8s.io"
+_OF_REVIEWS = ("authentication.k8s.io", "authorization.k8s.io")
 _NAMESPACES = errors.Resource("", "namespaces", "Namespace")
 _ANY = "*"
 
@@ -47,6 +48,11 @@ class AdmissionRequest:
     def is_exempt(self) -> bool:
         """Whether nobody may intervene: who registers hooks must be able to remove them."""
         return self.kind.group == _GROUP
+
+    @property
+    def is_exempt_from_policies(self) -> bool:
+        """Those are not asked about reviews either, of which nothing is stored."""
+        return self.is_exempt or self.kind.group in _OF_REVIEWS
 
 
 @frozen
@@ -136,7 +142,7 @@ class Criteria:
     def _selects_object(self, request: AdmissionRequest) -> bool:
         selector = self.object_selector
         return selector.empty or any(
-            each is not None and selector.matches(_labels(each))
+            each is not None and "metadata" in each and selector.matches(_labels(each))
             for each in (request.obj, request.old)
         )
 
@@ -149,9 +155,7 @@ class Criteria:
             return selector.matches(_labels(request.obj))
         entry = cache.resource("", "namespaces").get("", request.namespace)
         if entry is None:
-            raise errors.not_found(
-                errors.Resource("", "namespaces", "Namespace"), request.namespace
-            )
+            raise errors.not_found(_NAMESPACES, request.namespace)
         return selector.matches(entry.labels)
 
 

@@ -14,6 +14,7 @@ from urllib.parse import quote
 import anyio
 import orjson
 
+from kube_actors.actor.tcp import trusting
 from kube_actors.api import errors
 from kube_actors.apiserver.aggregation.exchange import (
     Away,
@@ -48,7 +49,7 @@ class Forwarder:
 
         @lru_cache(maxsize=64)
         def context(bundle: bytes, verified: bool) -> ssl.SSLContext:
-            made = ssl.create_default_context(cadata=bundle.decode() if bundle.strip() else None)
+            made = trusting(bundle)
             if not verified:
                 made.check_hostname, made.verify_mode = False, ssl.CERT_NONE
             made.set_alpn_protocols(["http/1.1"])
@@ -88,16 +89,19 @@ class Forwarder:
     async def _asked(self, remote: Remote, request: Request, user: User) -> AsyncIterator[Response]:
         service = remote.service
         try:
-            host, port = endpoint_of(self._cache, service, self._random)
             context = self._context(remote.ca_bundle, remote.verified)
+        except ValueError:
+            raise errors.service_unavailable("the caBundle holds no certificates") from None
+        try:
+            host, port = endpoint_of(self._cache, service, self._random)
             raw = b"".join(_lines(service.host, request, user))
             async with exchange(host, port, service.host, context, raw) as response:
                 yield response
         except (Away, WebhookFailed) as error:
             text = f"error trying to reach service: {error}"
             raise errors.service_unavailable(text) from None
-        except (ssl.SSLError, UnicodeError):
-            raise errors.service_unavailable("the caBundle holds no certificates") from None
+        except ssl.SSLError as error:
+            raise errors.service_unavailable(f"the answer broke off: {error}") from None
 
     @asynccontextmanager
     async def _stream(

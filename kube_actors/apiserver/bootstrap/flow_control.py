@@ -75,7 +75,7 @@ async def _put_right(server: Server) -> None:
             new = revised(old, template.object)
             if new is old:
                 return None
-            return Plan(value=encode_value(updated(template.kind, new, old, "")))
+            return Plan(value=encode_value(updated(template.kind, new, old, "", [])))
 
         if await decide(Stored(entry.value, entry.revision)) is not None:
             await change(server, template.kind, "", template.name, decide)

@@ -8,10 +8,7 @@ from collections.abc import Sequence
 from typing import Protocol
 
 from kube_actors.apiserver.cache.change import (
-    ADDED,
     BOOKMARK,
-    DELETED,
-    MODIFIED,
     Bookmark,
     Change,
     Form,
@@ -82,19 +79,9 @@ class Audience:
         for listener in list(self._places):
             listener.end()
 
-    def kind_of(self, change: Change) -> str | None:
-        """Return what a change at a place that they watch is to them, None if it is nothing."""
-        selection, before, after = self.selection, change.before, change.after
-        if selection.everything:
-            return change.kind
-        was = before is not None and selection.matches(before)
-        if after is not None and selection.matches(after):
-            return MODIFIED if was else ADDED
-        return DELETED if was else None
-
     def offer(self, change: Change, woken: dict[Listener, None]) -> None:
         """Keep a change if it concerns them; who had taken all is added to ``woken``."""
-        if (kind := self.kind_of(change)) is not None:
+        if (kind := self.selection.kind_of(change)) is not None:
             self._keep((kind, change), woken)
 
     def offer_bookmark(self, bookmark: Bookmark, woken: dict[Listener, None]) -> None:

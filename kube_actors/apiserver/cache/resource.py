@@ -223,13 +223,17 @@ class ResourceCache:
         ``then``, if that is given, which is the state at ``since``.
         """
         changes = self.since(since) if since is not None else []
+        late = None
+        if form.prepare is not None and selection.read is not None:
+            # A change is offered at once; what a webhook makes of its fields is known later.
+            late, selection = selection, selection.without_fields()
         audience = Audience(
             selection, bookmarks=bookmarks, buffer_max=self._buffer_max, bytes_max=self._bytes_max
         )
         initial: list[News] = []
         for change in changes:
             # Those that come later are from its bucket; these are from everywhere.
-            kind = audience.kind_of(change) if selection.covers(change.subject) else None
+            kind = selection.kind_of(change) if selection.covers(change.subject) else None
             if kind is not None:
                 initial.append((kind, change))
         if initial_end is not None:
@@ -238,7 +242,7 @@ class ResourceCache:
         present = [] if first is None else first.within(selection)
         bucket = self._audiences.setdefault(selection.bucket(), {})
         audience = bucket.setdefault(_wishes(audience), audience)
-        watcher = Watcher(audience, form, self._left)
+        watcher = Watcher(audience, form, self._left, late)
         self._watcher_count += 1
         watcher.begin(present, initial)
         return watcher

@@ -7,6 +7,7 @@ import anyio
 import attrs
 
 from kube_actors.api.selectors import EVERYTHING, FieldSelector, LabelSelector
+from kube_actors.apiserver.cache.change import ADDED, DELETED, MODIFIED, Change
 from kube_actors.apiserver.cache.entry import Entry
 
 _NO_FIELDS = FieldSelector()
@@ -34,6 +35,19 @@ class Selection:
     def everything(self) -> bool:
         """Whether nothing but the namespace and name restricts it."""
         return self.labels.empty and self.fields.empty
+
+    def without_fields(self) -> "Selection":
+        """Return all that it may mean, whatever fields they have."""
+        return Selection(self.namespace, self.name, self.labels)
+
+    def kind_of(self, change: Change) -> str | None:
+        """Return what a change at a place that it covers is to it, None if it is nothing."""
+        if self.everything:
+            return change.kind
+        was = change.before is not None and self.matches(change.before)
+        if change.after is not None and self.matches(change.after):
+            return MODIFIED if was else ADDED
+        return DELETED if was else None
 
     def bucket(self) -> Bucket:
         """Return the narrowest group of changes that can concern it."""

@@ -4,7 +4,7 @@ The cache offers changes without waiting. A watcher that lets its buffer fill up
 itself: it is closed after what it holds, and its client watches again from where it was.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 
 import anyio
 import orjson
@@ -19,6 +19,7 @@ from kube_actors.apiserver.cache.change import (
     Form,
 )
 from kube_actors.apiserver.cache.entry import Entry
+from kube_actors.apiserver.cache.selection import Selection
 from kube_actors.client import WatchEvent
 
 _BATCH_MAX = 256
@@ -34,12 +35,19 @@ class Watcher:
 
     Nobody waits here. Its door sets ``wake``, which is called when there is more or the end, in the
     midst of a change: it must be quick, wait for nothing and change nothing in the cache.
+    ``late`` chooses among the audience's news, once the form has prepared them.
     """
 
-    def __init__(self, audience: Audience, form: Form, left: Callable[[Audience], None]) -> None:
+    def __init__(
+        self,
+        audience: Audience,
+        form: Form,
+        left: Callable[[Audience], None],
+        late: Selection | None = None,
+    ) -> None:
         self.closed = False
         self.wake: Callable[[], None] = _nobody
-        self._audience, self._form, self._left = audience, form, left
+        self._audience, self._form, self._left, self._late = audience, form, left, late
         self._present: list[Entry] = []
         self._own: Sequence[News] = ()
         audience.join(self)
@@ -64,17 +72,17 @@ class Watcher:
 
     async def next_batch(self) -> list[WatchEvent]:
         """Return the next events in order, [] when there are none now."""
-        while self._present:
-            # Whoever sends them waits for nobody while its reader is quick.
-            await anyio.lowlevel.checkpoint()
-            batch = await self._events(self._next_present())
-            if batch:
-                return batch
-        if self._own:
-            some, self._own = self._own[:_BATCH_MAX], self._own[_BATCH_MAX:]
-            return await self._events(some)
-        taken = [] if self.closed else self._audience.take(self, _BATCH_MAX)
-        return await self._events(taken) if taken else []
+        while True:
+            if self._present:
+                # Whoever sends them waits for nobody while its reader is quick.
+                await anyio.lowlevel.checkpoint()
+                news: Sequence[News] = self._next_present()
+            elif self._own:
+                news, self._own = self._own[:_BATCH_MAX], self._own[_BATCH_MAX:]
+            elif self.closed or not (news := self._audience.take(self, _BATCH_MAX)):
+                return []
+            if events := await self._events(news):
+                return events
 
     def _next_present(self) -> list[News]:
         """Look into the next objects that are there; none of them may be meant."""
@@ -95,14 +103,27 @@ class Watcher:
         so and ends.
         """
         if items and self._form.prepare is not None:
-            shown = (item.shown(kind) for kind, item in items if isinstance(item, Change))
             try:
-                await self._form.prepare(entry.value for entry in shown)
+                await self._form.prepare(entry.value for entry in self._looked_into(items))
             except StatusError as error:
                 self.end()
                 self._present, self._own = [], ()
                 return [_error(error)]
+            if self._late is not None:
+                items = list(_chosen(self._late, items))
         return self._audience.encode(items, self._form)
+
+    def _looked_into(self, items: Sequence[News]) -> Iterator[Entry]:
+        for kind, item in items:
+            if isinstance(item, Change):
+                both = filter(None, (item.before, item.after))
+                yield from both if self._late is not None else (item.shown(kind),)
+
+
+def _chosen(selection: Selection, items: Sequence[News]) -> Iterator[News]:
+    for kind, item in items:
+        if meant := selection.kind_of(item) if isinstance(item, Change) else kind:
+            yield meant, item
 
 
 class Refusal:

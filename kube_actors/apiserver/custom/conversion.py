@@ -12,7 +12,7 @@ import attrs
 import orjson
 
 from kube_actors.api import Kind, Object, StatusError
-from kube_actors.api.schema import validate_structure
+from kube_actors.api.schema import validate_structure, without_defaults
 from kube_actors.apiserver.custom.reviews import BadReview, converted, request
 from kube_actors.apiserver.objects import decode_value, encode_value, splice
 from kube_actors.apiserver.webhooks import Hook, WebhookClient, WebhookFailed
@@ -54,7 +54,7 @@ class Conversion:
         if not self.fits(value, revision):
             obj = self._coerced(obj)
             if obj["apiVersion"] != self.kind.api_version:
-                obj = self._coerced({**obj, "apiVersion": self.kind.api_version})
+                obj = self._coerced({**obj, "apiVersion": self.kind.api_version}, defaults=False)
         return _numbered(obj, revision)
 
     def encode(self, value: bytes, revision: int) -> bytes:
@@ -90,7 +90,7 @@ class Conversion:
             return encode_value(self._coerced({**obj, "apiVersion": self.storage.api_version}))
         metadata = {key: value for key, value in obj["metadata"].items() if key != _REVISION}
         (made,) = await self._ask([{**obj, "metadata": metadata}], self.storage.api_version)
-        value = encode_value(made)
+        value = encode_value(self._coerced(made))
         self._converted[value] = orjson.dumps(obj)
         return value
 
@@ -99,13 +99,14 @@ class Conversion:
         (made,) = await self._ask([obj], api_version)
         return made
 
-    def _coerced(self, obj: Object) -> Object:
+    def _coerced(self, obj: Object, *, defaults: bool = True) -> Object:
         """Prune and default an object by the schema of the version that it says it is."""
         custom = self.kind.custom
         schema = custom.schemas.get(obj["apiVersion"]) if custom else None
         if schema is None:
             return obj
         version = obj["apiVersion"].rpartition("/")[2]
+        schema = schema if defaults else without_defaults(schema)
         kind = attrs.evolve(self.kind, version=version, definition=schema)
         return validate_structure(kind, obj, strict="Ignore").obj
 
@@ -124,7 +125,7 @@ class Conversion:
             raise StatusError(500, "", f"{said} failed: {error}") from None
         except BadReview as error:
             raise StatusError(500, "", f"{said} {error}") from None
-        return [self._coerced(each) for each in made]
+        return [self._coerced(each, defaults=False) for each in made]
 
 
 _REVISION = "resourceVersion"

@@ -20,6 +20,7 @@ from kube_actors.apiserver.doors.compression import compressed, takes_gzip
 from kube_actors.apiserver.doors.departure import Departure
 from kube_actors.apiserver.doors.frames import LastPieces, watch_pieces
 from kube_actors.apiserver.doors.impersonation import impersonated
+from kube_actors.apiserver.doors.layout import laid_out
 from kube_actors.apiserver.doors.messages import as_messages, offered_token, without_token
 from kube_actors.apiserver.doors.relaying import relay
 from kube_actors.apiserver.doors.talks import hold
@@ -102,6 +103,7 @@ def create_app(
                 answer = await handle(server, request, visit.bring)
                 send = as_messages(scope, answer, send)
             visit.answered()
+            answer = laid_out(answer, request)
             if takes_gzip(headers.get(b"accept-encoding", b"")):
                 answer = compressed(answer)
             if isinstance(answer, TalkAnswer):

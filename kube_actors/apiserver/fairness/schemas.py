@@ -86,7 +86,7 @@ def _is_about(rule: Object, target: Target) -> bool:
 def _is_resource(rule: Object, target: Target) -> bool:
     resource = target.resource
     if target.subresource:
-        resource = f"{resource}/{target.subresource.split('/')[0]}"
+        resource = f"{resource}/{target.subresource}"
     return (
         _has(rule["verbs"], target.verb)
         and _has(rule["resources"], resource)

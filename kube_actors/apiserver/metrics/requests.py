@@ -26,9 +26,12 @@ apiserver_longrunning_requests Watches that are open.
 apiserver_request_duration_seconds Time until a request was answered, watches excepted.
 apiserver_request_sli_duration_seconds The same without what webhooks, seats and the client took.
 apiserver_request_total Requests that were answered.
+apiserver_requested_deprecated_apis Deprecated kinds that have been asked for; always 1.
 apiserver_resource_objects Objects that are stored, by group and resource.
+apiserver_response_sizes Bytes of the answers to gets and lists, before any compression.
 apiserver_stale_reads_total Reads answered without knowing whether they were up to date.
 apiserver_storage_objects Objects that are stored; newer queries use apiserver_resource_objects.
+apiserver_storage_size_bytes What the store keeps, history included.
 apiserver_watch_cache_revision The store's revision that the watch cache has reached.
 etcd_request_duration_seconds Time until the store answered, by operation and resource.
 etcd_request_errors_total Requests that the store refused or did not answer.
@@ -39,6 +42,8 @@ SECONDS = (
     *(0.005, 0.025, 0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1.0, 1.25, 1.5, 2.0),
     *(3.0, 4.0, 5.0, 6.0, 8.0, 10.0, 15.0, 20.0, 30.0, 45.0, 60.0),
 )
+_BYTES = tuple(10.0**power for power in range(3, 10))
+_DEPRECATED = ("componentstatuses", "endpoints")
 _SLI = "apiserver_request_sli_duration_seconds"
 _VERBS = {"create": "POST", "update": "PUT"}
 _READING = frozenset(("get", "list", "watch", "head"))
@@ -63,6 +68,7 @@ class _Alike:
 
     labels: tuple[tuple[str, str], ...]
     durations: tuple[Histogram, Histogram] | None
+    sizes: Histogram | None = None
     codes: dict[int, int] = attrs.field(factory=dict)
 
 
@@ -92,14 +98,15 @@ class RequestCounts:
 
     def answered(
         self, target: Target, code: int, elapsed_s: float, waited: Waited, *, dry_run: bool
-    ) -> None:
-        """Count an answer."""
+    ) -> Histogram | None:
+        """Count an answer; return who is to be told its size, if anybody."""
         alike = self._find(target, dry_run)
         alike.codes[code] = alike.codes.get(code, 0) + 1
         if alike.durations is not None:
             whole, own = alike.durations
             whole.observe(elapsed_s)
             own.observe(elapsed_s - waited.seconds)
+        return alike.sizes
 
     def _find(self, target: Target, dry_run: bool) -> _Alike:
         kind, one, inside = target.kind, bool(target.name), bool(target.namespace)
@@ -128,6 +135,12 @@ class RequestCounts:
                     self._metrics.histogram(_SLI, judged, SECONDS[2:]),
                 )
             found = self._alike[key] = _Alike(labels, durations)
+            if verb in ("get", "list"):
+                of_reads = (labels[0], *labels[2:])
+                found.sizes = self._metrics.histogram("apiserver_response_sizes", of_reads, _BYTES)
+            if kind and (kind.custom.warnings if kind.custom else kind.plural in _DEPRECATED):
+                which = (*labels[2:4], ("removed_release", ""), labels[5], labels[7])
+                self._metrics.gauge("apiserver_requested_deprecated_apis", 1, which)
         return found
 
     def _collect(self) -> None:

@@ -32,13 +32,14 @@ def admitted(kind: Kind, obj: Object, *, uid: str, timestamp: str) -> Object:
     return obj
 
 
-def updated(kind: Kind, new: Object, old: Object, subresource: str) -> Object:
+def updated(kind: Kind, new: Object, old: Object, subresource: str, warnings: list[str]) -> Object:
     """Return what updating ``old`` to ``new`` stores, its defaults filled in.
 
     Raises ``StatusError`` 422.
     """
     new = prepare_for_update(kind, new, old, subresource)
-    causes = validate_update(kind, new, old, "" if subresource == "scale" else subresource)
+    part = "" if subresource == "scale" else subresource
+    causes = validate_update(kind, new, old, part, warnings)
     if causes:
         raise errors.invalid(kind, old["metadata"]["name"], causes)
     return new

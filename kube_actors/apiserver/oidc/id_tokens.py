@@ -6,9 +6,9 @@ than every ten seconds, whatever strangers send. Source: OpenID Connect Core 1.0
 """
 
 import logging
-import ssl
 import urllib.request
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from typing import Any
 
 import anyio
@@ -16,6 +16,7 @@ import orjson
 from anyio import to_thread
 from jwt import PyJWK, PyJWKSet, PyJWS, PyJWTError
 
+from kube_actors.actor.tcp import trusting
 from kube_actors.api import Object
 from kube_actors.apiserver.oidc.issuers import TokenIssuer
 
@@ -26,15 +27,15 @@ _FRESH_S, _PAUSE_S, _PATIENCE_S = 3600.0, 10.0, 10.0
 _EARLY_S = 300.0
 _PAGE_BYTES_MAX = 1 << 20
 _log = logging.getLogger(__name__)
-Owner = tuple[str, tuple[str, ...]]
-"""A user's name and groups."""
+Owner = tuple[str, tuple[str, ...], str]
+"""A user's name, groups and uid."""
 Fetch = Callable[[str], Awaitable[Any]]
 """Reads a JSON page by HTTPS; raises OSError or ValueError."""
 
 
 def fetch_by(certificate_authority: str) -> Fetch:
     """Return what reads pages of servers that an authority vouches for: PEM, "" the machine's."""
-    context = ssl.create_default_context(cadata=certificate_authority or None)
+    context = trusting(certificate_authority.encode())
 
     def read(url: str) -> Any:
         with urllib.request.urlopen(url, timeout=_PATIENCE_S, context=context) as answer:
@@ -60,7 +61,7 @@ class IdTokens:
     def __init__(self, config: TokenIssuer, fetch: Fetch) -> None:
         self._config = config
         self._fetch = fetch
-        self._keys: dict[str | None, PyJWK] = {}
+        self._keys: list[PyJWK] = []
         self._asked_s: float | None = None
         self._lock = anyio.Lock()
 
@@ -70,25 +71,29 @@ class IdTokens:
             told = _JWS.decode_complete(token, options={"verify_signature": False})
             if orjson.loads(told["payload"])["iss"] != self._config.issuer.url:
                 return None
-            key = await self._key(told["header"].get("kid"), now_s)
-            if key is None:
-                return None
-            claims = orjson.loads(_JWS.decode(token, key, _ALGORITHMS))
-            return self._owner(claims) if self._is_good(claims, now_s) else None
+            for key in await self._keys_called(told["header"].get("kid"), now_s):
+                with suppress(PyJWTError):
+                    claims = orjson.loads(_JWS.decode(token, key, _ALGORITHMS))
+                    return self._owner(claims) if self._is_good(claims, now_s) else None
         except (PyJWTError, ValueError, KeyError, TypeError):
-            return None
+            pass
+        return None
 
-    async def _key(self, name: str | None, now_s: float) -> PyJWK | None:
-        if name in self._keys and self._lock.statistics().locked:
+    def _known(self, name: str | None) -> list[PyJWK]:
+        """A token that names no key may be of any."""
+        return [key for key in self._keys if name in (None, key.key_id)]
+
+    async def _keys_called(self, name: str | None, now_s: float) -> list[PyJWK]:
+        if self._known(name) and self._lock.statistics().locked:
             # Somebody asks already: an issuer that is slow keeps one user waiting, not all.
-            return self._keys[name]
+            return self._known(name)
         async with self._lock:
-            known = name in self._keys
+            known = bool(self._known(name))
             since_s = now_s - self._asked_s if self._asked_s is not None else _FRESH_S
             if since_s >= (_FRESH_S if known else _PAUSE_S):
                 self._asked_s = now_s
                 await self._read_keys()
-        return self._keys.get(name)
+        return self._known(name)
 
     async def _read_keys(self) -> None:
         issuer = self._config.issuer
@@ -103,7 +108,7 @@ class IdTokens:
             # Those that are known stay good: a provider that is away locks nobody out.
             _log.warning("the keys of %s cannot be read: %s", issuer.url, error)
             return
-        self._keys = {key.key_id: key for key in found}
+        self._keys = found
 
     def _is_good(self, claims: Object, now_s: float) -> bool:
         audiences = claims["aud"]
@@ -127,4 +132,8 @@ class IdTokens:
         if not all(isinstance(one, str) for one in found):
             return None
         prefix = groups.prefix if groups is not None else ""
-        return username.prefix + name, tuple(prefix + one for one in found)
+        mapped = self._config.claim_mappings.uid
+        uid = claims[mapped.claim] if mapped is not None else ""
+        if not isinstance(uid, str):
+            return None
+        return username.prefix + name, tuple(prefix + one for one in found), uid

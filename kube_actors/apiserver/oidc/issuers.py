@@ -35,11 +35,19 @@ class Mapping:
 
 
 @attrs.frozen(kw_only=True)
+class Claim:
+    """Takes a text from a claim as it is."""
+
+    claim: str
+
+
+@attrs.frozen(kw_only=True)
 class Mappings:
     """How a token's owner is called here."""
 
     username: Mapping
     groups: Mapping | None = None
+    uid: Claim | None = None
 
 
 @attrs.frozen(kw_only=True)

@@ -12,7 +12,7 @@ import orjson
 
 from kube_actors.api import Kind, Object, errors, quote
 from kube_actors.api.manifest import dump_yaml
-from kube_actors.api.tables import to_table
+from kube_actors.api.tables import Printer, to_table
 from kube_actors.apiserver import protobuf
 from kube_actors.apiserver.cache import SERVED, STORED, Form
 from kube_actors.apiserver.custom import Conversion
@@ -157,7 +157,7 @@ def _derived_form(
         return Form(made, lambda value, rv: orjson.dumps(partial(output, tree(value, rv))))
 
     def encode(value: bytes, revision: int) -> bytes:
-        return orjson.dumps(table(output, kind, [tree(value, revision)], now()))
+        return orjson.dumps(table(output, kind, tree(value, revision), now()))
 
     def bookmark(value: bytes, revision: int) -> bytes:
         shown = table(output, kind, [], now())
@@ -184,11 +184,19 @@ def partial(output: Output, obj: Object) -> Object:
     }
 
 
-def table(output: Output, kind: Kind, objects: list[Object], now_s: float) -> Object:
+def table(
+    output: Output,
+    kind: Kind,
+    objects: Object | list[Object],
+    now_s: float,
+    printer: Printer | None = None,
+) -> Object:
     """Return a ``meta.k8s.io`` Table whose rows hold what ``include`` asks."""
-    made = to_table(kind, objects, now_s, include_object=output.include)
+    made = to_table(kind, objects, now_s, include_object=output.include, printer=printer)
     if output.version != "v1":
         made["apiVersion"] = f"meta.k8s.io/{output.version}"
+        for row in made["rows"] if output.include == "Metadata" else ():
+            row["object"] = partial(output, row["object"])
     return made
 
 

@@ -1,20 +1,24 @@
 """Which warnings go with an answer. Pure."""
 
+import re
 from collections.abc import Iterable
 
 WARNING_CHARS_MAX = 256
 WARNINGS_CHARS_MAX = 4096
+_CONTROL = re.compile(r"[\x00-\x1f\x7f-\x9f]")
 
 
 def recorded(texts: Iterable[str]) -> tuple[str, ...]:
     """Return the warnings that are sent, by the rules of kube-apiserver's recorder.
 
-    None comes twice. Once all of them exceed ``WARNINGS_CHARS_MAX``, each is cut to
-    ``WARNING_CHARS_MAX``, and what comes after the cut ones fill the limit is left out.
+    None is empty, has control characters or comes twice. Once all exceed ``WARNINGS_CHARS_MAX``,
+    each is cut to ``WARNING_CHARS_MAX``, and what comes after those fill the limit is left out.
     """
     kept: list[str] = []
     written, cutting = 0, False
     for text in dict.fromkeys(texts):
+        if not text or _CONTROL.search(text):
+            continue
         if cutting and written >= WARNINGS_CHARS_MAX:
             break
         kept.append(text)

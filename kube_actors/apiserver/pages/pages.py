@@ -1,7 +1,9 @@
 """Paths that are no resources: discovery, OpenAPI, version, health and metrics, by a dict."""
 
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 
+import anyio
 import attrs
 
 from kube_actors.actor import ActorError, ReadMetrics
@@ -55,6 +57,9 @@ async def _version(server: Server, request: Request) -> Answer:
 
 
 async def _metrics(server: Server, request: Request) -> Answer:
+    with suppress(ActorError), anyio.move_on_after(_PATIENCE_S):
+        size = (await server.store.status()).size_bytes
+        server.metrics.gauge("apiserver_storage_size_bytes", size, (("storage_cluster_id", "0"),))
     health.gauge_now(server)
     return Answer(200, server.metrics.exposition().encode(), _PROMETHEUS)
 

@@ -2,20 +2,23 @@
 
 import contextlib
 import re
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator
 from functools import partial
 from typing import Any
 
 import orjson
 
 from kube_actors.api import Cause, Kind, Object, errors
-from kube_actors.api.selectors import FieldSelector, parse_field_selector
+from kube_actors.api.selectors import FieldSelector, parse_field_selector, parse_label_selector
+from kube_actors.api.validation import SET_OPERATORS, access_review
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.decoding import decode_object
 from kube_actors.apiserver.request import AnyAnswer, User
+from kube_actors.apiserver.verbs import changed_as_sent, judged_as_sent
 from kube_actors.apiserver.who import Attributes
 
 _SPECIAL, _ESCAPED = r"([\\,=])", r"\\\1"
+_PARSERS = {"fieldSelector": parse_field_selector, "labelSelector": parse_label_selector}
 Handler = Callable[[Call], Awaitable[AnyAnswer]]
 
 
@@ -29,6 +32,8 @@ def find_review(kind: Kind) -> Handler | None:
 
     async def handler(call: Call) -> AnyAnswer:
         obj = await call.aside(partial(decode_object, call.request, call.kind, call.warnings))
+        obj = await changed_as_sent(call, call.kind, obj)
+        await judged_as_sent(call, obj)
         status = judge(call, obj)
         if not isinstance(status, dict):
             status = await status
@@ -47,6 +52,8 @@ def _access(call: Call, user: User, obj: Object) -> dict[str, Any]:
             "exactly one of nonResourceAttributes or resourceAttributes must be specified",
         )
         raise errors.invalid(call.kind, "", [cause])
+    if causes := list(access_review(obj, local=call.kind.namespaced)):
+        raise errors.invalid(call.kind, "", causes)
     if resource is not None:
         asked = Attributes(
             resource.get("verb", ""),
@@ -63,7 +70,22 @@ def _access(call: Call, user: User, obj: Object) -> dict[str, Any]:
     authorizer = call.server.authorizer
     allowed = authorizer.allows(user, asked)
     reason = authorizer.reason(user, asked) if allowed else authorizer.refusal(user, asked)
-    return {"allowed": allowed, "reason": reason} if reason else {"allowed": allowed}
+    said = {"reason": reason, "evaluationError": "; ".join(_unread(resource or {}))}
+    return {"allowed": allowed, **{key: text for key, text in said.items() if text}}
+
+
+def _unread(attributes: Object) -> Iterator[str]:
+    """Name the selectors that are not understood."""
+    for key, parse in _PARSERS.items():
+        selector = attributes.get(key) or {}
+        operators = {each.get("operator") for each in selector.get("requirements", ())}
+        understood = operators <= set(SET_OPERATORS)
+        try:
+            parse(selector.get("rawSelector", ""))
+        except errors.StatusError:
+            understood = False
+        if not understood:
+            yield f"spec.resourceAttributes.{key} ignored due to parse error"
 
 
 def _fields(selector: Object) -> FieldSelector:
@@ -156,7 +178,7 @@ async def _token(call: Call, obj: Object) -> dict[str, Any]:
     now_s = server.clock.now()
     verified = await server.tokens.verify(token, now_s, server.read_index.wait, wanted)
     if verified is None:
-        return {"user": {}, "error": "invalid bearer token"}
+        return {"user": {}, "error": server.tokens.fault(token, now_s, wanted)}
     return {
         "authenticated": True,
         "user": user_info(verified.user),

@@ -12,11 +12,13 @@ from kube_actors.api.apply import REPLICAS, SCALE, applied, of_scale, of_workloa
 from kube_actors.api.patches import json_patch, merge_patch, strategic_merge_patch
 from kube_actors.api.schema import validate_definition
 from kube_actors.api.selectors import from_label_selector, from_labels
+from kube_actors.api.tables import SCALES
 from kube_actors.api.validation import at_path
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.decoding import check_small, decode_part, media_type
 from kube_actors.apiserver.freshness import catch_up
 from kube_actors.apiserver.objects import check_uid, check_version
+from kube_actors.apiserver.output import table
 from kube_actors.apiserver.request import Answer
 from kube_actors.apiserver.transaction import Plan, Stored, change
 from kube_actors.apiserver.verbs import (
@@ -92,7 +94,14 @@ async def get_scale(call: Call) -> Answer:
     if call.kind.custom and _counts(call.kind, obj)[0] is None:
         path = "." + ".".join(call.kind.custom.scale.spec if call.kind.custom.scale else ())
         raise errors.internal(f"the spec replicas field {quote(path)} does not exist")
-    return call.answer_body(orjson.dumps(scale_of(call.kind, obj)))
+    return _answer(call, obj)
+
+
+def _answer(call: Call, obj: Object) -> Answer:
+    shown = scale_of(call.kind, obj)
+    if call.output.style == "table":
+        shown = table(call.output, SCALE, shown, call.server.clock.now(), SCALES)
+    return call.answer_body(orjson.dumps(shown))
 
 
 async def update_scale(call: Call) -> Answer:
@@ -155,7 +164,9 @@ async def _replicas(call: Call, scale: Any, old: Object) -> int:
 
     Raises ``StatusError`` 400, 409, 422 or that of who refuses it.
     """
-    wanted = await changed_as_sent(call, SCALE, typed_scale(scale), scale_of(call.kind, old))
+    sent: Object = {"metadata": {}, "status": {"replicas": 0}, **typed_scale(scale)}
+    checked_name(call, sent := {**sent, "metadata": {**sent["metadata"]}})
+    wanted = await changed_as_sent(call, SCALE, sent, scale_of(call.kind, old))
     checked_name(call, wanted := {**wanted, "metadata": {**(wanted.get("metadata") or {})}})
     check_uid(call.kind, call.name, wanted, old["metadata"]["uid"])
     check_version(call.kind, wanted["metadata"].get("resourceVersion"), old, needed=False)
@@ -171,7 +182,7 @@ async def _changed(call: Call, decide: Callable[[Stored], Awaitable[Plan | None]
     stored = await change(
         call.server, call.storage, call.namespace, call.name, decide, dry_run=call.dry_run
     )
-    return call.answer_body(orjson.dumps(scale_of(call.kind, call.served(stored))))
+    return _answer(call, call.served(stored))
 
 
 def typed_scale(scale: Any) -> Object:

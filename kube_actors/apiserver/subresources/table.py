@@ -37,7 +37,7 @@ _HANDLERS: dict[tuple[str, str], Handler] = {
 
 def find_subresource(kind: Kind, name: str, verb: str) -> Handler | None:
     """Return what serves ``verb`` on ``name``, None if that is not served."""
-    if name.partition("/")[0] == "proxy":
+    if name == "proxy":
         # What follows is the path of who is behind it, whatever the method.
         return proxy.proxy
     return _HANDLERS.get((name, verb))

@@ -27,6 +27,8 @@ _KIND = Kind(
     schema="io.k8s.api.authentication.v1.TokenRequest",
 )
 _SHORTEST_S, _LONGEST_S, _DEFAULT_S = 600, 1 << 32, 3600
+_MOUNTED_S, _EXTENDED_S = 3607, 365 * 24 * 3600
+"""The token that admission mounts is renewed as asked, but lasts for those who read it once."""
 _BINDABLE = {"Pod": "pods", "Secret": "secrets", "Node": "nodes"}
 
 
@@ -37,7 +39,9 @@ async def request_token(call: Call) -> Answer:
     if signer is None:
         raise errors.service_unavailable("this cluster has no service-account signing key")
     body = decode_part(call.request, _KIND, call.warnings)
-    body = await changed_as_sent(call, _KIND, body)
+    metadata = {"name": call.name, "namespace": call.namespace, **(body.get("metadata") or {})}
+    asked = {"expirationSeconds": _DEFAULT_S, **(body.get("spec") or {})}
+    body = await changed_as_sent(call, _KIND, {**body, "metadata": metadata, "spec": asked})
     spec = dict(body.get("spec") or {})
     expires_s = spec.get("expirationSeconds")
     expires_s = _DEFAULT_S if expires_s is None else expires_s
@@ -62,6 +66,9 @@ async def request_token(call: Call) -> Answer:
         bound_to=_bound_to(call, spec.get("boundObjectRef")),
     )
     expires = datetime.fromtimestamp(claims["exp"], UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+    bound, for_api = claims["kubernetes.io"], not set(wanted) - set(audiences(server.config))
+    if expires_s == _MOUNTED_S and "pod" in bound and for_api:
+        bound["warnafter"], claims["exp"] = claims["exp"], claims["iat"] + _EXTENDED_S
     answer = {
         "kind": "TokenRequest",
         "apiVersion": "authentication.k8s.io/v1",

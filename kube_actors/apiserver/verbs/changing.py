@@ -17,7 +17,13 @@ from kube_actors.apiserver.admission import (
 )
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.decoding import decode_object, field_validation, media_type, structured
-from kube_actors.apiserver.objects import check_uid, check_versions, may_create_on_update, rules
+from kube_actors.apiserver.objects import (
+    check_uid,
+    check_version,
+    check_versions,
+    may_create_on_update,
+    rules,
+)
 from kube_actors.apiserver.request import Answer
 from kube_actors.apiserver.transaction import Plan, Stored, change
 from kube_actors.apiserver.verbs import admitting, allocation, charging, granting, managing
@@ -103,15 +109,19 @@ async def plan_change(call: Call, given: Object, old: Object, stored: bytes) -> 
     admit = partial(admit_update, admission)
     new = await admitting.changed(call, "UPDATE", admit, given, old)
     checked_name(call, new)
+    version = new["metadata"].get("resourceVersion")
+    if version != given["metadata"].get("resourceVersion"):
+        check_version(call.kind, version, old, needed=False)
     granting.check(call, new, old)
-    new = await call.aside(partial(rules.updated, call.kind, new, old, subresource), stored)
+    valid = partial(rules.updated, call.kind, new, old, subresource, call.warnings)
+    new = await call.aside(valid, stored)
     restrict_signing(partial(granting.may_use_signer, call), call.kind, subresource, new, old)
     if not subresource:
         call.warnings.extend(
             await call.aside(partial(warnings_on_write, call.kind, new, old), stored)
         )
-    await admitting.judged(call, "UPDATE", new, old)
     placed = await call.confirmed(partial(allocation.on_update, call, new, old))
+    await admitting.judged(call, "UPDATE", new, old)
     if finished(call.kind, new):
         return delete_now(call, old, await call.value(new, stored))
     if not placed.writes and call.is_current(stored) and is_same(call.kind, old, new):

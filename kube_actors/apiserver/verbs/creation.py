@@ -68,6 +68,7 @@ async def create_object(call: Call, given: Object, *, applied: bool = False) -> 
             obj = await call.aside(partial(_tracked, call, obj, managing.writer(call)))
         obj = await _prepared(call, obj)
         placed = await call.confirmed(partial(allocation.on_create, call, obj))
+        await admitting.judged(call, "CREATE", obj)
         value = await call.value(obj)
         key = object_key(
             call.storage.group, call.storage.plural, call.namespace, obj["metadata"]["name"]
@@ -147,7 +148,6 @@ async def _prepared(call: Call, obj: Object) -> Object:
     call.warnings.extend(await call.aside(partial(warnings_on_write, call.kind, made)))
     if not call.kind.custom and call.kind.plural in server.config.unenforced:
         call.warnings.append(server.config.unenforced[call.kind.plural])
-    await admitting.judged(call, "CREATE", made)
     return made
 
 

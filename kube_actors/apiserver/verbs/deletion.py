@@ -65,7 +65,7 @@ async def delete_object(
     ``noted`` writes down on the object why it goes, along with the mark that it does.
     """
     gone = False
-    call = attrs.evolve(call, dry_run=call.dry_run or options.dry_run)
+    call = attrs.evolve(call, dry_run=call.dry_run or options.dry_run, options=options.given)
 
     async def decide(stored: Stored) -> Plan | None:
         nonlocal gone

@@ -1,7 +1,7 @@
 """The options of writes, checked: DeleteOptions, dry runs, managers, patches' types. Pure."""
 
 import math
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 import attrs
@@ -20,6 +20,7 @@ PATCH_TYPES = (
     "application/strategic-merge-patch+json",
 )
 _POLICIES = ("Foreground", "Background", "Orphan")
+_SAID = ("gracePeriodSeconds", "preconditions", "orphanDependents", "propagationPolicy")
 _OPTIONS = errors.Resource("meta.k8s.io", "", "DeleteOptions")
 
 
@@ -27,7 +28,8 @@ _OPTIONS = errors.Resource("meta.k8s.io", "", "DeleteOptions")
 class DeleteOptions:
     """``grace_s`` None: the object's own; ``propagation`` "": the kind's default.
 
-    ``cascades`` is the old way to ask for that, ``orphanDependents: false``.
+    ``cascades`` is the old way to ask for that, ``orphanDependents: false``. ``given`` is what
+    the client said, for admission.
     """
 
     grace_s: int | None = None
@@ -36,6 +38,7 @@ class DeleteOptions:
     resource_version: str | None = None
     dry_run: bool = False
     cascades: bool = False
+    given: Mapping[str, Any] = attrs.field(factory=dict, eq=False, repr=False)
 
 
 def parse_options(request: Request) -> DeleteOptions:
@@ -79,6 +82,7 @@ def options_from(body: dict[str, Any]) -> DeleteOptions:
         preconditions.get("resourceVersion"),
         bool(dry_run),
         cascades=orphans is False,
+        given={key: body[key] for key in _SAID if body.get(key) is not None},
     )
 
 

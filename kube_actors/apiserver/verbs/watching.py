@@ -16,10 +16,6 @@ async def watch(call: Call) -> WatchAnswer:
     """
     query = call.request.query
     chosen = selection(call)
-    if chosen.read is not None and call.conversion is not None and call.conversion.waits:
-        # A change is offered to a watch at once: no webhook can be asked whether it matters.
-        detail = "fields of a kind that a webhook converts can be selected in lists only"
-        raise errors.bad_request(detail)
     version, initial = query.get("resourceVersion"), wants_initial_events(query)
     timeout_s = max(query.integer("timeoutSeconds") or 0, 0)
     server = call.server

@@ -1,12 +1,15 @@
 """Posts to webhooks over connections that are kept for the next call."""
 
 import ssl
+from contextlib import suppress
 from functools import lru_cache
 from random import Random
 
 import anyio
+import orjson
 
 from kube_actors.actor import Clock
+from kube_actors.actor.tcp import trusting
 from kube_actors.api import errors
 from kube_actors.apiserver.cache import WatchCache
 from kube_actors.apiserver.webhooks.connection import (
@@ -25,13 +28,14 @@ ANSWER_BYTES_MAX = 32 * 1024 * 1024
 IDLE_S = 90.0
 IDLE_MAX = 25
 """Of one webhook, as client-go keeps."""
+_STATUS_BYTES_MAX = 1 << 16
 
 _Place = tuple[str, int, str, bytes]
 
 
 @lru_cache(maxsize=256)
 def _trust(bundle: bytes) -> ssl.SSLContext:
-    context = ssl.create_default_context(cadata=bundle.decode() if bundle else None)
+    context = trusting(bundle)
     context.set_alpn_protocols(["http/1.1"])
     return context
 
@@ -73,10 +77,9 @@ class WebhookClient:
         except WebhookFailed as error:
             raise WebhookFailed(f'Post "https://{hook.authority}{path}": {error}') from None
         if not 200 <= reply.status < 300:
-            said = reply.body[:2048].decode(errors="replace").strip() if reply.is_text else ""
-            raise WebhookFailed(
-                errors.generic(reply.status, said or "unknown").message, code=reply.status
-            )
+            raise WebhookFailed(_refusal(reply), code=reply.status)
+        if not reply.body:
+            raise WebhookFailed(f"0-length response with status code: {reply.status}")
         return reply.body
 
     async def _exchange(self, hook: Hook, request: bytes) -> Reply:
@@ -117,8 +120,8 @@ class WebhookClient:
         host, port, name, bundle = place
         try:
             context = _trust(bundle)
-        except (ssl.SSLError, ValueError):
-            raise WebhookFailed("unable to load root certificates") from None
+        except ValueError as error:
+            raise WebhookFailed(f"unable to load root certificates: {error}") from None
         return await Connection.open(host, port, name, context)
 
     async def _give_back(self, place: _Place, connection: Connection) -> None:
@@ -140,6 +143,16 @@ class WebhookClient:
                 del self._idle[place]
             for connection in old:
                 await connection.close()
+
+
+def _refusal(reply: Reply) -> str:
+    """Return what an answer that is no success says: a Status its own message."""
+    with suppress(ValueError, KeyError, TypeError):
+        status = orjson.loads(reply.body[:_STATUS_BYTES_MAX])
+        if (status["kind"], status["status"]) == ("Status", "Failure"):
+            return str(status["message"])
+    said = reply.body[:2048].decode(errors="replace").strip() if reply.is_text else ""
+    return errors.generic(reply.status, said or "unknown").message
 
 
 def _request(hook: Hook, path: str, body: bytes) -> bytes:

@@ -2,9 +2,10 @@
 
 import base64
 import binascii
+import posixpath
 from collections.abc import Mapping
 from typing import Any
-from urllib.parse import urlsplit
+from urllib.parse import quote, unquote, urlsplit
 
 import attrs
 
@@ -70,9 +71,9 @@ class Hook:
 
     @property
     def path(self) -> str:
-        """The path to post to, which begins with a slash."""
-        path = self.service.path if self.service else urlsplit(self.url).path
-        return path if path.startswith("/") else f"/{path}"
+        """The path to post to, cleaned as client-go cleans it: no slash ends it."""
+        path = self.service.path if self.service else unquote(urlsplit(self.url).path)
+        return quote(posixpath.normpath("/" + path.lstrip("/")), safe="/$&+,:;=@")
 
     @property
     def authority(self) -> str:

@@ -11,7 +11,7 @@ from typing import Any
 
 import attrs
 
-from kube_actors.api import errors
+from kube_actors.api import aggregate, errors
 from kube_actors.apiserver.cache import WatchCache
 from kube_actors.apiserver.config import ApiServerConfig
 from kube_actors.apiserver.oidc import IdTokens
@@ -74,6 +74,17 @@ class Tokens:
         if account is None or not meant:
             return None
         return Verified(_authenticated(account), meant)
+
+    def fault(self, token: str, now_s: float, wanted: tuple[str, ...]) -> str:
+        """Say why ``verify`` has refused a token, in the words of a TokenReview."""
+        said = ["invalid bearer token"]
+        if self.signer is not None and token.count(".") == 2:
+            try:
+                self.signer.verify(token, now_s=now_s, audiences=wanted or audiences(self.config))
+                said.append("service account token has been invalidated")
+            except InvalidToken as error:
+                said.append(str(error))
+        return aggregate(said)
 
     async def _owner(self, token: str, now_s: float) -> User | None:
         """Return whose token it is if it is no service account's."""

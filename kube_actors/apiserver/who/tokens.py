@@ -20,6 +20,8 @@ from cryptography.hazmat.primitives.asymmetric.utils import decode_dss_signature
 from jwt import PyJWS, PyJWTError
 from jwt.algorithms import ECAlgorithm
 
+from kube_actors.api import quote
+
 _ALGORITHM = "ES256"
 _LEEWAY_S = 60.0
 _VERIFIED_MAX = 1024
@@ -88,13 +90,16 @@ class Signer:
         if claims.get("iss") != self.issuer:
             raise InvalidToken("unknown issuer")
         if now_s > _number(claims, "exp") + _LEEWAY_S:
-            raise InvalidToken("token has expired")
+            raise InvalidToken("service account token has expired")
         if now_s < _number(claims, "nbf") - _LEEWAY_S:
-            raise InvalidToken("token is not valid yet")
+            raise InvalidToken("service account token is not valid yet")
         given = claims.get("aud")
         given = [given] if isinstance(given, str) else given or []
         if not any(audience in given for audience in audiences):
-            raise InvalidToken("token is for another audience")
+            has, wanted = (" ".join(map(quote, each)) for each in (given, audiences))
+            raise InvalidToken(
+                f"token audiences [{has}] is invalid for the target audiences [{wanted}]"
+            )
         return claims
 
     def _check_signature(self, token: str) -> dict[str, Any]:

@@ -12,6 +12,7 @@ from typing import Any
 import yaml
 from attrs import frozen
 
+from kube_actors.actor.tcp import trusting
 from kube_actors.api import with_port
 from kube_actors.boundary import write_private
 from kube_actors.client.remote.plugin import Plugin
@@ -81,13 +82,11 @@ def _access(said: Mapping[str, Any], directory: Path) -> Access:
 
     for name in filter(said.get, _UNSUPPORTED):
         raise ValueError(f"{name} is not supported: go through `kubectl proxy`")
-    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    if said.get("insecure-skip-tls-verify"):
+    if said.get("insecure-skip-tls-verify") or not said["server"].startswith("https:"):
+        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
-    elif authority := content("certificate-authority"):
-        tls.load_verify_locations(cadata=authority.decode())
-    elif said["server"].startswith("https:"):
-        tls.load_default_certs()
+    else:
+        tls = trusting(content("certificate-authority"))
     if key := content("client-key"):
         _present(tls, key + b"\n" + content("client-certificate"))
     where = (said["server"], tls, said.get("tls-server-name") or "")

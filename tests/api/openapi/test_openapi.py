@@ -53,7 +53,7 @@ def test_every_patch_knows_field_validation_and_dry_run(group: str, version: str
     operations = [
         operations["patch"]
         for path, operations in document(group, version)["paths"].items()
-        if "patch" in operations and not path.endswith("/proxy")
+        if "patch" in operations and "/proxy" not in path
     ]
     for operation in operations:
         names = {parameter["name"] for parameter in operation["parameters"]}

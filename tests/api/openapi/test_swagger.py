@@ -36,6 +36,9 @@ def test_every_operation_is_a_method_of_the_official_client() -> None:
         if path.startswith("/apis/metrics.k8s.io"):
             # With Kubernetes another server has it, which the client was not generated from.
             continue
+        if "/watch/" in path:
+            # Its makers take these out.
+            continue
         for method in operations.keys() - {"parameters"}:
             told = operations[method]
             [tag] = told["tags"]
@@ -53,6 +56,17 @@ def test_every_operation_is_a_method_of_the_official_client() -> None:
             assert ("body" in {each["in"] for each in told["parameters"]}) == ("body," in source)
             count += 1
     assert count > 500
+
+
+def test_the_old_paths_of_watches_are_there_by_their_names() -> None:
+    paths = document()["paths"]
+    found = {path: paths[path]["get"]["operationId"] for path in paths if "/watch/" in path}
+    assert {path: name for path, name in found.items() if "/pods" in path} == {
+        "/api/v1/watch/namespaces/{namespace}/pods": "watchCoreV1NamespacedPodList",
+        "/api/v1/watch/namespaces/{namespace}/pods/{name}": "watchCoreV1NamespacedPod",
+        "/api/v1/watch/pods": "watchCoreV1PodListForAllNamespaces",
+    }
+    assert len(set(found.values())) == len(found)
 
 
 def test_every_definition_has_the_fields_of_the_official_clients_model() -> None:

@@ -112,7 +112,8 @@ async def test_a_policy_sees_later_changes_if_it_asks_for_them(policy: str, labe
         ),
         (
             patching("[JSONPatch{op: 'remove', path: '/spec/missing'}]"),
-            "JSON Patch: doc is missing path: /spec/missing: missing value",
+            "JSON Patch: error in remove for path: '/spec/missing': Unable to remove nonexistent "
+            "key: missing: missing value",
         ),
         (
             merging("Object{metadata: Object.metadata{name: object.spec.missing}}"),

@@ -2,6 +2,7 @@
 
 from typing import Any
 
+import orjson
 import pytest
 
 from tests.apiserver.custom.kinds import (
@@ -20,6 +21,7 @@ from tests.apiserver.custom.kinds import (
 pytestmark = pytest.mark.anyio
 MERGE = "application/merge-patch+json"
 TABLE = "application/json;as=Table;g=meta.k8s.io;v=v1"
+TEXT = {"type": "string", "default": "x"}
 
 
 async def test_unknown_fields_are_pruned_told_or_refused_and_defaults_filled_in() -> None:
@@ -191,3 +193,72 @@ async def test_rules_in_cel_are_compiled_with_the_definition_and_kept_by_its_obj
         change = {"spec": {"low": 0}}
         refused = await w.ask("PATCH", f"{CRONTABS}/a", change, content_type=MERGE)
         assert refused.body["message"].endswith("low is immutable")
+
+
+@pytest.mark.parametrize("spelled", ["namespace", "__namespace__"])
+async def test_a_rule_names_a_reserved_word_and_warns_of_an_old_fault(
+    spelled: str,
+) -> None:
+    schema = spec_schema(namespace={"type": "string"})
+    async with site() as w:
+        await established(w, definition(version(schema=schema)))
+        await w.ok("POST", CRONTABS, crontab(namespace="b"))
+        rule = {"rule": f"self.{spelled} == 'a'", "message": "not ours"}
+        schema["properties"]["spec"]["x-kubernetes-validations"] = [rule]
+        ruled = {"spec": {"versions": [version(schema=schema)]}}
+        await w.ok("PATCH", f"{DEFINITIONS}/crontabs.{GROUP}", ruled, content_type=MERGE)
+        assert (await w.ask("POST", CRONTABS, crontab("b", namespace="b"))).status == 422
+        await w.ok("POST", CRONTABS, crontab("c", namespace="a"))
+        labelled = {"metadata": {"labels": {"a": "b"}}}
+        changed = await w.ask("PATCH", f"{CRONTABS}/a", labelled, content_type=MERGE)
+        assert (changed.status, changed.warnings) == (200, ("spec: Invalid value: not ours",))
+
+
+async def test_columns_show_lists_as_json_and_scales_their_counts() -> None:
+    paths = (".spec.l", ".spec..p", ".spec.l[1,0].p", ".spec.l[1::2].p")
+    shown = [{"name": f"c{n}", "type": "string", "jsonPath": p} for n, p in enumerate(paths)]
+    scale = {"specReplicasPath": ".spec.n", "statusReplicasPath": ".status.n"}
+    served = version(additionalPrinterColumns=shown, subresources={"scale": scale})
+    async with site() as w:
+        await established(w, definition(served))
+        made = await w.ok("POST", CRONTABS, crontab(n=3, l=[{"p": "x"}, {"p": "y"}]))
+        table = await w.ok("GET", f"{CRONTABS}/a", accept=TABLE)
+        assert table["rows"][0]["cells"] == ["a", '[{"p":"x"},{"p":"y"}]', "x", "y", "y"]
+        assert table["metadata"] == {"resourceVersion": made["metadata"]["resourceVersion"]}
+        table = await w.ok("GET", f"{CRONTABS}/a/scale", accept=f"{TABLE}beta1")
+        (row,) = table["rows"]
+        assert (row["cells"][:3], row["object"]["apiVersion"]) == (["a", 3, 0], table["apiVersion"])
+
+
+async def test_openapi_spells_out_what_extensions_imply() -> None:
+    inner = {"type": "object", "x-kubernetes-embedded-resource": True, "properties": {"a": TEXT}}
+    schema = spec_schema(port={"x-kubernetes-int-or-string": True}, inner=inner, tz=TEXT)
+    served = version(schema=schema, selectableFields=[{"jsonPath": ".spec.tz"}])
+    async with site() as w:
+        await established(w, definition(served))
+        v3 = (await w.ok("GET", f"/openapi/v3/apis/{GROUP}/v1"))["components"]["schemas"]
+        v2 = (await w.ok("GET", "/openapi/v2"))["definitions"]
+    for document, default in ((v2, None), (v3, "x")):
+        told = document["com.example.stable.v1.CronTab"]
+        assert told["x-kubernetes-selectable-fields"] == [{"fieldPath": "spec.tz"}]
+        fields = told["properties"]["spec"]["properties"]
+        assert fields["inner"]["properties"].keys() == {"a", "apiVersion", "kind", "metadata"}
+        assert fields["tz"].get("default") == default
+    assert fields["port"]["anyOf"] == [{"type": "integer"}, {"type": "string"}]
+
+
+@pytest.mark.parametrize(("depth", "status"), [(90, 201), (100, 400), (5000, 400)])
+async def test_a_deep_schema_is_served_or_refused_by_its_depth(depth: int, status: int) -> None:
+    nested = b'{"type":"object","properties":{"a":' * depth + b'{"type":"string"}' + b"}}" * depth
+    body = orjson.dumps(definition(version(schema={"here": 0}))).replace(b'{"here":0}', nested)
+    async with site() as w:
+        answered = await w.ask("POST", DEFINITIONS, body)
+        assert answered.status == status
+        if status == 400:
+            assert "depth" in answered.body["message"]
+            return
+        await settled(w, f"crontabs.{GROUP}")
+        value = orjson.loads(b'{"a":' * depth + b'"end"' + b"}" * depth)
+        assert (await w.ok("POST", CRONTABS, crontab() | value))["a"] == value["a"]
+        await w.ok("GET", f"/openapi/v3/apis/{GROUP}/v1")
+        await w.ok("GET", "/openapi/v2")

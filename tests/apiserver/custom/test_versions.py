@@ -1,9 +1,10 @@
 """One kind at several versions: relabelled, or converted by a webhook that may do anything."""
 
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from typing import Any
 
+import anyio
 import pytest
 
 from tests.apiserver.custom.kinds import (
@@ -18,7 +19,7 @@ from tests.apiserver.custom.kinds import (
     version,
 )
 from tests.apiserver.webhooks.hooks import Site, webhook
-from tests.apiserver.world import Events, World
+from tests.apiserver.world import MERGE, Events, World
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
 V2 = CRONTABS.replace("/v1/", "/v2/")
@@ -75,10 +76,12 @@ def review(response: Any) -> dict[str, Any]:
 @asynccontextmanager
 async def converted(answer: Answer = success) -> AsyncIterator[tuple[World, Site]]:
     async def answering(posted: dict[str, Any]) -> Any:
-        return answer(posted["request"])
+        said = answer(posted["request"])
+        return await said if isinstance(said, Awaitable) else said
 
     one = version("v1", spec_schema(cron=STRING))
-    two = version("v2", spec_schema(schedule=STRING), storage=False)
+    fields = [{"jsonPath": ".spec.schedule"}]
+    two = version("v2", spec_schema(schedule=STRING), storage=False, selectableFields=fields)
     async with webhook(answering) as hook, site() as w:
         config = {"clientConfig": hook.config("/convert"), "conversionReviewVersions": ["v1"]}
         strategy = {"strategy": "Webhook", "webhook": config}
@@ -102,9 +105,51 @@ async def test_a_webhook_converts_what_is_read_listed_watched_and_written() -> N
             assert (await w.ok("POST", V2, given))["spec"] == {"schedule": "c"}
             assert (await events.next())[1]["spec"] == {"schedule": "c"}
         assert (await w.ok("GET", f"{CRONTABS}/c"))["spec"] == {"cron": "c"}
-        merge = "application/merge-patch+json"
-        await w.ok("PATCH", f"{V2}/a", {"spec": {"schedule": "z"}}, content_type=merge)
+        await w.ok("PATCH", f"{V2}/a", {"spec": {"schedule": "z"}}, content_type=MERGE)
         assert (await w.ok("GET", f"{CRONTABS}/a"))["spec"] == {"cron": "z"}
+
+
+async def test_a_watch_selects_by_a_field_that_only_the_webhook_knows() -> None:
+    async with converted() as (w, _):
+        for name in "ab":
+            await w.ok("POST", CRONTABS, crontab(name, cron=name))
+        async with w.watch(V2, {"fieldSelector": "spec.schedule=a"}) as stream:
+            events = Events(stream)
+            assert await events.names(1) == [("ADDED", "a")]
+            for name, cron in ("bc", "ba", "az"):
+                patch = {"spec": {"cron": cron}}
+                await w.ok("PATCH", f"{CRONTABS}/{name}", patch, content_type=MERGE)
+            for name in "ab":
+                await w.ok("DELETE", f"{CRONTABS}/{name}")
+            assert await events.names(3) == [("ADDED", "b"), ("DELETED", "a"), ("DELETED", "b")]
+
+
+async def test_a_default_of_a_version_that_is_only_served_is_given_to_its_writes() -> None:
+    one = version("v1", spec_schema(a=STRING))
+    two = version("v2", spec_schema(a={**STRING, "default": "two"}), storage=False)
+    async with site() as w:
+        await established(w, definition(one, two))
+        await w.ok("POST", CRONTABS, crontab())
+        assert (await w.ok("GET", f"{V2}/a"))["spec"] == {}
+        await w.ok("POST", V2, {**crontab("b"), "apiVersion": f"{GROUP}/v2"})
+        assert (await w.ok("GET", f"{CRONTABS}/b"))["spec"] == {"a": "two"}
+
+
+async def test_a_webhook_that_asks_for_what_it_converts_keeps_only_that_waiting() -> None:
+    rounds = []
+
+    async def looping(request: dict[str, Any]) -> Any:
+        rounds.append(request)
+        if len(rounds) < 20:
+            await w.ask("GET", f"{V2}/a")
+        await anyio.sleep_forever()
+
+    async with converted(looping) as (w, _):
+        await w.ok("POST", CRONTABS, crontab(cron="a"))
+        refused = await w.ask("GET", f"{V2}/a", query={"timeout": "1s"})
+        assert (refused.status, refused.body["reason"]) == (504, "Timeout")
+        await w.ok("POST", CRONTABS, crontab("b", cron="b"))
+        assert (await w.ok("GET", f"{CRONTABS}/a"))["spec"] == {"cron": "a"}
 
 
 def _renamed(request: dict[str, Any]) -> Any:

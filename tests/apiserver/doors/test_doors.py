@@ -147,3 +147,24 @@ async def test_health_metrics_and_versions_are_pages() -> None:
             done = await Exchange("GET", path).run(app)
             assert done.status == 200, path
             assert text in done.body
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize(
+    ("query", "agent", "indented"),
+    [
+        ("", b"x", False),
+        ("pretty=true", b"x", True),
+        ("", b"curl/8", True),
+        ("pretty=0", b"curl/8", False),
+    ],
+)
+async def test_json_ends_with_its_line_or_is_indented(
+    query: str, agent: bytes, indented: bool
+) -> None:
+    async with world() as w:
+        app, headers = create_app(w.server), [(b"user-agent", agent)]
+        for path in (MAPS, f"{MAPS}/none", "/api"):
+            done = await Exchange("GET", f"{path}?{query}", headers=headers).run(app)
+            assert done.body.endswith(b"\n}" if indented else b"}\n")
+            assert dict(done.headers)[b"content-length"] == b"%d" % len(done.body)

@@ -22,19 +22,21 @@ jwt:
   claimMappings:
     username: {claim: email, prefix: "oidc:"}
     groups: {claim: groups, prefix: "oidc:"}
+    uid: {claim: sub}
   claimValidationRules: [{claim: hd, requiredValue: example.com}]
 """
 KEYS = [ec.derive_private_key(number, ec.SECP256R1()) for number in (7, 8)]
 CLAIMS = {
     "iss": URL,
     "aud": "kube",
+    "sub": "7",
     "exp": NOW_S + 600,
     "hd": "example.com",
     "email": "jane@example.com",
     "email_verified": True,
     "groups": ["devs", "ops"],
 }
-JANE = ("oidc:jane@example.com", ("oidc:devs", "oidc:ops"))
+JANE = ("oidc:jane@example.com", ("oidc:devs", "oidc:ops"), "7")
 
 
 @attrs.define
@@ -73,8 +75,8 @@ def known_to(provider: Provider) -> IdTokens:
     [
         ({}, JANE),
         ({"aud": ["other", "kube"]}, JANE),
-        ({"groups": "devs"}, (JANE[0], ("oidc:devs",))),
-        ({"groups": None}, (JANE[0], ())),
+        ({"groups": "devs"}, (JANE[0], ("oidc:devs",), "7")),
+        ({"groups": None}, (JANE[0], (), "7")),
         ({"aud": "other"}, None),
         ({"aud": None}, None),
         ({"exp": NOW_S}, None),
@@ -98,6 +100,12 @@ async def test_a_token_that_the_issuer_did_not_sign_is_nobodys() -> None:
     shared = jwt.encode(CLAIMS, "a" * 64, "HS256", {"kid": "0"})
     for token in (forged, unsigned, shared, "a.b.c", "", signed() + "A"):
         assert await tokens.owner_of(token, NOW_S) is None
+
+
+async def test_a_token_that_names_no_key_may_be_of_any_of_the_issuers() -> None:
+    nameless = jwt.encode(CLAIMS, KEYS[1], "ES256")
+    assert await known_to(Provider(keys=(0, 1))).owner_of(nameless, NOW_S) == JANE
+    assert await known_to(Provider()).owner_of(nameless, NOW_S) is None
 
 
 async def test_keys_are_read_when_they_change_and_not_as_often_as_strangers_like() -> None:

@@ -19,12 +19,13 @@ Answering = Callable[[Any], Awaitable[Any]]
 
 @attrs.define
 class Site:
-    """``authority`` is PEM; ``heard`` are the posted values, to ``paths``, and ``ports`` where they
-    came from.
+    """``authority`` and its own ``certificate`` are PEM; ``heard`` are the posted values, to
+    ``paths``, and ``ports`` where they came from.
     """
 
     port: int
     authority: bytes
+    certificate: bytes
     heard: list[Any] = attrs.field(factory=list)
     paths: list[str] = attrs.field(factory=list)
     ports: list[int] = attrs.field(factory=list)
@@ -44,7 +45,7 @@ async def webhook(
     authority = create_authority("hooks", now_s=now_s, entropy=entropy)
     hosts = ["127.0.0.1", *names]
     pair = issue_server(authority, "hook", hosts, now_s=now_s, entropy=entropy)
-    here = Site(0, authority.certificate_pem)
+    here = Site(0, authority.certificate_pem, pair.certificate_pem)
 
     async def app(scope: Any, receive: Any, send: Any) -> None:
         body, more = b"", True

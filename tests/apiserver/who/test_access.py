@@ -130,3 +130,22 @@ async def test_one_name_may_be_listed_by_a_selector_but_not_be_deleted_so() -> N
         how: Any = {"user": "jane", "groups": (), "query": {"fieldSelector": "metadata.name=a"}}
         assert (await w.ask("GET", MAPS, **how)).status == 200
         assert (await w.ask("DELETE", MAPS, **how)).status == 403
+
+
+@pytest.mark.anyio
+async def test_a_review_is_refused_for_a_name_or_a_selector_that_is_none() -> None:
+    def review(**selectors: Any) -> dict[str, Any]:
+        return {"spec": {"user": "jane", "resourceAttributes": {"verb": "list", **selectors}}}
+
+    both = {"rawSelector": "a=b", "requirements": [{"key": "a", "operator": "In"}]}
+    async with world() as w:
+        path = f"{REVIEWS}/subjectaccessreviews"
+        for body, fields in (
+            ({**review(), "metadata": {"name": "x"}}, ["metadata"]),
+            (review(labelSelector={}), ["requirements"]),
+            (review(fieldSelector=both), ["rawSelector", "values"]),
+        ):
+            causes = (await w.ask("POST", path, body)).body["details"]["causes"]
+            assert [each["field"].rpartition(".")[2] for each in causes] == fields
+        status = (await w.ok("POST", path, review(labelSelector={"rawSelector": "&&"})))["status"]
+        assert status["evaluationError"].endswith("labelSelector ignored due to parse error")

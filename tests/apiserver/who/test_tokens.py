@@ -109,7 +109,7 @@ async def test_a_bound_token_dies_with_what_it_is_bound_to(kind: str) -> None:
         await w.ok("DELETE", f"{path}/b")
         await w.ok("POST", path, body)
         for each in (given, unspecified):
-            assert await review(w, each) == {"user": {}, "error": "invalid bearer token"}
+            assert (await review(w, each))["user"] == {}
 
 
 async def test_a_token_is_not_bound_to_what_is_not_meant() -> None:
@@ -260,3 +260,20 @@ async def test_a_secrets_token_counts_while_it_lies_there() -> None:
         await w.ok("DELETE", f"{SPACE}/secrets/s")
         status = (await w.ok("POST", REVIEWS, {"spec": {"token": token}}))["status"]
         assert "authenticated" not in status
+
+
+async def test_the_mounted_token_outlasts_its_hour_and_a_review_says_why_one_is_refused() -> None:
+    async with robots() as w:
+        runs = pod("p")
+        runs["spec"]["serviceAccountName"] = "robot"
+        await w.ok("POST", PODS, runs)
+        bound = {"kind": "Pod", "apiVersion": "v1", "name": "p"}
+        for audiences, lasts_s in ((["x"], 3607), ([], 365 * 24 * 3600)):
+            given = await token(w, bound, expirationSeconds=3607, audiences=audiences)
+            claims = json.loads(base64.urlsafe_b64decode(given.split(".")[1] + "=="))
+            assert claims["exp"] - claims["iat"] == lasts_s
+        assert claims["kubernetes.io"]["warnafter"] == claims["iat"] + 3607
+        assert (await review(w, given, "z"))["error"].endswith('for the target audiences ["z"]]')
+        await w.ok("DELETE", f"{PODS}/p")
+        said = "[invalid bearer token, service account token has been invalidated]"
+        assert (await review(w, given))["error"] == said

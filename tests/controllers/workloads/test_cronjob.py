@@ -97,3 +97,12 @@ def test_finished_jobs_beyond_the_history_go_and_a_suspended_one_makes_none():
     world.now_s += 3600
     world.settle(CRONJOB)
     assert jobs(world) == before
+
+
+@pytest.mark.parametrize(("missed", "told"), [(100, False), (101, True)])
+def test_more_than_a_hundred_missed_times_are_told_of_and_the_last_is_served(missed, told):
+    world = World(cronjob())
+    world.now_s += missed * 600 + 1
+    world.settle(CRONJOB)
+    assert len(jobs(world)) == 1
+    assert any("TooManyMissedTimes" in each for each in world.events) is told

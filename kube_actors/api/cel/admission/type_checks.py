@@ -12,7 +12,7 @@ from attrs import evolve
 from kube_actors.api.cel.admission.environments import POLICY, POLICY_WITH_PARAMS
 from kube_actors.api.cel.admission.expressions import with_variables
 from kube_actors.api.cel.checking import Variable
-from kube_actors.api.cel.declarations import escaped
+from kube_actors.api.cel.declarations import spellings
 from kube_actors.api.cel.errors import Refused
 from kube_actors.api.cel.program import Environment
 from kube_actors.api.cel.types import (
@@ -41,7 +41,7 @@ class _Fields(Mapping[str, Type]):
 
     def __init__(self, properties: Mapping[str, Any]) -> None:
         self._schemas = {
-            name: schema for key, schema in properties.items() if (name := escaped(key)) is not None
+            name: schema for key, schema in properties.items() for name in spellings(key)
         }
 
     def __getitem__(self, name: str) -> Type:

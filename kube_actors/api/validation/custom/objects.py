@@ -37,11 +37,16 @@ def custom_on_create(kind: Kind, obj: Object) -> list[Cause]:
     else:
         causes = [*check(schema, obj), *_scale(kind, obj, spec=True)]
         causes += [*embedded_objects(schema, obj), *unique_lists(schema, obj)]
-    return [*causes, *_rules(kind, obj, None, causes)]
+    return [*causes, *_rules(kind, obj, None, causes, [])]
 
 
-def custom_on_update(kind: Kind, new: Object, old: Object, subresource: str) -> list[Cause]:
-    """Return what is wrong with what an update changes, apart from its metadata."""
+def custom_on_update(
+    kind: Kind, new: Object, old: Object, subresource: str, warnings: list[str]
+) -> list[Cause]:
+    """Return what is wrong with what an update changes, apart from its metadata.
+
+    Rules that are broken by what it leaves as it was are added to ``warnings``.
+    """
     assert kind.definition is not None
     schema = kind.definition.tree
     status = subresource == "status"
@@ -54,7 +59,7 @@ def custom_on_update(kind: Kind, new: Object, old: Object, subresource: str) -> 
             causes += embedded_objects(schema, new)
         if not any(unique_lists(schema, old)):
             causes += unique_lists(schema, new)
-    return [*causes, *_rules(kind, new, old, causes)]
+    return [*causes, *_rules(kind, new, old, causes, warnings)]
 
 
 def _changed_status(schema: Mapping[str, Any], new: Object, old: Object) -> list[Cause]:
@@ -64,7 +69,9 @@ def _changed_status(schema: Mapping[str, Any], new: Object, old: Object) -> list
     return check(own, new["status"], old.get("status", NOTHING), prefix="status")
 
 
-def _rules(kind: Kind, new: Object, old: Object | None, causes: Iterable[Cause]) -> Causes:
+def _rules(
+    kind: Kind, new: Object, old: Object | None, causes: Iterable[Cause], warnings: list[str]
+) -> Causes:
     """Check the rules in CEL, unless the object is not even of the types that they are about."""
     assert kind.definition is not None
     rules: Validations | None = kind.definition.derived.get("rules")
@@ -75,7 +82,9 @@ def _rules(kind: Kind, new: Object, old: Object | None, causes: Iterable[Cause])
     if any(cause.type in _BLOCKING for cause in causes):
         yield Cause.invalid("<nil>", None, _NOT_CHECKED)
     else:
-        yield from rules.check(new, old)
+        found = rules.find(new, old)
+        warnings.extend(f"{each.field}: {each.message}" for each in found.warnings)
+        yield from found.causes
 
 
 def _scale(kind: Kind, obj: Object, *, spec: bool) -> Causes:

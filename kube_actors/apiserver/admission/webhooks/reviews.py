@@ -4,7 +4,6 @@ Rules and words are those of kube-apiserver's ``admission/plugin/webhook/request
 """
 
 import base64
-import binascii
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -72,7 +71,7 @@ def review(webhook: Webhook, request: AdmissionRequest, matched: Kind, uid: str)
     if version is None:
         text = "webhook does not accept known AdmissionReview versions (v1, v1beta1)"
         raise UnusableAnswer(f"could not create admission objects: {text}")
-    asked = {"uid": uid, **review_of(request, matched)}
+    asked = {"uid": uid, "options": None, **review_of(request, matched)}
     asked |= {"object": request.obj, "oldObject": request.old}
     body = {"kind": "AdmissionReview", "apiVersion": f"{GROUP}/{version}", "request": asked}
     return Review(version, uid, orjson.dumps(body))
@@ -84,6 +83,7 @@ def read_answer(asked: Review, text: bytes, *, mutating: bool) -> Verdict:
         answer = decode_json(text, find_duplicates=False).value
     except (MalformedManifest, errors.StatusError) as error:
         raise _undecodable(str(error)) from None
+    answer = {} if answer is None else answer
     if not isinstance(answer, dict):
         raise _undecodable(f"couldn't get version/kind; json parse error: {_mismatch(answer)}")
     response = _field(answer, "", "response", dict)
@@ -137,13 +137,14 @@ def _verdict(response: Object) -> Verdict:
     annotations = _field(response, "response", "auditAnnotations", dict) or {}
     for key in annotations:
         _field(annotations, "response.auditAnnotations", key, str)
-    warnings = _field(response, "response", "warnings", list) or []
+    warnings = [each for each in _field(response, "response", "warnings", list) or () if each]
     for warning in warnings:
         if not isinstance(warning, str):
             raise _undecodable(_mismatch(warning, "response.warnings", str))
     try:
-        patch = base64.b64decode(_field(response, "response", "patch", str) or "", validate=True)
-    except binascii.Error:
+        lines = (_field(response, "response", "patch", str) or "").replace("\r", "").split("\n")
+        patch = base64.b64decode("".join(lines), validate=True)
+    except ValueError:
         raise _undecodable("illegal base64 data in response.patch") from None
     return Verdict(
         allowed=_field(response, "response", "allowed", bool) or False,

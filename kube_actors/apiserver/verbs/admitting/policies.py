@@ -49,7 +49,10 @@ def admission_request(
         namespace = name
     # A patch is an update by then, or a creation.
     options: Object = {"kind": f"{operation.title()}Options", "apiVersion": "meta.k8s.io/v1"}
-    options |= {each: given for each in _OPTIONS if (given := call.request.query.get(each))}
+    if call.options is None:
+        options |= {each: given for each in _OPTIONS if (given := call.request.query.get(each))}
+    else:
+        options |= call.options
     if call.dry_run:
         options["dryRun"] = ["All"]
     return AdmissionRequest(
@@ -90,7 +93,7 @@ async def _mutation(
 ) -> tuple[AdmissionRequest, list[Refusal]]:
     server = call.server
     bound = server.policies.mutating.current(server.cache)
-    if not bound or request.is_exempt or request.obj is None:
+    if not bound or request.is_exempt_from_policies or request.obj is None:
         return request, []
     refusals: list[Refusal] = []
     for each in list(invocations(bound, request, server.kinds, server.cache)):
@@ -124,7 +127,7 @@ async def judged(call: Call, operation: str, obj: Object | None, old: Object | N
     if not call.server.policies.validating.current(cache):
         return
     request, judged_at = admission_request(call, operation, obj, old), cache.revision
-    if request.is_exempt:
+    if request.is_exempt_from_policies:
         return
     verdict = await _verdict(call, request)
     if verdict.denies and await call.caught_up(judged_at):

@@ -10,10 +10,16 @@ from functools import partial
 import attrs
 
 from kube_actors.api import Kind, Object
+from kube_actors.api.apply import rechecked
 from kube_actors.apiserver.admission import CONNECT, changeable, judge_limits
 from kube_actors.apiserver.admission.webhooks import Rounds
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.verbs.admitting import pod_security, policies, webhooks
+
+_UNMANAGED = (
+    ".metadata.managedFields was in an invalid state after admission; this could be caused by an "
+    "outdated mutating admission controller; please fix your requests: "
+)
 
 
 async def changed(
@@ -29,7 +35,12 @@ async def changed(
     """
     obj = await call.confirmed(partial(_admitted, admit, obj))
     # What is shown of an object was changed before: ``changed_as_sent``.
-    return obj if call.shown is not None else await _mutated(call, operation, admit, obj, old)
+    if call.shown is not None or (made := await _mutated(call, operation, admit, obj, old)) is obj:
+        return obj
+    made, fault = await call.aside(partial(rechecked, made, obj))
+    if fault:
+        call.warnings.append(_UNMANAGED + fault)
+    return made
 
 
 def _admitted(admit: Callable[[Object], object], obj: Object) -> Object:
@@ -104,6 +115,10 @@ async def judged(call: Call, operation: str, obj: Object | None, old: Object | N
         where = call.server.cache, call.namespace, call.kind, call.target.subresource
         await call.confirmed(partial(judge_limits, *where, obj, old))
         await pod_security.judged(call, obj, old)
+        if old is not None and "resourceVersion" not in obj["metadata"]:
+            # An update without a condition has taken that of what it replaces by now.
+            version = old["metadata"]["resourceVersion"]
+            obj = {**obj, "metadata": {**obj["metadata"], "resourceVersion": version}}
     await policies.judged(call, operation, obj, old)
     await webhooks.judged(call, operation, obj, old)
 

@@ -17,7 +17,7 @@ import orjson
 from kube_actors.api import Kind, Object, errors, names, quote
 from kube_actors.api.defaults import apply_defaults
 from kube_actors.api.manifest import MalformedManifest, decode_json, nested_deeper
-from kube_actors.api.patches import json_patch
+from kube_actors.api.patches import check_operations, json_patch
 from kube_actors.apiserver.admission import (
     AdmissionRequest,
     Unmatched,
@@ -117,8 +117,11 @@ def _operations(webhook: Webhook, verdict: Verdict) -> Any:
         return []
     try:
         operations = decode_json(verdict.patch, find_duplicates=False).value
+        if operations is not None:
+            check_operations(operations)
     except (MalformedManifest, errors.StatusError) as error:
-        text = f"received undecodable patch in webhook response: {error}"
+        why = str(error).rpartition("json parse error: ")[2]
+        text = f"received undecodable patch in webhook response: {why}"
         raise _failed(webhook, text) from None
     if operations and verdict.patch_type != JSON_PATCH:
         raise _failed(webhook, f"unsupported patch type {quote(verdict.patch_type)}")
@@ -131,12 +134,13 @@ def _patched(kind: Kind, obj: Object, operations: Any) -> Object:
         made = json_patch(obj, operations)
         if not isinstance(made, dict) or nested_deeper(made):
             raise errors.bad_request("the patched object is no object of use")
-        if (made.get("apiVersion"), made.get("kind")) != (obj["apiVersion"], obj["kind"]):
+        made = {"apiVersion": obj["apiVersion"], "kind": obj["kind"], **made}
+        if (made["apiVersion"], made["kind"]) != (obj["apiVersion"], obj["kind"]):
             raise errors.bad_request("a webhook may not change apiVersion or kind")
         return apply_defaults(kind, structured(made, kind, "Ignore", []))
     except errors.StatusError as error:
         told = error.causes[0].message if error.causes else error.message
-        raise errors.internal(told) from None
+        raise errors.internal(told.split(f"handled as a {kind.kind}: ", 1)[-1]) from None
 
 
 async def judged(call: Call, operation: str, obj: Object | None, old: Object | None = None) -> None:

@@ -1,0 +1,35 @@
+"""JSON as kube-apiserver lays it out: a line end after it, indented where people read. Pure.
+
+Source: apiserver's ``negotiation.isPrettyPrint``. What is long is never indented, for that takes
+the loop all at once.
+"""
+
+from contextlib import suppress
+from itertools import chain
+
+import attrs
+import orjson
+
+from kube_actors.apiserver.request import JSON, Answer, AnyAnswer, PiecesAnswer, Request
+
+INDENTED_BYTES_MAX = 256 * 1024
+_OF_PEOPLE = ("curl", "Wget", "Mozilla")
+_TRUE = ("1", "t", "T", "true", "True", "TRUE")
+
+
+def laid_out(answer: AnyAnswer, request: Request) -> AnyAnswer:
+    """Return an answer as it leaves by HTTP."""
+    if answer.content_type != JSON:
+        return answer
+    if isinstance(answer, PiecesAnswer):
+        return attrs.evolve(answer, pieces=chain(answer.pieces, (b"\n",)))
+    if not isinstance(answer, Answer) or not answer.body.endswith(b"}"):
+        return answer
+    body = answer.body + b"\n"
+    asked = request.query.get("pretty")
+    is_read = asked in _TRUE if asked else request.user_agent.startswith(_OF_PEOPLE)
+    if is_read and len(body) <= INDENTED_BYTES_MAX:
+        # Another server's answer may be anything.
+        with suppress(orjson.JSONDecodeError, orjson.JSONEncodeError):
+            body = orjson.dumps(orjson.loads(body), option=orjson.OPT_INDENT_2)
+    return Answer(answer.status, body, JSON, answer.warnings, answer.headers)
