@@ -91,7 +91,9 @@ class Conversion:
         metadata = {key: value for key, value in obj["metadata"].items() if key != _REVISION}
         (made,) = await self._ask([{**obj, "metadata": metadata}], self.storage.api_version)
         value = encode_value(self._coerced(made))
-        self._converted[value] = orjson.dumps(obj)
+        # The answer is what a read would give: it shows what the webhook loses on the way.
+        back = await self.converted(decode_value(value, 0), self.kind.api_version)
+        self._converted[value] = orjson.dumps(back)
         return value
 
     async def converted(self, obj: Object, api_version: str) -> Object:

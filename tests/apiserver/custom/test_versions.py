@@ -109,6 +109,15 @@ async def test_a_webhook_converts_what_is_read_listed_watched_and_written() -> N
         assert (await w.ok("GET", f"{CRONTABS}/a"))["spec"] == {"cron": "z"}
 
 
+async def test_a_write_is_answered_with_what_the_webhook_has_left_of_it() -> None:
+    def lossy(request: dict[str, Any]) -> Any:
+        return success(request | {"objects": [each | {"spec": {}} for each in request["objects"]]})
+
+    async with converted(lossy) as (w, _):
+        given = {**crontab(schedule="c"), "apiVersion": f"{GROUP}/v2"}
+        assert (await w.ok("POST", V2, given))["spec"] == {"schedule": ""}
+
+
 async def test_a_watch_selects_by_a_field_that_only_the_webhook_knows() -> None:
     async with converted() as (w, _):
         for name in "ab":
