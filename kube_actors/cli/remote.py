@@ -40,7 +40,10 @@ def _context(cluster: dict[str, Any], user: dict[str, Any]) -> ssl.SSLContext:
 
 
 def ask(kubeconfig: Path, what: str, body: dict[str, Any] | None = None) -> dict[str, Any]:
-    """Ask the cluster of ``kubeconfig``; raises CannotReach or ClickException in one line."""
+    """Ask the debug door of ``kubeconfig``'s cluster, or with a path its API.
+
+    Raises CannotReach or ClickException in one line.
+    """
     with _answered(kubeconfig, what, body) as response:
         try:
             answer = json.loads(response.read())
@@ -83,7 +86,7 @@ def _answered(
     try:
         connection.request(
             "POST" if body is not None else "GET",
-            f"/debug/kube-actors/{what}",
+            what if what.startswith("/") else f"/debug/kube-actors/{what}",
             body=json.dumps(body) if body is not None else None,
         )
         response = connection.getresponse()

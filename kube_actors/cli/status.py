@@ -2,6 +2,7 @@
 
 import json
 import sys
+from contextlib import suppress
 from pathlib import Path
 from threading import Event
 from typing import Any
@@ -14,6 +15,7 @@ from kube_actors.debug import ClusterStatus, MemberState, StoreState
 
 READ_ONLY_EXIT = 3
 WATCH_S = 1.0
+PODS_MAX, TROUBLES_MAX = 1000, 10
 
 
 def show_status(kubeconfig: Path, output: str) -> None:
@@ -22,6 +24,30 @@ def show_status(kubeconfig: Path, output: str) -> None:
     click.echo(json.dumps(answer, indent=2) if output == "json" else _text(status))
     if status.store.without_majority:
         sys.exit(READ_ONLY_EXIT)
+    if output != "json":
+        with suppress(CannotReach):
+            pods = ask(kubeconfig, f"/api/v1/pods?limit={PODS_MAX}&timeout=3s")
+            if lines := render_pods(pods):
+                click.echo("\n".join(("", *lines)))
+
+
+def render_pods(listed: dict[str, Any]) -> list[str]:
+    """Say which pods of a list are not ready, and why; nothing if all are."""
+    # A command that only asks does not wait for the client's import unless it must.
+    if not listed["items"]:
+        return []
+    from kube_actors.client import pod_trouble
+
+    troubles = [
+        f"{pod['metadata']['namespace']}/{pod['metadata']['name']}: {why}"
+        for pod in listed["items"]
+        if (why := pod_trouble(pod))
+    ]
+    if not troubles:
+        return []
+    among = "the first " * bool(listed["metadata"].get("continue"))
+    head = f"{len(troubles)} of {among}{len(listed['items'])} pods are not ready"
+    return [head, *troubles[:TROUBLES_MAX]]
 
 
 def watch_status(kubeconfig: Path) -> None:

@@ -131,5 +131,7 @@ def summary(obj: Object | None) -> str:
     for each in status.get("conditions") or ():
         text = f"{each.get('type')}={each.get('status')}"
         told = each.get("message") or each.get("reason")
-        parts.append(f"{text} ({told})" if told and each.get("status") != "True" else text)
+        # Most are good when they hold; ``Failed`` and ``ReplicaFailure`` are not.
+        is_bad = each.get("status") != "True" or "Fail" in str(each.get("type"))
+        parts.append(f"{text} ({told})" if told and is_bad else text)
     return ", ".join(parts) or "its status says nothing"

@@ -111,8 +111,8 @@ def replace_file(base: Path, parts: Sequence[str], data: bytes, mode: int) -> No
     write_new(base, parts, data, mode)
 
 
-def read_start(base: Path, parts: Sequence[str], most: int) -> bytes:
-    """Read the first bytes of a regular file below ``base``; raises as ``opened``.
+def read_some(base: Path, parts: Sequence[str], most: int, *, last: bool = False) -> bytes:
+    """Read the first or ``last`` bytes of a regular file below ``base``; raises as ``opened``.
 
     A pipe or a device would keep the reader waiting, or never end: it is not read.
     """
@@ -120,8 +120,10 @@ def read_start(base: Path, parts: Sequence[str], most: int) -> bytes:
     with opened(base, above) as directory:
         flags = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC
         with os.fdopen(os.open(name, flags, dir_fd=directory), "rb") as file:
-            if not stat.S_ISREG(os.fstat(file.fileno()).st_mode):
+            found = os.fstat(file.fileno())
+            if not stat.S_ISREG(found.st_mode):
                 raise Escapes(f"{name!r} is no regular file")
+            file.seek(max(0, found.st_size - most) if last else 0)
             return file.read(most)
 
 

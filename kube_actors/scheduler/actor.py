@@ -238,7 +238,7 @@ class _Scheduling:
     async def _refuse(self, pod: PodInfo, decision: Unschedulable) -> Writing:
         message, alike = decision.message, decision.alike
         victims: tuple[PodInfo, ...] = ()
-        if decision.misfits:
+        if decision.misfits and self._profiles[pod.scheduler_name].preempts:
             preemption = preempt(pod, self._snapshot, decision, start=self._start)
             if self._extenders and isinstance(preemption, Preemption):
                 preemption = await self._extend_preemption(self._extenders, pod, preemption)

@@ -14,6 +14,8 @@ from typing import Any, Literal
 import attrs
 
 from kube_actors.api.manifest import load_configuration, read_configuration
+from kube_actors.api.schema import validate_definition
+from kube_actors.api.validation import affinity
 from kube_actors.boundary import Boundary, Malformed, shown
 from kube_actors.scheduler.plugins import (
     DEFAULT_PROFILE,
@@ -54,7 +56,10 @@ class _PluginSet:
 
 @attrs.frozen
 class _Plugins:
-    score: _PluginSet = attrs.field(factory=_PluginSet)
+    multi_point: _PluginSet = _PluginSet()
+    post_filter: _PluginSet = _PluginSet()
+    pre_score: _PluginSet = _PluginSet()
+    score: _PluginSet = _PluginSet()
 
 
 @attrs.frozen
@@ -159,7 +164,14 @@ class _InterPodAffinity:
     hard_pod_affinity_weight: int = 1
 
 
+@attrs.frozen
+class _NodeAffinity:
+    added_affinity: dict[str, Any] = attrs.field(factory=dict)
+
+
 _BOUNDARY = Boundary(camel=True)
+_PREEMPTION = "DefaultPreemption"
+_ONLY_SCORING = ("ImageLocality", "NodeResourcesBalancedAllocation")
 
 
 def load_scheduler(path: Path) -> SchedulerConfiguration:
@@ -235,7 +247,8 @@ def _profile(profile: _Profile, file: _File, path: str) -> Profile:
     percentage = profile.percentage_of_nodes_to_score
     settings: dict[str, Any] = {
         "name": profile.scheduler_name,
-        "weights": _weights(profile.plugins.score, f"{path}.plugins.score"),
+        "weights": _weights(profile.plugins, f"{path}.plugins"),
+        "preempts": _preempts(profile.plugins, f"{path}.plugins"),
         "percentage_of_nodes_to_score": file.percentage_of_nodes_to_score
         if percentage is None
         else percentage,
@@ -248,18 +261,53 @@ def _profile(profile: _Profile, file: _File, path: str) -> Profile:
         raise Malformed(path, str(error)) from None
 
 
-def _weights(plugins: _PluginSet, path: str) -> dict[str, int]:
+def _weights(plugins: _Plugins, path: str) -> dict[str, int]:
+    """Return what is said of scores; what is said for that point goes before ``multiPoint``."""
+    for disabled in plugins.multi_point.disabled:
+        if disabled.name not in (*_ONLY_SCORING, _PREEMPTION):
+            text = f"{shown(disabled.name)} filters nodes, and cannot be left out; its score can"
+            raise Malformed(f"{path}.multiPoint", text)
     weights: dict[str, int] = {}
-    for disabled in plugins.disabled:
-        weights |= dict.fromkeys(WEIGHTS if disabled.name == "*" else [disabled.name], 0)
-    for enabled in plugins.enabled:
-        # Without a weight a plugin counts once, whatever it counts by default.
-        weights[enabled.name] = enabled.weight or 1
-    for name in weights:
-        if name not in WEIGHTS:
-            known = ", ".join(WEIGHTS)
-            raise Malformed(path, f"no plugin {shown(name)} scores nodes here; these do: {known}")
+    for point, given in (("multiPoint", plugins.multi_point), ("score", plugins.score)):
+        for disabled in given.disabled:
+            weights |= dict.fromkeys(WEIGHTS if disabled.name == "*" else [disabled.name], 0)
+        for enabled in given.enabled:
+            # Without a weight a plugin counts once, whatever it counts by default.
+            weights[enabled.name] = enabled.weight or 1
+        if point == "multiPoint":
+            weights.pop(_PREEMPTION, None)
+        for name in weights:
+            if name not in WEIGHTS:
+                text = f"no plugin {shown(name)} scores nodes here; these do: {', '.join(WEIGHTS)}"
+                raise Malformed(f"{path}.{point}", text)
+    for name in WEIGHTS:
+        if not _is_on(name, plugins.pre_score) and weights.get(name) != 0:
+            raise Malformed(f"{path}.preScore", f"{name} still scores: disable its score too")
     return weights
+
+
+def _preempts(plugins: _Plugins, path: str) -> bool:
+    given = plugins.post_filter
+    for name in (each.name for part in (given.enabled, given.disabled) for each in part):
+        if name not in (_PREEMPTION, "*"):
+            raise Malformed(f"{path}.postFilter", f"only {_PREEMPTION} can be chosen here")
+    return _is_on(_PREEMPTION, given, otherwise=_is_on(_PREEMPTION, plugins.multi_point))
+
+
+def _is_on(name: str, plugins: _PluginSet, *, otherwise: bool = True) -> bool:
+    if any(each.name == name for each in plugins.enabled):
+        return True
+    return otherwise and not any(each.name in (name, "*") for each in plugins.disabled)
+
+
+def _affinity(given: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Return a NodeAffinity; raises ValueError for what a pod could not say either."""
+    found = validate_definition("io.k8s.api.core.v1.NodeAffinity", given)
+    faults = [*found.errors, *(f"unknown field {each}" for each in found.unknown)]
+    causes = () if faults else affinity({"nodeAffinity": found.obj}, "addedAffinity")
+    for fault in (*faults, *(f"{each.field}: {each.message}" for each in causes)):
+        raise ValueError(fault)
+    return found.obj
 
 
 def _settings(given: _Arguments, path: str) -> Mapping[str, Any]:
@@ -281,8 +329,10 @@ def _settings(given: _Arguments, path: str) -> Mapping[str, Any]:
             constraints = spread.default_constraints
             return {"default_spread": tuple((c.topology_key, c.max_skew) for c in constraints)}
         if given.name == "InterPodAffinity":
-            affinity = _BOUNDARY.read(_InterPodAffinity, args)
-            return {"hard_pod_affinity_weight": affinity.hard_pod_affinity_weight}
+            weight = _BOUNDARY.read(_InterPodAffinity, args).hard_pod_affinity_weight
+            return {"hard_pod_affinity_weight": weight}
+        if given.name == "NodeAffinity":
+            return {"added_affinity": _affinity(_BOUNDARY.read(_NodeAffinity, args).added_affinity)}
     except ValueError as error:
         raise Malformed(f"{path}.args", str(error)) from None
     raise Malformed(f"{path}.name", f"{shown(given.name)} takes no arguments here")

@@ -12,7 +12,13 @@ from kube_actors.api.storage import (
     project_volume,
 )
 from kube_actors.client import Client, Informer
-from kube_actors.scheduler.picture import Storage, project_limits
+from kube_actors.scheduler.picture import (
+    Capacity,
+    Storage,
+    project_capacity,
+    project_driver,
+    project_limits,
+)
 
 
 class StorageViews:
@@ -35,11 +41,15 @@ class StorageViews:
         volumes = Informer(client, "persistentvolumes", project=project_volume)
         classes = Informer(client, "storageclasses", project=project_class)
         limits = Informer(client, "csinodes", project=project_limits)
+        drivers = Informer(client, "csidrivers", project=project_driver)
+        capacities = Informer(client, "csistoragecapacities", project=project_capacity)
+        drivers.subscribe(self._on_driver)
+        capacities.subscribe(self._on_capacity)
         claims.subscribe(self._on_claim)
         volumes.subscribe(self._on_volume)
         classes.subscribe(self._on_class)
         limits.subscribe(self._on_limits)
-        self.views: list[Informer[Any]] = [classes, volumes, claims, limits]
+        self.views: list[Informer[Any]] = [classes, volumes, claims, limits, drivers, capacities]
 
     def _on_claim(self, old: Claim | None, new: Claim | None) -> None:
         claim = new or old
@@ -77,4 +87,18 @@ class StorageViews:
             del self._storage.limits[old[0]]
         else:
             self._storage.limits[new[0]] = new[1]
+        self._changed()
+
+    def _on_driver(self, old: tuple[str, bool] | None, new: tuple[str, bool] | None) -> None:
+        if old is not None:
+            self._storage.measuring.discard(old[0])
+        if new is not None and new[1]:
+            self._storage.measuring.add(new[0])
+        self._changed()
+
+    def _on_capacity(self, old: Capacity | None, new: Capacity | None) -> None:
+        if old is not None:
+            del self._storage.capacities[old.key]
+        if new is not None:
+            self._storage.capacities[new.key] = new
         self._changed()

@@ -4,8 +4,9 @@ Handlers run one after the other and never wait: picture, queue and news agree w
 is made.
 """
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Mapping
 from functools import partial
+from itertools import product
 from typing import Any
 
 import anyio
@@ -24,12 +25,16 @@ from kube_actors.scheduler.picture import (
     project_node,
     project_service,
 )
-from kube_actors.scheduler.plugins import DEVICE_PLUGIN, VOLUME_PLUGINS, Extender
+from kube_actors.scheduler.plugins import DEVICE_PLUGIN, VOLUME_PLUGINS, Extender, Profile
 from kube_actors.scheduler.pods import PodInfo, project_pod
 from kube_actors.scheduler.queue import SchedulingQueue
 from kube_actors.scheduler.storage_views import StorageViews
 
 Labels = dict[str, str]
+
+_REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
+_PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
+_MATCHES = ("matchExpressions", "matchFields")
 
 
 class Watching:
@@ -43,7 +48,7 @@ class Watching:
         self,
         client: Client,
         clock: Clock,
-        mine: Collection[str],
+        mine: Mapping[str, Profile],
         snapshot: Snapshot,
         queue: SchedulingQueue,
         forget: Callable[[str], None],
@@ -57,10 +62,12 @@ class Watching:
         self._news = News(snapshot)
         self._changed = anyio.Event()
         uncounted = [name for each in extenders for name in sorted(each.counts_alone)]
+        added = {name: each.added_affinity for name, each in mine.items() if each.added_affinity}
+        configured = partial(_as_configured, uncounted, added)
         self._pods = Informer(
             client,
             "pods",
-            project=partial(_without, uncounted) if uncounted else project_pod,
+            project=configured if uncounted or added else project_pod,
             keep_stored=bool(extenders),
             field_selector="status.phase!=Succeeded,status.phase!=Failed",
         )
@@ -230,8 +237,30 @@ def _named_labels(namespace: Object) -> tuple[str, Labels]:
     return metadata["name"], metadata.get("labels") or {}
 
 
-def _without(resources: list[str], pod: Object) -> PodInfo:
-    for container in containers_of(pod["spec"]):
-        for name in resources:
+def _as_configured(
+    uncounted: list[str], added: Mapping[str, Mapping[str, Any]], pod: Object
+) -> PodInfo:
+    """Read a pod without what extenders count, and with the affinity that its profile adds."""
+    spec = pod["spec"]
+    for container in containers_of(spec):
+        for name in uncounted:
             container["resources"].get("requests", {}).pop(name, None)
+    if more := added.get(spec["schedulerName"]):
+        affinity = spec.setdefault("affinity", {})
+        affinity["nodeAffinity"] = _both(affinity.get("nodeAffinity") or {}, more)
     return project_pod(pod)
+
+
+def _both(own: Mapping[str, Any], added: Mapping[str, Any]) -> Object:
+    """Return the NodeAffinity that asks what two do: a term for each pair of theirs."""
+    made = {**own, **added, _PREFERRED: [*own.get(_PREFERRED, ()), *added.get(_PREFERRED, ())]}
+    if _REQUIRED in own and _REQUIRED in added:
+        pairs = product(*(each[_REQUIRED]["nodeSelectorTerms"] for each in (own, added)))
+        # An empty term selects nothing.
+        terms = [
+            {key: [*one.get(key, ()), *other.get(key, ())] for key in _MATCHES}
+            for one, other in pairs
+            if one and other
+        ]
+        made[_REQUIRED] = {"nodeSelectorTerms": terms or [{}]}
+    return made

@@ -125,3 +125,17 @@ async def test_the_api_service_follows_the_api_to_another_address() -> None:
         assert slice_["ports"][0]["port"] == 7001
         got = await w.ok("GET", f"{SERVICES}/kubernetes")
         assert got["spec"]["ports"][0]["targetPort"] == 7001
+
+
+@pytest.mark.anyio
+async def test_a_services_address_cannot_be_taken_from_it() -> None:
+    async with world() as w:
+        ip = (await w.ok("POST", SERVICES, service("a")))["spec"]["clusterIP"]
+        for path in (f"{ADDRESSES}/{ip}", ADDRESSES):
+            refused = await w.ask("DELETE", path)
+            assert (refused.status, "default/a" in refused.body["message"]) == (403, True)
+        assert (await w.ask("POST", SERVICES, service("b", clusterIP=ip))).status == 422
+        parent = {"group": "", "resource": "services", "namespace": "default", "name": "a"}
+        stray = {"metadata": {"name": "192.0.2.1"}, "spec": {"parentRef": parent}}
+        await w.ok("POST", ADDRESSES, stray)
+        await w.ok("DELETE", f"{ADDRESSES}/192.0.2.1")

@@ -52,6 +52,8 @@ def test_a_summary_says_what_is_in_the_way() -> None:
     assert summary({"status": {"phase": "Pending", "conditions": conditions}}) == (
         "phase Pending, Ready=True, Available=False (0 of 2)"
     )
+    failing = {"type": "ReplicaFailure", "status": "True", "message": "no account"}
+    assert summary({"status": {"conditions": [failing]}}) == "ReplicaFailure=True (no account)"
 
 
 def test_an_empty_condition_is_refused() -> None:

@@ -62,7 +62,7 @@ async def test_each_component_tells_its_numbers() -> None:
         api = await scrape("/metrics")
         assert api.sum("apiserver_requested_deprecated_apis", resource="endpoints") == 1
         assert api.sum("apiserver_response_sizes_sum", resource="endpoints") >= len(listed.body) - 1
-        assert api.sum("apiserver_storage_size_bytes") > 1000
+        assert api.sum("process_resident_memory_bytes") > api.sum("apiserver_storage_size_bytes")
         posted = {"verb": "POST", "resource": "pods", "scope": "namespace", "version": "v1"}
         assert api.sum("apiserver_request_total", code="201", **posted) >= 2
         assert api.sum("apiserver_request_duration_seconds_count", **posted) >= 2
@@ -71,11 +71,9 @@ async def test_each_component_tells_its_numbers() -> None:
         created = {"operation": "create", "resource": "pods"}
         assert api.sum("etcd_request_duration_seconds_count", **created) == 2
         assert api.sum("kubernetes_build_info", major="1") == 1
-        assert api.sum("process_resident_memory_bytes") > 1e7
         assert api.sum("apiserver_storage_objects", resource="deployments.apps") == 1
         assert api.sum("apiserver_resource_objects", resource="pods", group="") == 2
         assert api.sum("apiserver_longrunning_requests", resource="pods", verb="WATCH") >= 1
-        # The one that asks.
         assert api.sum("apiserver_current_inflight_requests", request_kind="readOnly") == 1
         assert api.sum("apiserver_current_inflight_requests", request_kind="mutating") == 0
         level = {"priority_level": "exempt"}

@@ -14,7 +14,7 @@ from kube_actors.node.confinement import (
     make_directory,
     parts_below,
     place_link,
-    read_start,
+    read_some,
     segment,
     write_new,
 )
@@ -62,7 +62,7 @@ def test_nothing_is_made_or_read_outside_whatever_the_path(path: str) -> None:
                 pass
         try:
             parts = parts_below(path)
-            assert not parts or b"hunter2" not in read_start(volume, parts, 100)
+            assert not parts or b"hunter2" not in read_some(volume, parts, 100)
         except (OSError, UnicodeEncodeError):
             pass
         assert (state(top / "outside"), sorted(os.listdir(top))) == before
@@ -113,9 +113,10 @@ def test_links_that_stay_inside_are_followed_and_others_are_not(tmp_path: Path) 
 def test_only_regular_files_are_read(tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "pipe")
     (tmp_path / "file").write_text("0123456789")
-    assert read_start(tmp_path, ("file",), 4) == b"0123"
+    assert read_some(tmp_path, ("file",), 4) == b"0123"
+    assert read_some(tmp_path, ("file",), 4, last=True) == (tmp_path / "file").read_bytes()[-4:]
     with pytest.raises(Escapes):
-        read_start(tmp_path, ("pipe",), 4)
+        read_some(tmp_path, ("pipe",), 4)
 
 
 def test_a_file_is_its_owners_until_it_is_whole_and_then_has_its_mode(tmp_path: Path) -> None:

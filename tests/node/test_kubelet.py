@@ -361,3 +361,21 @@ async def test_the_same_seed_gives_the_same_history(monkeypatch: pytest.MonkeyPa
             return [(c.revision, c.type, c.obj["metadata"]["name"]) for c in changes]
 
     assert await history() == await history()
+
+
+async def test_while_it_backs_off_the_previous_log_is_that_of_its_last_state() -> None:
+    crashing = open_node(runtime(run=Stage(1), exit_code=2))
+    async with crashing as node, node.world.system.client("client/a") as actor:
+        node.add_pod("web")
+        await node.wait_waiting("web", "CrashLoopBackOff")
+        await anyio.sleep(1)
+        last = await read(actor, ReadLog("default", "web", timestamps=True))
+        assert await read(actor, ReadLog("default", "web", previous=True, timestamps=True)) == last
+
+
+@pytest.mark.parametrize("name", ["exit-code", "exec-exit-code", "start-s"])
+@pytest.mark.parametrize("text", ["nan", "-inf"])
+async def test_a_script_with_a_number_that_is_none_is_passed_over(name: str, text: str) -> None:
+    async with open_node() as node:
+        node.add_pod("web", annotations={f"simulate.kube-actors.dev/{name}": text})
+        await node.wait_ready("web")

@@ -53,6 +53,13 @@ profiles:
             b"profiles: [{pluginConfig: [{name: NodeResourcesFit, args: {ignoredGroups: [a]}}]}]",
             "ignoredGroups",
         ),
+        (b"profiles: [{plugins: {multiPoint: {disabled: [{name: NodePorts}]}}}]", "NodePorts"),
+        (b"profiles: [{plugins: {preScore: {disabled: [{name: '*'}]}}}]", "still scores"),
+        (b"profiles: [{plugins: {postFilter: {enabled: [{name: Mine}]}}}]", "postFilter"),
+        (
+            b"profiles: [{pluginConfig: [{name: NodeAffinity, args: {addedAffinity: {a: 1}}}]}]",
+            "unknown field a",
+        ),
         (b"profiles: [{}, {}]", "profiles"),
         (b"podInitialBackoffSeconds: 20", "podMaxBackoffSeconds"),
         (b"percentageOfNodesToScore: 101", "percentage"),

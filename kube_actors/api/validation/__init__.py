@@ -14,12 +14,13 @@ from kube_actors.api.validation.metadata import annotations as metadata_annotati
 from kube_actors.api.validation.metadata import labels as metadata_labels
 from kube_actors.api.validation.networking import is_exposed
 from kube_actors.api.validation.objects import validate_create, validate_update
-from kube_actors.api.validation.pods import APP_ARMOR, MIRROR, profile_of
+from kube_actors.api.validation.pods import APP_ARMOR, MIRROR, affinity, profile_of
 from kube_actors.api.validation.warnings import warnings_on_write
 
 __all__ = [
     "SET_OPERATORS",
     "access_review",
+    "affinity",
     "APP_ARMOR",
     "MIRROR",
     "profile_of",

@@ -83,6 +83,7 @@ def bound(pod: Object, node: str, binding: dict[str, Any], timestamp: str) -> Ob
         "lastTransitionTime": timestamp,
     }
     status["conditions"] = [*others, condition]
+    status.pop("nominatedNodeName", None)
     metadata = dict(pod["metadata"])
     for field in ("labels", "annotations"):
         if binding.get(field):

@@ -70,6 +70,22 @@ def on_delete(call: "Call", old: Object) -> tuple[DeleteRange, ...]:
     return tuple(DeleteRange(key) for key in keys)
 
 
+async def refuse_taking(call: "Call", old: Object) -> None:
+    """Raise ``StatusError`` 403 for the deletion of an IPAddress that is a Service's.
+
+    Kubernetes lets it go and makes it anew within minutes, in which another Service can get it.
+    """
+    if (call.kind.group, call.kind.plural) != (_GROUP, _PLURAL):
+        return
+    await call.server.read_index.wait()
+    ip, parent = old["metadata"]["name"], old["spec"]["parentRef"]
+    services = call.server.cache.resource("", "services")
+    entry = services.get(parent.get("namespace", ""), parent["name"])
+    if entry is not None and ip in _ips(entry.decode()["spec"]):
+        detail = f"it belongs to the Service {entry.namespace}/{entry.name}, and goes with it"
+        raise errors.forbidden(call.kind, ip, detail)
+
+
 def _ips(spec: dict[str, Any]) -> list[str]:
     given = spec.get("clusterIPs") or ([spec["clusterIP"]] if spec.get("clusterIP") else [])
     return [ip for ip in given if ip and ip != "None"]

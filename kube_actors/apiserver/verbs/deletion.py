@@ -73,6 +73,7 @@ async def delete_object(
         old = call.served(stored)
         restrict_delete(call.user, call.kind, old, call.target.subresource)
         check_preconditions(call.kind, old, options)
+        await allocation.refuse_taking(call, old)
         if not call.target.subresource:
             await admitting.judged(call, "DELETE", None, old)
         new = marked(call.kind, noted(old), options, call.server.clock.now())

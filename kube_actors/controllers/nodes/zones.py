@@ -43,13 +43,17 @@ _PLACE = ("topology.kubernetes.io/region", "topology.kubernetes.io/zone")
 
 @frozen
 class ZoneNode(Record):
-    """A node: its region and zone, its Ready condition and since when, and its taints."""
+    """A node: its region and zone, its Ready condition and since when, and its taints.
+
+    One that is ``excluded`` is emptied as others are, but says nothing of how its zone is.
+    """
 
     zone: str
     ready: str
     since_s: float
     taints: tuple[Mapping[str, Any], ...]
     deleting: bool
+    excluded: bool = False
 
 
 @frozen
@@ -77,6 +81,7 @@ def zone_node(obj: Object) -> ZoneNode:
         since_s=seconds(ready.get("lastTransitionTime")) or 0.0,
         taints=tuple((obj.get("spec") or {}).get("taints") or ()),
         deleting=bool(meta.get("deletionTimestamp")),
+        excluded="node.kubernetes.io/exclude-disruption" in labels,
     )
 
 
@@ -92,7 +97,7 @@ def reconcile(zone: Zone, round_: Round) -> tuple[Effect, ...]:
     if not zone.well_anywhere:
         spared = tuple(_tainted(node, round_, evict=False) for node in zone.emptied)
         return (Together(spared),) if spared else ()
-    pause_s = pace_s(zone.well, len(zone.waiting) + len(zone.emptied))
+    pause_s = pace_s(zone.well, sum(not node.excluded for node in (*zone.waiting, *zone.emptied)))
     if not zone.waiting or pause_s is None:
         return ()
     left_s = 0.0 if round_.memory is None else round_.memory + pause_s - round_.now_s
@@ -113,7 +118,7 @@ def _tainted(node: ZoneNode, round_: Round, *, evict: bool) -> Patch:
 
 
 def _well(node: ZoneNode) -> tuple[str, ...]:
-    return ("anywhere", node.zone) if node.ready == "True" else ()
+    return ("anywhere", node.zone) if node.ready == "True" and not node.excluded else ()
 
 
 def _waiting(node: ZoneNode) -> tuple[str, ...]:
@@ -136,7 +141,7 @@ def gather(view: View, key: str) -> Zone | None:
 
 def _zone_keys(view: View, old: ZoneNode | None, new: ZoneNode | None) -> list[str]:
     """Wake the zone of a node; the first that is well, or the last, concerns every zone."""
-    before, after = (node is not None and node.ready == "True" for node in (old, new))
+    before, after = (node is not None and bool(_well(node)) for node in (old, new))
     if old == new:
         return []
     if before != after and view.count("nodes", "well", "anywhere") == after:

@@ -175,12 +175,21 @@ def _provisioned(record: ClaimRecord, found: ClassRecord) -> tuple[Effect, ...]:
             " delayed, please verify that the provisioner is running and correctly registered."
         )
         return (Emit(_reference(record), "ExternalProvisioning", text),)
-    if record.source or record.claim.block or record.claim.attributes_class:
+    claim = record.claim
+    if record.source or claim.block or claim.attributes_class or claim.selector or found.options:
         text = (
-            f"{provisioner} makes empty directories: no dataSource, Block mode or attributes class"
+            f"{provisioner} makes empty directories: no dataSource, Block mode, attributes class, "
+            "selector, parameters or mountOptions"
         )
-        return (Emit(_reference(record), "ProvisioningFailed", text, "Warning"),)
-    return (Create(_local_volume(record, found), exists_ok=True),)
+    elif not claim.selected_node:
+        # Every node would make a directory of its own, and pods would not see each other's files.
+        text = (
+            f"{provisioner} makes a directory on one node: its class needs "
+            "volumeBindingMode: WaitForFirstConsumer"
+        )
+    else:
+        return (Create(_local_volume(record, found), exists_ok=True),)
+    return (Emit(_reference(record), "ProvisioningFailed", text, "Warning"),)
 
 
 def _expanded(record: ClaimRecord, volume: VolumeRecord) -> tuple[Effect, ...]:
@@ -263,13 +272,8 @@ def _local_volume(record: ClaimRecord, storage_class: ClassRecord) -> Object:
             "type": "DirectoryOrCreate",
         },
     }
-    if claim.selected_node:
-        here = {
-            "key": "kubernetes.io/hostname",
-            "operator": "In",
-            "values": [claim.selected_node],
-        }
-        spec["nodeAffinity"] = {"required": {"nodeSelectorTerms": [{"matchExpressions": [here]}]}}
+    here = {"key": "kubernetes.io/hostname", "operator": "In", "values": [claim.selected_node]}
+    spec["nodeAffinity"] = {"required": {"nodeSelectorTerms": [{"matchExpressions": [here]}]}}
     metadata = {"name": f"pvc-{record.uid}", "annotations": {PROVISIONED_BY: LOCAL_PROVISIONER}}
     return {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": metadata, "spec": spec}
 

@@ -65,10 +65,11 @@ class VolumeRecord(Record):
 
 @frozen
 class ClassRecord(Record):
-    """A storage class; ``policy`` is that of the volumes it makes."""
+    """A storage class; ``policy`` is that of its volumes, ``options`` whether it gives any."""
 
     storage_class: StorageClass
     policy: str
+    options: bool
 
 
 def claim_record(claim: Object) -> ClaimRecord:
@@ -103,6 +104,5 @@ def volume_record(volume: Object) -> VolumeRecord:
 def class_record(storage_class: Object) -> ClassRecord:
     """Keep what making volumes needs of a class."""
     policy = storage_class.get("reclaimPolicy") or "Delete"
-    return ClassRecord(
-        *identity(storage_class), storage_class=project_class(storage_class), policy=policy
-    )
+    options = bool(storage_class.get("parameters") or storage_class.get("mountOptions"))
+    return ClassRecord(*identity(storage_class), project_class(storage_class), policy, options)

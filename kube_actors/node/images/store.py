@@ -27,7 +27,7 @@ from urllib.parse import quote, unquote
 import orjson
 
 from kube_actors.boundary import make_private_directory, remove_tree
-from kube_actors.node.confinement import read_start
+from kube_actors.node.confinement import read_some
 from kube_actors.node.images.catalogue import Image, full_name
 from kube_actors.node.images.layers import Allowance, BadImage, lay, unpack, within
 
@@ -104,7 +104,7 @@ class StoredImage:
         with suppress(OSError):
             path = self.find(f"etc/{name}")
             lines = (
-                read_start(path.parent, (path.name,), _PIECE).decode(errors="replace").splitlines()
+                read_some(path.parent, (path.name,), _PIECE).decode(errors="replace").splitlines()
             )
             return [line.split(":") for line in lines if line.count(":") >= 3]
         return []

@@ -156,9 +156,13 @@ def _advance(
         return _stops(outlived, 0.0, observed, now, "ends with all the others"), float("inf")
     actions: list[Action] = []
     wake_at = float("inf")
+    # A postStart hook holds back the containers behind it: service meshes count on that.
+    held = bool(observed.hooking)
     for found in (*_in_turn(containers, observed), *containers.of(Role.EPHEMERAL)):
         if found.need is Need.START:
-            actions.append(Start(found.name, found.attempt, containers.round))
+            if not held or found.role is Role.EPHEMERAL:
+                actions.append(Start(found.name, found.attempt, containers.round))
+            held = held or "postStart" in found.container.get("lifecycle", ())
         elif found.need is Need.PULL and found.image:
             actions.append(Pull(found.name, found.image))
         elif found.need is Need.WAIT:

@@ -105,6 +105,7 @@ def unenforced(spec: Object, config: SandboxConfig, enforced: Container[str]) ->
         **{name: any(e.get(key) == value for e in places) for key, value, name in _SAID_BY_VALUE},
         **{f"{name.partition('.')[0]} sysctls": True for name, _ in config.sysctls},
         "mountPropagation out of the pod": bool(both_ways - own),
+        "emptyDir.sizeLimit": any(e.get("sizeLimit") and "medium" not in e for e in places),
         "hostPort": bool(config.ports),
         "limits": any(_limits(each) != Limits() for each in every),
         "the pod's own limits": _limits(spec) != Limits(),

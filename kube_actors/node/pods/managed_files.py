@@ -7,7 +7,7 @@ from typing import Any
 
 from kube_actors.api import Object
 from kube_actors.node.config import KubeletConfig
-from kube_actors.node.confinement import read_start, replace_file
+from kube_actors.node.confinement import read_some, replace_file
 from kube_actors.node.name_files import hostname_of, hosts_file
 from kube_actors.node.resolv_conf import ResolvConf, pod_resolv_conf, read_resolv_conf
 from kube_actors.node.runtimes import Mount
@@ -27,7 +27,7 @@ def managed_mounts(
     for name, text in texts.items():
         # Another container's runtime may be about to mount the one that is there.
         with suppress(OSError):
-            if read_start(directory, ("etc", name), 1 << 20) == text.encode():
+            if read_some(directory, ("etc", name), 1 << 20) == text.encode():
                 continue
         replace_file(directory, ("etc", name), text.encode(), 0o644)
     return tuple(

@@ -14,7 +14,7 @@ import anyio.to_thread
 from kube_actors.api import Object, parse_quantity
 from kube_actors.boundary import remove_tree
 from kube_actors.node.config import KubeletConfig
-from kube_actors.node.confinement import inside_of, parts_below, read_start, segment
+from kube_actors.node.confinement import inside_of, parts_below, read_some, segment
 from kube_actors.node.env import MissingReference, Sources, expand
 from kube_actors.node.pods.claims import Unclaimed, claim_of, claimed_place
 from kube_actors.node.pods.entry import PodEntry
@@ -180,7 +180,7 @@ class VolumeMounter:
                 volume, path = ref["volumeName"], ref["path"]
                 with suppress(OSError):
                     parts = ("volumes", segment(volume), *parts_below(path))
-                    found[volume, path] = read_start(directory, parts, _ENV_FILE_BYTES_MAX)
+                    found[volume, path] = read_some(directory, parts, _ENV_FILE_BYTES_MAX)
         return found
 
     def managed(

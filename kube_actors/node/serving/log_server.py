@@ -143,6 +143,10 @@ class LogServer:
         name = self._container(entry, request)
         runs = [r for r in self._runtime.containers(entry.uid) if r.name == name]
         if request.previous:
+            # While it waits to start again, the run before is the last one.
+            last = (container_statuses(entry.object()).get(name) or {}).get("lastState") or {}
+            if runs and (last.get("terminated") or {}).get("containerID") == runs[-1].id:
+                return runs[-1].id
             if len(runs) < 2:
                 text = f'previous terminated container "{name}" in pod "{request.pod}" not found'
                 raise KubeletRefused("BadRequest", text)

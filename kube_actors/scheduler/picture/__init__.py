@@ -12,13 +12,20 @@ from kube_actors.scheduler.picture.domains import Span, Tally
 from kube_actors.scheduler.picture.node import NodeInfo, NodeState, project_node
 from kube_actors.scheduler.picture.services import project_service
 from kube_actors.scheduler.picture.snapshot import Snapshot
-from kube_actors.scheduler.picture.storage import Storage, project_limits
+from kube_actors.scheduler.picture.storage import (
+    Capacity,
+    Storage,
+    project_capacity,
+    project_driver,
+    project_limits,
+)
 
 __all__ = [
     "project_service",
     "Answer",
     "Answers",
     "Budget",
+    "Capacity",
     "Carried",
     "Misfit",
     "NodeInfo",
@@ -29,6 +36,8 @@ __all__ = [
     "Storage",
     "Tally",
     "project_budget",
+    "project_capacity",
+    "project_driver",
     "project_limits",
     "project_node",
 ]

@@ -4,10 +4,13 @@ A choice of a volume for a claim counts from the decision on, like the pod's nod
 not be promised the same volume.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
+
+from attrs import frozen
 
 from kube_actors.api import Object
-from kube_actors.api.storage import Claim, StorageClass, Volume
+from kube_actors.api.selectors import LabelSelector, from_label_selector
+from kube_actors.api.storage import Claim, StorageClass, Volume, size_of
 from kube_actors.scheduler.pods import PodInfo
 
 Key = tuple[str, str]
@@ -22,10 +25,38 @@ def project_limits(csi_node: Object) -> tuple[str, dict[str, int]]:
     }
 
 
+@frozen
+class Capacity:
+    """A CSIStorageCapacity: the largest volume of a class, in bytes, that some nodes can get."""
+
+    key: Key
+    storage_class: str
+    nodes: LabelSelector | None
+    size: int
+
+
+def project_capacity(obj: Object) -> Capacity:
+    """Read one; without a topology it is for no node."""
+    metadata, topology = obj["metadata"], obj.get("nodeTopology")
+    largest = obj.get("maximumVolumeSize") or obj.get("capacity") or "0"
+    return Capacity(
+        (metadata["namespace"], metadata["name"]),
+        obj["storageClassName"],
+        None if topology is None else from_label_selector(topology),
+        size_of({"storage": largest}),
+    )
+
+
+def project_driver(csi_driver: Object) -> tuple[str, bool]:
+    """Read from a CSIDriver whether it publishes its capacity."""
+    return csi_driver["metadata"]["name"], bool(csi_driver["spec"].get("storageCapacity"))
+
+
 class Storage:
     """``users`` counts the pods on nodes that mount each claim.
 
     ``promised`` are volumes that a pod being bound gets for a claim, until the API says so.
+    ``measuring`` are the drivers that say in ``capacities`` where they have room.
     """
 
     def __init__(self) -> None:
@@ -34,6 +65,8 @@ class Storage:
         self.volumes: dict[str, Volume] = {}
         self.classes: dict[str, StorageClass] = {}
         self.limits: dict[str, dict[str, int]] = {}
+        self.measuring: set[str] = set()
+        self.capacities: dict[Key, Capacity] = {}
         self.users: dict[Key, int] = {}
         self._kept: dict[str, dict[str, Volume]] = {}
 
@@ -57,6 +90,18 @@ class Storage:
                 self.users[key] = left
             else:
                 self.users.pop(key, None)
+
+    def has_room(self, claim: Claim, labels: Mapping[str, str]) -> bool:
+        """Say whether a claim's provisioner can make its volume for a node of these labels."""
+        if self.classes[claim.storage_class].provisioner not in self.measuring:
+            return True
+        return any(
+            each.storage_class == claim.storage_class
+            and each.size >= claim.size
+            and each.nodes is not None
+            and each.nodes.matches(labels)
+            for each in self.capacities.values()
+        )
 
     def volume_of(self, claim: Claim) -> Volume | None:
         """Give the volume that a claim is bound to, if it exists."""

@@ -6,6 +6,7 @@ there; what is not known is refused when a profile is made.
 
 from collections.abc import Mapping
 from enum import StrEnum
+from typing import Any
 
 import attrs
 
@@ -59,6 +60,7 @@ class Profile:
     ``weights`` replaces those of single plugins; 0 leaves a plugin out of scoring.
     ``default_spread`` is asked, softly, for pods without constraints of their own: topology keys
     and the skew that each allows. ``percentage_of_nodes_to_score`` 0 adapts to the cluster's size.
+    ``added_affinity`` is a NodeAffinity that holds for all its pods, beside their own.
     """
 
     name: str = "default-scheduler"
@@ -67,6 +69,8 @@ class Profile:
     default_spread: tuple[tuple[str, int], ...] = ((HOSTNAME, 3), (ZONE, 5))
     hard_pod_affinity_weight: int = 1
     percentage_of_nodes_to_score: int = 0
+    preempts: bool = True
+    added_affinity: Mapping[str, Any] = attrs.field(factory=dict)
 
     def __attrs_post_init__(self) -> None:
         for plugin, weight in self.weights.items():

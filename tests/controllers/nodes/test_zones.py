@@ -70,3 +70,11 @@ def test_pods_may_stay_where_they_are_while_no_node_is_well():
     world.edit("Node", "b", {"status": {"conditions": [ill]}}, "")
     world.settle(LIFECYCLE, NODE_EVICTION)
     assert emptied(world) == []
+
+
+def test_a_node_that_is_excluded_from_disruption_says_nothing_of_how_all_are():
+    aside = placed("b", "z")
+    aside["metadata"]["labels"]["node.kubernetes.io/exclude-disruption"] = ""
+    world = World(placed("a", "z", "Unknown"), aside)
+    world.settle(LIFECYCLE, NODE_EVICTION)
+    assert emptied(world) == []

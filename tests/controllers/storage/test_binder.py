@@ -2,6 +2,8 @@
 
 from typing import Any
 
+import pytest
+
 from kube_actors.api.storage import LOCAL_PROVISIONER, SELECTED_NODE
 from kube_actors.controllers.loop import Look, Round
 from kube_actors.controllers.storage import VOLUME_BINDER
@@ -104,11 +106,23 @@ def test_a_class_that_waits_has_nothing_bound_until_a_node_was_chosen() -> None:
     assert term["matchExpressions"][0]["values"] == ["n1"]
 
 
+@pytest.mark.parametrize(
+    ("more", "said"), [({}, "WaitForFirstConsumer"), ({"mountOptions": ["ro"]}, "mountOptions")]
+)
+def test_no_directory_is_made_without_a_node_or_with_options(more: Any, said: str) -> None:
+    world = World(storage_class(LOCAL_PROVISIONER, **more), claim("data", storageClassName="c"))
+    world.step(VOLUME_BINDER)
+    assert world.all("PersistentVolume") == []
+    assert "ProvisioningFailed" in world.events[0]
+    assert said in world.events[0]
+
+
 def test_a_volume_that_was_made_for_a_claim_goes_with_it_and_others_stay() -> None:
     world = World(
         storage_class(LOCAL_PROVISIONER), claim("made", storageClassName="c"), claim("given")
     )
     world.create(volume("mine"))
+    world.edit("PersistentVolumeClaim", "made", {"metadata": {"annotations": {SELECTED_NODE: "n"}}})
     settle(world)
     assert {one["spec"]["capacity"]["storage"] for one in world.all("PersistentVolume")} == {"1Gi"}
     for name in ("made", "given"):
@@ -120,6 +134,7 @@ def test_a_volume_that_was_made_for_a_claim_goes_with_it_and_others_stay() -> No
 
 def test_a_view_that_is_behind_takes_no_volume_from_its_claim() -> None:
     world = World(storage_class(LOCAL_PROVISIONER), claim("data", storageClassName="c"))
+    world.edit("PersistentVolumeClaim", "data", {"metadata": {"annotations": {SELECTED_NODE: "n"}}})
     settle(world)
     (made,) = world.all("PersistentVolume")
     name = made["metadata"]["name"]

@@ -21,6 +21,7 @@ from tests.node.objects import NOW, PATIENCE, a_pod, a_run, deleted, exited, see
 
 FIRST = {"name": "first", "image": "img"}
 SECOND = {"name": "second", "image": "img"}
+HOOKED = {"name": "web", "image": "img", "lifecycle": {"postStart": {"sleep": {"seconds": 3}}}}
 SIDE = {"name": "side", "image": "img", "restartPolicy": "Always"}
 ABSENT = {"web": ImageStatus(ImageState.ABSENT)}
 FAILED = {"web": ImageStatus(ImageState.FAILED, "", "ErrImagePull", "no", NOW - 5)}
@@ -44,6 +45,17 @@ TABLE: dict[str, tuple[Object, Observed, tuple[Action, ...]]] = {
         (),
     ),
     "containers start side by side": (a_pod("a", "b"), seen(), (Start("a", 0), Start("b", 0))),
+    "none starts behind one that has a postStart hook": (
+        a_pod(containers=[HOOKED, SECOND]),
+        seen(),
+        (Start("web", 0),),
+    ),
+    "nor while that hook runs": (
+        a_pod(containers=[HOOKED, SECOND]),
+        seen(a_run(), hooking=frozenset({"test://web-0"})),
+        (),
+    ),
+    "but after it": (a_pod(containers=[HOOKED, SECOND]), seen(a_run()), (Start("second", 0),)),
     "an absent image is pulled": (
         a_pod(),
         seen(images=ABSENT),

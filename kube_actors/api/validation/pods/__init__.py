@@ -16,7 +16,7 @@ from kube_actors.api.validation.pods.claims import VOLUME_MODES, access_modes, c
 from kube_actors.api.validation.pods.containers import PROTOCOLS
 from kube_actors.api.validation.pods.pods import template
 from kube_actors.api.validation.pods.resources import resources
-from kube_actors.api.validation.pods.scheduling import node_selector, taints, tolerations
+from kube_actors.api.validation.pods.scheduling import affinity, node_selector, taints, tolerations
 from kube_actors.api.validation.pods.updates import differences
 from kube_actors.api.validation.pods.volumes import one_source, token_lifetime
 
@@ -29,6 +29,7 @@ __all__ = [
     "profile_of",
     "VOLUME_MODES",
     "access_modes",
+    "affinity",
     "claim_spec",
     "differences",
     "node_selector",

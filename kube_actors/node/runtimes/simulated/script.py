@@ -7,6 +7,7 @@ A script comes from the runtime's default, from the image's name, or from the po
 ``init-run-s`` and ``init-exit-code``), which win. Pure but for the randomness it is given.
 """
 
+import math
 import random
 from collections.abc import Iterable
 from typing import Any
@@ -87,6 +88,8 @@ def annotated(script: Script, annotations: Iterable[tuple[str, str]]) -> Script:
         try:
             value = float(text)
         except ValueError:
+            continue
+        if math.isnan(value) or (math.isinf(value) and name.endswith("code")):
             continue
         if name in _STAGES:
             stage: Stage = getattr(script, _STAGES[name]) or Stage()

@@ -16,6 +16,7 @@ from kube_actors.scheduler.pods import PodInfo
 
 UNREACHED = Misfit("VolumeBinding", ("node(s) had volume node affinity conflict",))
 UNFOUND = Misfit("VolumeBinding", ("node(s) didn't find available persistent volumes to bind",))
+FULL = Misfit("VolumeBinding", ("node(s) did not have enough free storage",))
 VANISHED = Misfit(
     "VolumeBinding", ("node(s) unavailable due to one or more pvc(s) bound to non-existent pv(s)",)
 )
@@ -97,6 +98,9 @@ def choose_volumes(
         )
         if volume is None and not _can_make(claim, node, storage):
             return UNFOUND
+        # What is being made has taken its room already.
+        if volume is None and not (claim.selected_node or storage.has_room(claim, info.labels)):
+            return FULL
         chosen.append(VolumeChoice(claim, volume.name if volume else ""))
     return tuple(chosen)
 

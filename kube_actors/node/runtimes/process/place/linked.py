@@ -12,7 +12,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from kube_actors.boundary import remove_tree
-from kube_actors.node.confinement import Escapes, inside_of, parts_below, place_link, read_start
+from kube_actors.node.confinement import Escapes, inside_of, parts_below, place_link, read_some
 from kube_actors.node.runtimes.process.group import ProcessGroup, Stdin, behind_shell
 from kube_actors.node.runtimes.process.place.kubeconfig import write_kubeconfig
 from kube_actors.node.runtimes.process.place.volumes import MESSAGE_BYTES_MAX
@@ -75,7 +75,7 @@ class LinkedPlace:
             if not parts:
                 # A volume of one file, mounted in its place.
                 base, parts = base.parent, (base.name,)
-            return read_start(base, parts, MESSAGE_BYTES_MAX).decode("utf-8", "replace")
+            return read_some(base, parts, MESSAGE_BYTES_MAX, last=True).decode("utf-8", "replace")
         except OSError:
             return ""
 

@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from pathlib import Path
 
-from kube_actors.node.confinement import Escapes, parts_below, read_start
+from kube_actors.node.confinement import Escapes, parts_below, read_some
 from kube_actors.node.runtimes.protocol import ContainerConfig, Mount, RuntimeRefused
 
 MESSAGE_BYTES_MAX = 4096
@@ -41,7 +41,8 @@ class Volumes:
     def termination_message(self) -> str:
         """Return the start of what the program wrote to its termination log."""
         try:
-            found = read_start(self._message.parent, (self._message.name,), MESSAGE_BYTES_MAX)
+            base, name = self._message.parent, self._message.name
+            found = read_some(base, (name,), MESSAGE_BYTES_MAX, last=True)
         except OSError:
             return ""
         return found.decode("utf-8", "replace")
