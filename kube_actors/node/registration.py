@@ -4,6 +4,7 @@ Conditions keep their transition time while their status is the same; labels and
 put on the node are left alone.
 """
 
+import platform
 from collections.abc import Container, Mapping
 from typing import Any
 from zlib import crc32
@@ -118,7 +119,7 @@ def node_status(
             "architecture": _architecture(config),
             "bootID": config.node_name,
             "containerRuntimeVersion": f"{runtime.name}://{runtime.version}",
-            "kernelVersion": "kube-actors",
+            "kernelVersion": platform.release() if runtime.uses_files else "kube-actors",
             "kubeProxyVersion": KUBELET_VERSION,
             "kubeletVersion": KUBELET_VERSION,
             "machineID": config.node_name,

@@ -24,6 +24,7 @@ _WHITEOUT, _OPAQUE = ".wh.", ".wh..wh..opq"
 _LINKS_MAX, _HEADER_BYTES_MAX = 40, 1 << 20
 _ENTRIES, _KEPT = "entries", ("name", "linkname", "mode", "uid", "gid", "mtime")
 _ENTRY_BYTES_MAX = 1 << 14
+_CAPABILITIES = "security.capability"
 _TOO_MUCH = "it unpacks to more than an image may"
 _LONG_HEADERS = (b"x", b"X", b"g", b"L", b"K")
 
@@ -154,3 +155,7 @@ def _describe(member: tarfile.TarInfo, place: Path) -> None:
     if not member.issym():
         place.chmod(member.mode & 0o7777 | 0o700 * member.isdir())
         os.utime(place, (member.mtime, member.mtime))
+        if said := member.pax_headers.get(f"SCHILY.xattr.{_CAPABILITIES}"):
+            # It takes root; without, a container is root itself.
+            with suppress(OSError):
+                os.setxattr(place, _CAPABILITIES, said.encode("utf-8", "surrogateescape"))

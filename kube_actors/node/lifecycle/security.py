@@ -67,27 +67,33 @@ def _limits(holder: Object) -> Limits:
 def with_namespaces(config: SandboxConfig, spec: Object) -> SandboxConfig:
     """Add what the containers of a pod have together, or with their node."""
     every = containers_of(spec)
-    ports = (port for each in every for port in each.get("ports") or () if port.get("hostPort"))
     return evolve(
         config,
         of_node=tuple(name for field, name in _OF_NODE.items() if spec.get(field)),
         shares_processes=bool(spec.get("shareProcessNamespace")),
         privileged=any(_context(each).get("privileged") for each in every),
         fs_group=_context(spec).get("fsGroup"),
-        sysctls=tuple(
-            (each["name"].replace("/", "."), each["value"])
-            for each in _context(spec).get("sysctls") or ()
-        ),
-        ports=tuple(
-            HostPort(
-                p.get("protocol", "TCP"), p["hostPort"], p["containerPort"], p.get("hostIP", "")
-            )
-            for p in (() if spec.get("hostNetwork") else ports)
-        ),
+        sysctls=_sysctls(spec),
+        ports=_host_ports(spec),
     )
 
 
-def unenforced(spec: Object, config: SandboxConfig, enforced: Container[str]) -> list[str]:
+def _sysctls(spec: Object) -> tuple[tuple[str, str], ...]:
+    asked = _context(spec).get("sysctls") or ()
+    return tuple((each["name"].replace("/", "."), each["value"]) for each in asked)
+
+
+def _host_ports(spec: Object) -> tuple[HostPort, ...]:
+    every = () if spec.get("hostNetwork") else containers_of(spec)
+    return tuple(
+        HostPort(p.get("protocol", "TCP"), p["hostPort"], p["containerPort"], p.get("hostIP", ""))
+        for each in every
+        for p in each.get("ports") or ()
+        if p.get("hostPort")
+    )
+
+
+def unenforced(spec: Object, enforced: Container[str]) -> list[str]:
     """Name what a pod asks for and does not get; it runs all the same."""
     every = containers_of(spec)
     contexts = [_context(each) for each in (spec, *every)]
@@ -103,14 +109,23 @@ def unenforced(spec: Object, config: SandboxConfig, enforced: Container[str]) ->
     asked = {
         **{key: any(each.get(key) for each in places) for key in _SAID_PLAINLY},
         **{name: any(e.get(key) == value for e in places) for key, value, name in _SAID_BY_VALUE},
-        **{f"{name.partition('.')[0]} sysctls": True for name, _ in config.sysctls},
+        **{f"{name.partition('.')[0]} sysctls": True for name, _ in _sysctls(spec)},
         "mountPropagation out of the pod": bool(both_ways - own),
         "emptyDir.sizeLimit": any(e.get("sizeLimit") and "medium" not in e for e in places),
-        "hostPort": bool(config.ports),
+        "SYS_PTRACE among other containers": any(_traces_others(spec, each) for each in every),
+        "the machine's devices": any(each.get("privileged") for each in contexts),
+        "hostPort": bool(_host_ports(spec)),
         "limits": any(_limits(each) != Limits() for each in every),
         "the pod's own limits": _limits(spec) != Limits(),
     }
     return [name for name, is_asked in asked.items() if is_asked and name not in enforced]
+
+
+def _traces_others(spec: Object, container: Object) -> bool:
+    if not (spec.get("shareProcessNamespace") or container.get("targetContainerName")):
+        return False
+    asked = security_of({"spec": spec}, container)
+    return "SYS_PTRACE" in asked.capabilities and not asked.privileged
 
 
 def _context(holder: Object) -> Object:

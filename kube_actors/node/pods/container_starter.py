@@ -22,6 +22,7 @@ from kube_actors.node.lifecycle import (
     limits_of,
     roles,
     security_of,
+    unenforced,
 )
 from kube_actors.node.pods.context import NodeContext
 from kube_actors.node.pods.entry import PodEntry
@@ -117,6 +118,8 @@ class ContainerStarter:
         except (MissingReference, VolumeProblem, ReferencesUnavailable) as error:
             self._failed(entry, action.name, "CreateContainerConfigError", str(error))
             return
+        if container in pod["spec"].get("ephemeralContainers", ()) and self._runtime.uses_files:
+            self._tell_unenforced(entry, pod, container)
         image = container.get("image", "")
         present = f'Container image "{image}" already present on machine'
         if f"image/{action.name}" not in (entry.backoffs or {}):
@@ -145,6 +148,14 @@ class ContainerStarter:
         self._events.record(entry, "Normal", "Started", text, action.name)
         if hook is not None:
             self._tasks.start_soon(self._post_start, entry, pod, action, container_id, hook)
+
+    def _tell_unenforced(self, entry: PodEntry, pod: Object, container: Object) -> None:
+        """Of all other containers it was told with the sandbox."""
+        sandbox, shares = self._runtime.sandbox(entry.uid), pod["spec"].get("shareProcessNamespace")
+        alone = {"containers": [container], "shareProcessNamespace": shares}
+        if sandbox and (fields := unenforced(alone, sandbox.enforces)):
+            text = f"this node does not enforce {', '.join(fields)}"
+            self._events.record(entry, "Warning", "NotEnforced", text, container["name"])
 
     async def _container_config(
         self, entry: PodEntry, pod: Object, container: dict[str, Any], action: Start, ip: str

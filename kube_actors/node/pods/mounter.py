@@ -34,6 +34,7 @@ from kube_actors.node.volumes import (
     write_volume,
 )
 
+_MEDIA = (None, "", "Memory")
 _ENV_FILE_BYTES_MAX = 256 * 1024
 _HOST_PATH_TYPES: dict[str, tuple[Callable[[Path], bool], str]] = {
     "Directory": (Path.is_dir, "directory"),
@@ -89,6 +90,8 @@ class VolumeMounter:
                 wanted[place] = await self._contents(entry, pod, volume)
             elif "hostPath" in volume:
                 await anyio.to_thread.run_sync(_check_host_path, volume)
+            elif (medium := (volume.get("emptyDir") or {}).get("medium")) not in _MEDIA:
+                raise _not_set_up(volume["name"], f'unknown storage medium "{medium}"')
             else:
                 empty.append(place)
         group = (pod["spec"].get("securityContext") or {}).get("fsGroup")

@@ -289,7 +289,7 @@ class PodWorker:
         entry.ip = made.ip
         for warning in resolver_of(pod, self._config).warnings:
             self._events.record(entry, "Warning", *warning)
-        if fields := unenforced(pod["spec"], config, made.enforces):
+        if fields := unenforced(pod["spec"], made.enforces):
             text = f"this node does not enforce {', '.join(fields)}"
             self._events.record(entry, "Warning", "NotEnforced", text)
         if (text := self._runtime.shortcoming()) != self._shortcoming:

@@ -1,6 +1,9 @@
 """Images from files and from a registry; and what hostile ones cannot do."""
 
 import gzip
+import os
+import socket
+import struct
 import sys
 import tarfile
 import threading
@@ -167,6 +170,36 @@ def test_an_image_says_how_it_is_stopped_and_cannot_be_just_anybody(
     with closing(store.open("x:1")) as image, pytest.raises(BadImage, match="no user"):
         image.user(None, None)
     assert image.program.stop_signal == 3
+
+
+def test_a_files_capabilities_are_kept(store: ImageStore, tmp_path: Path) -> None:
+    if os.geteuid() != 0:
+        pytest.skip("it takes root")
+    binds = struct.pack("<5I", 0x02000001, 1 << 10, 0, 0, 0)
+    said = {"SCHILY.xattr.security.capability": binds.decode("utf-8", "surrogateescape")}
+    load(store, saved(tmp_path / "archive", layout("x:1", tar(("a", {"pax_headers": said})))))
+    with closing(store.open("x:1")) as image:
+        assert os.getxattr(image.root / "a", "security.capability") == binds
+
+
+def test_no_pull_waits_behind_that_of_a_pod_that_is_gone(site: Site, registry: Any) -> None:
+    def mounting(name: str, port: int) -> None:
+        volume = f"{{name: v, image: {{reference: '127.0.0.1:{port}/x:1'}}}}"
+        mounts = "volumeMounts: [{name: v, mountPath: /v}]"
+        site.pod(name, "true", mounts, f"nodeName: node-1, volumes: [{volume}]")
+
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        silent.settimeout(60)
+        mounting("a", silent.getsockname()[1])
+        with silent.accept()[0] as asking:
+            site.cluster.run(site.client.delete, "pods", "a", site.namespace)
+            mounting("b", registry.server_port)
+            site.wait("pod/b", lambda pod: "answers 401" in str(pod["status"]))
+            # The first still waits for its answer: no timeout has made the way free.
+            asking.setblocking(False)
+            asking.recv(4096)
+            with pytest.raises(BlockingIOError):
+                asking.recv(1)
 
 
 class Registry(BaseHTTPRequestHandler):

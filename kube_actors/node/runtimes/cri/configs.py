@@ -20,6 +20,7 @@ ENFORCED = frozenset(
         *("kernel sysctls", "limits", "net sysctls", "privileged", "readOnlyRootFilesystem"),
         *("seccompProfile", "supplementalGroups", "Bidirectional mountPropagation"),
         *("dnsConfig", "hostAliases", "mountPropagation out of the pod"),
+        *("SYS_PTRACE among other containers", "the machine's devices"),
     )
 )
 _POD, _CONTAINER, _NODE, _TARGET = range(4)

@@ -58,6 +58,12 @@ class ProcessContainer:
         logs = sandbox.directory / "logs" / config.name
         self.log = LogFile(logs / f"{config.attempt}.log", clock)
 
+    @property
+    def has_ended(self) -> bool:
+        """Whether a program that was started is gone, though what stands in for it may not be."""
+        group, place = self.group, self.place
+        return group is None or (isinstance(place, BundlePlace) and place.has_ended(group))
+
     def argv(self) -> list[str]:
         """The program and its arguments. Raises RuntimeRefused when there is none to run."""
         config, image = self.config, self.image

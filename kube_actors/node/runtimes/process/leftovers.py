@@ -1,10 +1,15 @@
-"""What a node that was killed has left in its directory, and running."""
+"""What is left running: by a node that was killed, and by containers that share their processes."""
 
 from pathlib import Path
 
+import anyio
+
 from kube_actors.boundary import make_private_directory, remove_tree
-from kube_actors.node.runtimes.process.group import start_ticks
+from kube_actors.node.runtimes.process.container import ProcessContainer
+from kube_actors.node.runtimes.process.group import kill_marked, start_ticks
 from kube_actors.node.runtimes.process.keeper import kill_group
+
+LOOK_S = 0.25
 
 
 def clear_leftovers(root_dir: Path) -> None:
@@ -19,3 +24,37 @@ def clear_leftovers(root_dir: Path) -> None:
             kill_group(int(words[0]))
     remove_tree(pods)
     make_private_directory(pods)
+
+
+class Stragglers:
+    """Ends what a container's program has started, once that has ended itself.
+
+    The kernel does so for one with processes of its own. Those of the others are known by their
+    environment; runc and crun wait for them, so there the program's end is looked for.
+    """
+
+    def __init__(self) -> None:
+        self._followed: list[ProcessContainer] = []
+        self._more = anyio.Event()
+
+    def follow(self, container: ProcessContainer) -> None:
+        """Look after a run that has begun."""
+        self._followed.append(container)
+        self._more.set()
+
+    async def sweep(self) -> None:
+        """Return when nothing is left of the programs that have ended."""
+        for container in [each for each in self._followed if each.has_ended]:
+            marker = f"KUBE_ACTORS_CONTAINER={container.status.id}"
+            await anyio.to_thread.run_sync(kill_marked, marker)
+            if container in self._followed:
+                self._followed.remove(container)
+
+    async def run(self) -> None:
+        """Sweep until cancelled."""
+        while True:
+            self._more = anyio.Event()
+            while self._followed:
+                await self.sweep()
+                await anyio.sleep(LOOK_S)
+            await self._more.wait()

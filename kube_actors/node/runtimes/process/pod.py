@@ -74,10 +74,7 @@ class ProcessPod:
         """Make a run's place on the disk; nothing runs yet. Raises RuntimeRefused."""
         key = f"{self.config.directory}/{config.name}/{config.attempt}/{self.status.created_at}"
         digest = hashlib.sha256(key.encode()).hexdigest()
-        # An image may be held for a volume alone.
-        stored = (
-            self.stored(config.image) if self.oci and not catalogue.find(config.image) else None
-        )
+        stored = self.stored(config.image) if self.oci else None
         image = stored.program if stored else catalogue.find(config.image) or Image()
         status = ContainerStatus(
             f"{'oci' if stored else 'process'}://{digest}", config.pod_uid, config.name,
@@ -137,6 +134,10 @@ class ProcessPod:
             return LinkedPlace(
                 own, config, config.working_dir or image.working_dir, self.config.namespace
             )
+        if self.oci and not self.namespaces.is_alone(config):
+            # It would see runc, which has the machine's files and all rights.
+            dropped = (*config.security.drop, "SYS_PTRACE")
+            config = evolve(config, security=evolve(config.security, drop=dropped))
         if stored and self.oci:
             return BundlePlace(self.namespaces, own, config, stored, self.oci)
         config = evolve(config, managed=(*_directories(image), *config.managed))

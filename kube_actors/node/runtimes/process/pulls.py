@@ -18,29 +18,42 @@ _NO_IMAGES = (
 
 
 class Pulls:
-    """One per runtime. What the catalogue has is present on every node."""
+    """One per runtime. What the catalogue has is present on every node.
+
+    For a pod of real images it stands in only where no image has the name and no command is given:
+    it runs on the machine's files.
+    """
 
     def __init__(self, catalogue: Catalogue) -> None:
         self._catalogue, self._store = catalogue, ImageStore()
         self._waiting: deque[tuple[ProcessPod, str, Sequence[str]]] = deque()
         self._asked = anyio.Event()
+        self._pulling: anyio.CancelScope | None = None
 
     def status(self, pod: ProcessPod | None, spec: ImageSpec) -> ImageStatus:
         """Say whether the pod could use it now; without images, any will do beside a command."""
-        name, real = spec.image, pod is not None and self._is_real(pod, spec)
+        name = spec.image
+        may_be_real = pod is not None and (pod.oci or spec.volume) and name not in pod.pulls
+        if pod and may_be_real and not pod.stored(name) and (found := self._store.open(name)):
+            pod.hold(name, found)
+        real = pod is not None and self._is_real(pod, spec)
         if not real and (spec.has_command or self._catalogue.find(name) is not None):
             return ImageStatus(ImageState.PRESENT, ref=f"process://{name}")
         if pod is None or name in pod.pulls:
             return pod.pulls[name] if pod else ImageStatus(ImageState.ABSENT)
-        if real and not pod.stored(name) and (found := self._store.open(name)):
-            pod.hold(name, found)
         stored = pod.stored(name) if real else None
         return (
             ImageStatus(ImageState.PRESENT, stored.id) if stored else ImageStatus(ImageState.ABSENT)
         )
 
     def _is_real(self, pod: ProcessPod, spec: ImageSpec) -> bool:
-        return bool(spec.volume or (pod.oci and self._catalogue.find(spec.image) is None))
+        stands_in = self._catalogue.find(spec.image) and not spec.has_command
+        return bool(spec.volume or (pod.oci and (pod.stored(spec.image) or not stands_in)))
+
+    def give_up(self, pod: ProcessPod) -> None:
+        """Keep nobody waiting behind what is being pulled for a pod that has been stopped."""
+        if self._pulling is not None and self._waiting and self._waiting[0][0] is pod:
+            self._pulling.cancel()
 
     def begin(self, pod: ProcessPod, spec: ImageSpec, logins: Sequence[str], now: float) -> None:
         """Ask its registry, also if it is there: the name may mean another image by now."""
@@ -53,25 +66,27 @@ class Pulls:
 
     async def run(self, changed: Callable[[str], None], now: Callable[[], float]) -> None:
         """Pull until cancelled; the next kubelet begins again what this one has not finished."""
+        while True:
+            while not self._waiting:
+                self._asked = anyio.Event()
+                await self._asked.wait()
+            pod, name, logins = self._waiting[0]
+            try:
+                await self._pull(pod, name, logins)
+            except BadImage as error:
+                pod.pulls[name] = _failed(f'failed to pull image "{name}": {error}', now())
+            self._waiting.popleft()
+            changed(pod.config.pod_uid)
+
+    async def _pull(self, pod: ProcessPod, name: str, logins: Sequence[str]) -> None:
         given_up = threading.Event()
+        work = partial(pull, self._store, name, logins, given_up)
         try:
-            while True:
-                while not self._waiting:
-                    self._asked = anyio.Event()
-                    await self._asked.wait()
-                pod, name, logins = self._waiting[0]
-                try:
-                    await self._pull(pod, name, partial(pull, self._store, name, logins, given_up))
-                except BadImage as error:
-                    pod.pulls[name] = _failed(f'failed to pull image "{name}": {error}', now())
-                self._waiting.popleft()
-                changed(pod.config.pod_uid)
+            with anyio.CancelScope() as self._pulling:
+                if pod.status.state is SandboxState.READY:
+                    await anyio.to_thread.run_sync(work, abandon_on_cancel=True)
         finally:
             given_up.set()
-
-    async def _pull(self, pod: ProcessPod, name: str, work: Callable[[], None]) -> None:
-        if pod.status.state is SandboxState.READY:
-            await anyio.to_thread.run_sync(work, abandon_on_cancel=True)
         if pod.status.state is SandboxState.READY and (found := self._store.open(name)):
             pod.hold(name, found)
         pod.pulls.pop(name, None)

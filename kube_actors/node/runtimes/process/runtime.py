@@ -24,9 +24,14 @@ from kube_actors.node.runtimes.process.cgroups import find_parents
 from kube_actors.node.runtimes.process.container import START_FAILED, ProcessContainer
 from kube_actors.node.runtimes.process.exec import ProcessExec
 from kube_actors.node.runtimes.process.group import kill_marked
-from kube_actors.node.runtimes.process.leftovers import clear_leftovers
+from kube_actors.node.runtimes.process.leftovers import Stragglers, clear_leftovers
 from kube_actors.node.runtimes.process.log_files import read_log
-from kube_actors.node.runtimes.process.place import Isolation, PodNamespaces, oci_program
+from kube_actors.node.runtimes.process.place import (
+    Isolation,
+    PodNamespaces,
+    oci_program,
+    oci_version,
+)
 from kube_actors.node.runtimes.process.pod import ProcessPod
 from kube_actors.node.runtimes.process.pulls import Pulls
 from kube_actors.node.runtimes.process.sessions import attach, beside, talk
@@ -69,7 +74,6 @@ class ProcessRuntime:
     Raises OSError when the directory cannot be made.
     """
 
-    version = "0.1.0"
     uses_files = True
 
     def __init__(
@@ -82,7 +86,7 @@ class ProcessRuntime:
         network: NodeNetwork | None = None,
     ) -> None:
         self.root_dir = root_dir = root_dir.absolute()
-        self.name, self._network = handler, network
+        self.name, self._network, self.version = handler, network, oci_version(handler) or "0.1.0"
         self._isolation = Isolation(isolation, network.fabric.inside if network else ())
         self.catalogue = Catalogue().with_images(images or {})
         self._now: Callable[[], float] = float
@@ -91,7 +95,7 @@ class ProcessRuntime:
         self._containers: dict[str, ProcessContainer] = {}
         self._pulls = Pulls(self.catalogue)
         self._cgroups = find_parents()
-        self._watch = GroupWatch()
+        self._watch, self._stragglers = GroupWatch(), Stragglers()
         self._closed = False
         clear_leftovers(root_dir)
 
@@ -204,7 +208,7 @@ class ProcessRuntime:
     def _enforces(self, oci: str | None) -> frozenset[str]:
         given = {
             **dict.fromkeys(("limits", "the pod's own limits"), self._cgroups),
-            "hostPID": not oci,
+            **dict.fromkeys(("hostPID", "SYS_PTRACE among other containers"), not oci),
             "seccompProfile": oci or (self._isolation.launcher and _has_seccomp()),
             **dict.fromkeys(("hostPort", "net sysctls"), self._network),
         }
@@ -214,6 +218,7 @@ class ProcessRuntime:
         """Kill the pod's groups without grace; their ends are noted when they are reaped."""
         if pod := self._pods.get(pod_uid):
             pod.kill()
+            self._pulls.give_up(pod)
             if self._network:
                 await self._network.detach(pod_uid)
             pod.status = evolve(pod.status, state=SandboxState.STOPPED)
@@ -271,6 +276,7 @@ class ProcessRuntime:
     async def _start(self, container: ProcessContainer, now: float) -> None:
         namespaces = self._pods[container.config.pod_uid].namespaces
         await self._isolation.open()
+        await self._stragglers.sweep()
         try:
             # In a thread: on a busy machine this takes longer than the loop may stand still.
             group = await anyio.to_thread.run_sync(container.spawn)
@@ -282,6 +288,8 @@ class ProcessRuntime:
             while namespaces and namespaces.unwatched:
                 self._watch.admit(namespaces.unwatched.pop(0))
         container.begun(now)
+        if namespaces and not (namespaces.has_pids and namespaces.is_alone(container.config)):
+            self._stragglers.follow(container)
         self._watch.admit(group, container.write, partial(self._ended, container))
         self._changed(container.config.pod_uid)
 
@@ -363,6 +371,7 @@ class ProcessRuntime:
         """Move the containers' output, note their ends and pull images until cancelled."""
         async with anyio.create_task_group() as tasks:
             tasks.start_soon(self._pulls.run, self._changed, self._now)
+            tasks.start_soon(self._stragglers.run)
             await self._watch.run()
 
     def close(self) -> None:

@@ -6,7 +6,7 @@ the machine's programs are there in both. ``Isolation`` knows which it is here. 
 an image's, by runc or crun.
 """
 
-from kube_actors.node.runtimes.process.place.bundle import BundlePlace, oci_program
+from kube_actors.node.runtimes.process.place.bundle import BundlePlace, oci_program, oci_version
 from kube_actors.node.runtimes.process.place.isolation import ISOLATIONS, Isolation
 from kube_actors.node.runtimes.process.place.linked import LinkedPlace
 from kube_actors.node.runtimes.process.place.mounted import MountedPlace
@@ -24,4 +24,5 @@ __all__ = [
     "PodNamespaces",
     "Volumes",
     "oci_program",
+    "oci_version",
 ]

@@ -7,9 +7,11 @@ It runs inside our namespaces for the container: nothing of it outlives them, ho
 import hashlib
 import os
 import shutil
+import subprocess
 import threading
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -39,6 +41,15 @@ def oci_program(handler: str) -> str | None:
     path = f"{os.environ.get('PATH', os.defpath)}:{_PATH}"
     found = (shutil.which(name, path=path) for name in _WITHOUT_CGROUPS if handler in (name, "oci"))
     return next(filter(None, found), None)
+
+
+@cache
+def oci_version(handler: str) -> str:
+    """Ask a handler's program for its version; "" if there is none, or it does not say."""
+    if program := oci_program(handler):
+        with suppress(OSError, IndexError, subprocess.SubprocessError):
+            return subprocess.check_output([program, "--version"], text=True, timeout=5).split()[2]
+    return ""
 
 
 def _propagation(mounts: Sequence[Mount]) -> str:
@@ -109,6 +120,14 @@ class BundlePlace:
         group = self._pod.launcher.start(order, stdin, joined)
         group.stands_in = True
         return group
+
+    def has_ended(self, runtime: ProcessGroup) -> bool:
+        """Say whether the program has been there and is gone, by the runtime's own ``/proc``."""
+        with suppress(OSError, ValueError):
+            pid = int((self._directory / "pid").read_text())
+            processes = Path(f"/proc/{runtime.pid}/root/proc")
+            return processes / str(pid) not in processes.iterdir()
+        return False
 
     def failure(self) -> str:
         """Say, once the runtime has ended, why it could not start the program; "" if it could."""

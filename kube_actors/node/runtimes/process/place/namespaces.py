@@ -2,6 +2,7 @@
 
 Such a holder is the first process of a container, as with ``docker run --init``: the program takes
 signals as anywhere else, and when the pipe ends, however that comes, the kernel kills all in there.
+It has no files and no rights, for a container that may trace processes can make it do anything.
 What outlasts a run needs no process: a descriptor holds the IPC namespace, a path the network.
 """
 
@@ -13,7 +14,6 @@ from kube_actors.node.runtimes.process.group import ProcessGroup, Stdin
 from kube_actors.node.runtimes.process.place.launching import Joined, Launcher
 from kube_actors.node.runtimes.protocol import ContainerConfig, MemoryVolume, Mount, SandboxConfig
 
-_HOLDER = {"argv": ["cat"], "env": {"PATH": os.defpath}, "directory": "/"}
 _SHARED_BYTES = 64 << 20
 
 
@@ -35,7 +35,7 @@ class PodNamespaces:
         self.hostname = config.hostname or config.name
         shm = MemoryVolume(config.directory / "shm", _SHARED_BYTES)
         self._memory = (*config.memory, shm)
-        self._remembered = 0
+        self._remembered, self._empty = 0, config.directory / "empty"
         self.shared_memory = Mount("/dev/shm", shm.place if self._ipc else Path("/dev/shm"))
 
     def _remember(self) -> None:
@@ -114,13 +114,17 @@ class PodNamespaces:
     def _hold(self, name: str) -> ProcessGroup:
         """The pod's first holder makes what all later ones join."""
         is_first = not self._holders
+        self._empty.mkdir(exist_ok=True)
         order = {
+            "holds": str(self._empty),
+            "directory": "/",
+            "no_new_privileges": True,
             "new": (*self._ipc * is_first, *("pid",) * self.has_pids),
             "sysctls": self._sysctls() * is_first,
             **({"network": self._network} if self._network else {}),
         }
         joined = () if is_first else ((self._ipc_descriptor, self._ipc),)
-        holder = self.launcher.start(_HOLDER | order, Stdin.PIPE, joined)
+        holder = self.launcher.start(order, Stdin.PIPE, joined)
         for end in list(holder.outputs):
             holder.close_output(end)
         self.unwatched.append(holder)

@@ -4,7 +4,7 @@ import ctypes
 import os
 from collections.abc import Iterable
 
-# From linux/sched.h, linux/mount.h and linux/fcntl.h.
+# From linux/sched.h, linux/capability.h, linux/mount.h and linux/fcntl.h.
 _NAMESPACES = {
     "mnt": 1 << 17,
     "uts": 1 << 26,
@@ -13,7 +13,7 @@ _NAMESPACES = {
     "pid": 1 << 29,
     "net": 1 << 30,
 }
-_CLONE_PARENT = 0x8000
+_CLONE_PARENT, _CAPABILITY_VERSION_3 = 0x8000, 0x20080522
 SYS_CLONE = {"x86_64": 56, "aarch64": 220, "riscv64": 220, "loongarch64": 220}
 _SYS_OPEN_TREE, _SYS_MOVE_MOUNT, _SYS_MOUNT_SETATTR = 428, 429, 442
 MS_RDONLY, MS_NOSUID, MS_NODEV, MS_BIND, MS_MOVE = 1, 2, 4, 4096, 8192
@@ -58,6 +58,12 @@ def appear_as(uid: int, gid: int) -> None:
     write("/proc/self/setgroups", "deny")
     write("/proc/self/uid_map", f"{uid} {ours[0]} 1")
     write("/proc/self/gid_map", f"{gid} {ours[1]} 1")
+
+
+def drop_capabilities() -> None:
+    """Give up all that this process has."""
+    header = (ctypes.c_uint32 * 2)(_CAPABILITY_VERSION_3, 0)
+    check(libc.capset(header, (ctypes.c_uint32 * 6)()))
 
 
 def clone_tree(path: str, read_only: bool = False, propagation: str = "HostToContainer") -> int:

@@ -5,7 +5,7 @@ import ctypes
 import marshal
 import os
 import signal
-from typing import Any
+from typing import Any, NoReturn
 
 from kube_actors.node.runtimes.process.place.launcher.kernel import (
     MS_NODEV,
@@ -17,6 +17,7 @@ from kube_actors.node.runtimes.process.place.launcher.kernel import (
     appear_as,
     check,
     clone_tree,
+    drop_capabilities,
     fork_sibling,
     join,
     libc,
@@ -146,6 +147,8 @@ def _become(order: dict[str, Any], received: list[int], heirs: int | None) -> No
         for number in (signal.SIGPIPE, signal.SIGXFSZ):
             signal.signal(number, signal.SIG_DFL)
         _restrict(order)
+        if "holds" in order:
+            _hold(order["holds"], report)
         program = _find(order["argv"][0], order["env"])
         os.write(report, b"+")
         if os.read(gate, 1):
@@ -159,6 +162,20 @@ def _become(order: dict[str, Any], received: list[int], heirs: int | None) -> No
             os.write(2, f"exec {order['argv'][0]!r}: {text}\n".encode())
     finally:
         os._exit(126)
+
+
+def _hold(empty: str, report: int) -> NoReturn:
+    """Wait for the end of the input, with nothing to take for who gets into this process."""
+    # Above a mount that is attached nowhere there is nothing, for whoever looks.
+    os.fchdir(clone_tree(empty, read_only=True))
+    os.chroot(".")
+    drop_capabilities()
+    signal.signal(signal.SIGINT, signal.SIG_DFL)
+    os.write(report, b"+")
+    os.closerange(1, 1 << 20)
+    while os.read(0, 64):
+        pass
+    os._exit(0)
 
 
 def _enter(order: dict[str, Any], others: list[int], heirs: int | None) -> None:
