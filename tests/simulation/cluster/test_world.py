@@ -173,5 +173,6 @@ def test_everything_that_is_counted_is_reached() -> None:
         for seed in (10, 11, 12):
             counts.update(dict(find_scenario(name).run(seed).events))
     never = {name for name in HAPPENINGS if not counts[name]}
-    # A leader has to go at the right moment for it: the store world reaches it every time.
-    assert never <= {"store: request repeated"}
+    # A leader has to go at the right moment, a watch be slower than any apiserver's: the store
+    # world reaches both.
+    assert never <= {"store: request repeated", "store: watch overtaken"}

@@ -69,7 +69,8 @@ class RolloutSurge:
 
     def _judge_set(self, change: Change, obj: Object) -> None:
         owner = _controller(obj)
-        if owner.get("kind") != "Deployment":
+        # A set that is made for a Deployment long gone, by a view that is cut off, is garbage.
+        if owner.get("uid") not in map(_uid, self._history.of(DEPLOYMENTS).values()):
             return
         total = sum(
             _replicas(other)
