@@ -64,7 +64,7 @@ def parse_target(kinds: Kinds, method: str, path: str, *, watching: bool = False
     namespace = ""
     if rest[0] == "namespaces" and len(rest) > 2 and rest[2] not in ("status", "finalize"):
         namespace, rest = rest[1], rest[2:]
-    resource = rest[0]
+    resource, inside = rest[0], bool(namespace)
     name = rest[1] if len(rest) > 1 else ""
     subresource, below = rest[2] if len(rest) > 2 else "", len(rest) > 3
     if resource == "namespaces" and name and not group:
@@ -78,7 +78,8 @@ def parse_target(kinds: Kinds, method: str, path: str, *, watching: bool = False
     if watching and verb in ("list", "get") and not subresource:
         verb = "watch"
     kind = kinds.by_resource(group, version, resource)
-    if kind is not None and not kind.namespaced and namespace and resource != "namespaces":
+    if kind is not None and not kind.namespaced and inside:
+        # A right within a namespace would reach what lives in none.
         kind = None
     if (by_path and subresource) or (below and subresource != "proxy"):
         kind = None

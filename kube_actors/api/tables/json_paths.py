@@ -12,7 +12,7 @@ from typing import Any
 Step = Callable[[Any], Iterator[Any]]
 Values = Callable[[Any], list[Any]]
 
-_FOUND_MAX = 10_000
+_FOUND_MAX, _UNION_MAX = 1000, 8
 _TOKEN = re.compile(
     r"""\.\.|\.?(?P<name>(?:\\.|[^.\[\]\\])+)|\[\?\((?P<filter>.*?)\)\]
     |\[(?P<quoted>'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*")\]|\[(?P<index>-?\d+)\]
@@ -38,10 +38,12 @@ class BadPath(ValueError):
 def compile_path(text: str) -> Values:
     """Return what finds all values that a path leads to; raises ``BadPath``."""
     steps: list[Step] = []
-    at = 0
+    at = widening = 0
     while at < len(text):
         token = _TOKEN.match(text, at)
-        if token is None or (token[0] == ".." and _descent in steps):
+        # Unions and descents in a row would multiply the work.
+        widening += bool(token and (token[0] == ".." or token["union"]))
+        if token is None or widening > 1 or (token["union"] or "").count(",") >= _UNION_MAX:
             raise BadPath(text)
         steps.append(_step(token))
         at = token.end()
@@ -49,7 +51,6 @@ def compile_path(text: str) -> Values:
     def values(obj: Any) -> list[Any]:
         found = [obj]
         for step in steps:
-            # Unions in a row multiply.
             found = list(islice((each for value in found for each in step(value)), _FOUND_MAX))
         return found
 
@@ -109,8 +110,9 @@ def _all(value: Any) -> Iterator[Any]:
 def _descent(value: Any) -> Iterator[Any]:
     if isinstance(value, dict | list):
         yield value
-        for each in _all(value):
-            yield from _descent(each)
+        for each in value.values() if isinstance(value, dict) else value:
+            if type(each) in (dict, list):
+                yield from _descent(each)
 
 
 def _filtered(text: str) -> Step:

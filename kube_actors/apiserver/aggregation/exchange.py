@@ -1,5 +1,6 @@
 """One HTTP request to another API server, whose answer is read as it comes."""
 
+import re
 import ssl
 from collections.abc import AsyncGenerator, AsyncIterator
 from contextlib import aclosing, asynccontextmanager
@@ -14,6 +15,7 @@ from kube_actors.apiserver.webhooks import told
 from kube_actors.network import connect_tcp
 
 Headers = list[tuple[bytes, bytes]]
+_NAME, _LINE_END = re.compile(rb"[-a-z0-9!#$%&'*+.^_`|~]+"), re.compile(rb"[\r\n\0]")
 _OURS = frozenset(
     (
         b"authorization", b"connection", b"content-length", b"expect", b"host", b"keep-alive",
@@ -115,8 +117,12 @@ class Response:
 
 
 def is_websocket(request: Request) -> bool:
-    """Whether the client asks for its connection to become one."""
-    return dict(request.headers).get(b"upgrade", b"").lower() == b"websocket"
+    """Whether the client asks for its connection to become one.
+
+    Who sends a body does not: without its length it would be read as a request of its own.
+    """
+    asked = dict(request.headers).get(b"upgrade", b"").lower() == b"websocket"
+    return asked and request.method == "GET" and not request.body
 
 
 def framing(request: Request) -> bytes:
@@ -128,8 +134,13 @@ def framing(request: Request) -> bytes:
 
 def passed_on(request: Request) -> Headers:
     """Return the headers that are for who is behind this server."""
-    own = (each for each in request.headers if each[0] not in _OURS)
-    return [each for each in own if not each[0].startswith(b"impersonate-")]
+    return [
+        (name, value)
+        for name, value in request.headers
+        if name not in _OURS and not name.startswith(b"impersonate-")
+        # Another server in front of our application may have let it through.
+        if _NAME.fullmatch(name) and not _LINE_END.search(value)
+    ]
 
 
 @asynccontextmanager

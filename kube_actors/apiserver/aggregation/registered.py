@@ -70,8 +70,13 @@ class ApiServices:
         return frozenset(at for at, remote in self._remotes.items() if not remote.available)
 
     def find(self, path: str) -> Remote | None:
-        """Return who serves a path if it is not this server."""
+        """Return who serves a path if it is not this server.
+
+        Nobody does if it has empty or dotted segments: it could mean there what was not authorized.
+        """
         if not self._remotes or not path.startswith("/apis/"):
+            return None
+        if {"", ".", ".."} & set(path[1:].removesuffix("/").split("/")):
             return None
         parts = path.split("/", 4)
         return self._remotes.get((parts[2], parts[3])) if len(parts) > 3 else None

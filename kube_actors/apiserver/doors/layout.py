@@ -12,7 +12,7 @@ import orjson
 
 from kube_actors.apiserver.request import JSON, Answer, AnyAnswer, PiecesAnswer, Request
 
-INDENTED_BYTES_MAX = 256 * 1024
+PLAIN_BYTES_MAX, INDENTED_BYTES_MAX = 128 * 1024, 1024 * 1024
 _OF_PEOPLE = ("curl", "Wget", "Mozilla")
 _TRUE = ("1", "t", "T", "true", "True", "TRUE")
 
@@ -28,8 +28,9 @@ def laid_out(answer: AnyAnswer, request: Request) -> AnyAnswer:
     body = answer.body + b"\n"
     asked = request.query.get("pretty")
     is_read = asked in _TRUE if asked else request.user_agent.startswith(_OF_PEOPLE)
-    if is_read and len(body) <= INDENTED_BYTES_MAX:
+    if is_read and len(body) <= PLAIN_BYTES_MAX:
         # Another server's answer may be anything.
         with suppress(orjson.JSONDecodeError, orjson.JSONEncodeError):
-            body = orjson.dumps(orjson.loads(body), option=orjson.OPT_INDENT_2)
+            indented = orjson.dumps(orjson.loads(body), option=orjson.OPT_INDENT_2)
+            body = indented if len(indented) <= INDENTED_BYTES_MAX else body
     return Answer(answer.status, body, JSON, answer.warnings, answer.headers)

@@ -171,7 +171,7 @@ async def openapi_document(server: Server, request: Request) -> Answer:
     That of another API server is its own.
     """
     remote = server.api_services.find(request.path.removeprefix("/openapi/v3"))
-    if remote is not None:
+    if remote is not None and request.path == f"/openapi/v3{remote.path}":
         return await server.forwarder.fetch(remote, request, _AGGREGATOR)
     parts = request.path.strip("/").split("/")[2:]
     document = None

@@ -4,6 +4,7 @@ from functools import partial
 from typing import Any
 
 from kube_actors.api import BUILTIN, Cause, Kind, Object, errors
+from kube_actors.api.validation import metadata_annotations, metadata_labels
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.decoding import decode_part
 from kube_actors.apiserver.objects import encode_value
@@ -40,6 +41,11 @@ async def bind(call: Call) -> Answer:
     if target.get("kind") not in (None, "", "Node"):
         cause = Cause.not_supported("target.kind", target["kind"], ("Node", "<empty>"))
         raise errors.invalid(_BINDING, name, [cause])
+    # They become the pod's.
+    causes = [*metadata_labels(metadata.get("labels") or {}, "metadata.labels")]
+    causes += metadata_annotations(metadata.get("annotations") or {}, "metadata.annotations")
+    if causes:
+        raise errors.invalid(_BINDING, name, causes)
     await judged_as_sent(call, body)
     timestamp = call.server.clock.timestamp()
 

@@ -4,6 +4,7 @@ import pytest
 
 from kube_actors.api import BUILTIN
 from kube_actors.api.tables import to_table
+from kube_actors.api.tables.json_paths import BadPath, compile_path
 from kube_actors.api.tables.nodes import node_status
 from tests.api.tables.cells import MADE, META, NOW_S, Object, cells
 
@@ -321,3 +322,9 @@ def test_an_autoscaler_shows_what_is_measured_of_each_metric(
     obj = {"spec": {"metrics": [metric] * 2}, "status": {"currentMetrics": measured}}
     unknown, known = cells("hpa", obj)["Targets"].split(", ")
     assert ("<unknown>/" in unknown, known) == (True, text)
+
+
+@pytest.mark.parametrize("path", [".a[0,0][0,0]", "..a..b", "..a[0,0]", f".a[{'0,' * 8}0]"])
+def test_a_path_whose_work_would_multiply_is_not_followed(path: str) -> None:
+    with pytest.raises(BadPath):
+        compile_path(path)

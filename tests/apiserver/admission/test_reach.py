@@ -124,3 +124,10 @@ async def test_any_certificate_of_a_bundle_is_a_root_and_comments_are_nothing() 
         await h.register("validating", "a", h.hook("judge", clientConfig=config))
         assert (await h.create("a")).status == 418
         assert h.site.paths == ["/judge"]
+
+
+async def test_a_binding_gives_a_pod_no_label_that_it_could_not_be_given() -> None:
+    async with site() as h:
+        await h.w.ok("POST", PODS, pod("p"))
+        labelled = {**BINDING, "metadata": {"name": "p", "labels": {"no key": "x"}}}
+        assert (await h.w.ask("POST", f"{PODS}/p/binding", labelled)).status == 422

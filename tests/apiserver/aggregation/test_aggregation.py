@@ -188,3 +188,23 @@ async def test_one_that_is_away_is_a_503_and_says_why(tmp_path: Path) -> None:
         await available(s, "False", "ServiceNotFound")
         await s.world.ok("DELETE", SERVICE)
         assert (await s.world.ask("GET", f"{ROOT}/flavors")).status == 404
+
+
+async def test_nothing_gets_there_that_was_not_authorized_as_it_is_read_there(
+    tmp_path: Path,
+) -> None:
+    async with site(tmp_path, **options()) as s, flavors(s) as other:
+        inner = f"DELETE {ROOT}/flavors/x HTTP/1.1\r\nX-Remote-User: admin\r\n\r\n".encode()
+        said = [(b"upgrade", b"websocket"), (b"a", b"b\r\nx-remote-group: forged")]
+        said += [(b"content-length", b"%d" % len(inner))]
+        await Exchange("POST", f"{ROOT}/flavors/a", inner, headers=said).run(
+            create_app(s.world.server)
+        )
+        [headers] = [each for path, each in other.asked if path.endswith("/flavors/a")]
+        assert headers["content-length"] == [str(len(inner))]
+        assert "forged" not in headers["x-remote-group"]
+
+        anybody = {"user": "eve", "groups": ("system:authenticated",)}
+        for path in (f"{ROOT}//flavors", f"{ROOT}//../v1/flavors", f"/openapi/v3{ROOT}/flavors"):
+            assert (await s.world.ask("GET", path, **anybody)).status == 404, path
+        assert [path for path, _ in other.asked if path.endswith("/flavors")] == []

@@ -149,3 +149,13 @@ async def test_a_review_is_refused_for_a_name_or_a_selector_that_is_none() -> No
             assert [each["field"].rpartition(".")[2] for each in causes] == fields
         status = (await w.ok("POST", path, review(labelSelector={"rawSelector": "&&"})))["status"]
         assert status["evaluationError"].endswith("labelSelector ignored due to parse error")
+
+
+@pytest.mark.anyio
+async def test_what_lives_in_no_namespace_is_not_served_below_one() -> None:
+    async with world() as w:
+        for kind in (each for each in BUILTIN.all() if not each.namespaced):
+            root = f"/apis/{kind.api_version}" if kind.group else "/api/v1"
+            for method, name in (("GET", ""), ("POST", ""), ("GET", "/default")):
+                path = f"{root}/namespaces/default/{kind.plural}{name}"
+                assert (await w.ask(method, path, {"metadata": {"name": "x"}})).status == 404, path

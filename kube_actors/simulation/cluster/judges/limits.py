@@ -70,7 +70,7 @@ class RolloutSurge:
     def _judge_set(self, change: Change, obj: Object) -> None:
         owner = _controller(obj)
         # A set that is made for a Deployment long gone, by a view that is cut off, is garbage.
-        if owner.get("uid") not in map(_uid, self._history.of(DEPLOYMENTS).values()):
+        if all(_uid(each) != owner.get("uid") for each in self._history.of(DEPLOYMENTS).values()):
             return
         total = sum(
             _replicas(other)
