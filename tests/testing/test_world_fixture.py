@@ -123,7 +123,7 @@ async def one_child(client: Client) -> None:
 
 
 def test_an_operator_is_killed_between_a_write_and_what_should_follow_it(tmp_path: Path) -> None:
-    calm = evolve(CALM, seeds=range(4))
+    calm = evolve(CALM, seeds=range(24))
     world = World(calm, trying=Trying(reports=tmp_path))
     with pytest.raises(WorldBroken, match=r"breaks expectation .* 2 children") as broken:
         world.run(names_its_child_afterwards, setup=a_parent, expect=one_child)

@@ -21,6 +21,8 @@ MS_REC, _MS_PRIVATE, MS_SLAVE, _MS_SHARED = 16384, 1 << 18, 1 << 19, 1 << 20
 _PROPAGATIONS = {"None": _MS_PRIVATE, "HostToContainer": MS_SLAVE, "Bidirectional": 0}
 _MNT_DETACH, _AT_FDCWD, _AT_EMPTY_PATH, _AT_RECURSIVE = 2, -100, 0x1000, 0x8000
 _OPEN_TREE_CLONE, _FROM_DESCRIPTOR, _TO_FOLLOWED = 1, 0x4, 0x10
+_ARGUMENTS = slice(45, 47)
+"""Where ``arg_start`` and ``arg_end`` are in proc_pid_stat(5), counted from behind the name."""
 
 # PyDLL never lets go of the interpreter's lock, so that a fork finds it as the child needs it.
 libc = ctypes.PyDLL(None, use_errno=True)
@@ -58,6 +60,15 @@ def appear_as(uid: int, gid: int) -> None:
     write("/proc/self/setgroups", "deny")
     write("/proc/self/uid_map", f"{uid} {ours[0]} 1")
     write("/proc/self/gid_map", f"{gid} {ours[1]} 1")
+
+
+def call_itself(name: str) -> None:
+    """Change what ``ps`` shows of this process: its name, and its command line, which is longer."""
+    with open("/proc/self/stat") as file:
+        start, end = map(int, file.read().rpartition(")")[2].split()[_ARGUMENTS])
+    ctypes.memset(start, 0, end - start)
+    ctypes.memmove(start, name.encode(), len(name))
+    write("/proc/self/comm", name)
 
 
 def drop_capabilities() -> None:

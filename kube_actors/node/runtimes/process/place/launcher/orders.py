@@ -15,6 +15,7 @@ from kube_actors.node.runtimes.process.place.launcher.kernel import (
     SYS_CLONE,
     Refused,
     appear_as,
+    call_itself,
     check,
     clone_tree,
     drop_capabilities,
@@ -166,6 +167,7 @@ def _become(order: dict[str, Any], received: list[int], heirs: int | None) -> No
 
 def _hold(empty: str, report: int) -> NoReturn:
     """Wait for the end of the input, with nothing to take for who gets into this process."""
+    call_itself("pause")
     # Above a mount that is attached nowhere there is nothing, for whoever looks.
     os.fchdir(clone_tree(empty, read_only=True))
     os.chroot(".")
