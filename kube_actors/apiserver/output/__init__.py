@@ -13,6 +13,7 @@ from kube_actors.apiserver.output.forms import (
     negotiate,
     partial,
     table,
+    table_of_one,
 )
 from kube_actors.apiserver.output.warnings import recorded
 
@@ -27,4 +28,5 @@ __all__ = [
     "plain_type",
     "recorded",
     "table",
+    "table_of_one",
 ]

@@ -157,7 +157,7 @@ def _derived_form(
         return Form(made, lambda value, rv: orjson.dumps(partial(output, tree(value, rv))))
 
     def encode(value: bytes, revision: int) -> bytes:
-        return orjson.dumps(table(output, kind, tree(value, revision), now()))
+        return orjson.dumps(table_of_one(output, kind, tree(value, revision), now()))
 
     def bookmark(value: bytes, revision: int) -> bytes:
         shown = table(output, kind, [], now())
@@ -187,7 +187,7 @@ def partial(output: Output, obj: Object) -> Object:
 def table(
     output: Output,
     kind: Kind,
-    objects: Object | list[Object],
+    objects: list[Object],
     now_s: float,
     printer: Printer | None = None,
 ) -> Object:
@@ -197,6 +197,16 @@ def table(
         made["apiVersion"] = f"meta.k8s.io/{output.version}"
         for row in made["rows"] if output.include == "Metadata" else ():
             row["object"] = partial(output, row["object"])
+    return made
+
+
+def table_of_one(
+    output: Output, kind: Kind, obj: Object, now_s: float, printer: Printer | None = None
+) -> Object:
+    """Return the Table of an object, whose version is the table's."""
+    made = table(output, kind, [obj], now_s, printer)
+    if version := obj["metadata"].get("resourceVersion"):
+        made["metadata"] = {"resourceVersion": version}
     return made
 
 

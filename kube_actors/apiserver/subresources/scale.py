@@ -18,7 +18,7 @@ from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.decoding import check_small, decode_part, media_type
 from kube_actors.apiserver.freshness import catch_up
 from kube_actors.apiserver.objects import check_uid, check_version
-from kube_actors.apiserver.output import table
+from kube_actors.apiserver.output import table_of_one
 from kube_actors.apiserver.request import Answer
 from kube_actors.apiserver.transaction import Plan, Stored, change
 from kube_actors.apiserver.verbs import (
@@ -100,7 +100,7 @@ async def get_scale(call: Call) -> Answer:
 def _answer(call: Call, obj: Object) -> Answer:
     shown = scale_of(call.kind, obj)
     if call.output.style == "table":
-        shown = table(call.output, SCALE, shown, call.server.clock.now(), SCALES)
+        shown = table_of_one(call.output, SCALE, shown, call.server.clock.now(), SCALES)
     return call.answer_body(orjson.dumps(shown))
 
 

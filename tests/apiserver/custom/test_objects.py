@@ -262,3 +262,12 @@ async def test_a_deep_schema_is_served_or_refused_by_its_depth(depth: int, statu
         assert (await w.ok("POST", CRONTABS, crontab() | value))["a"] == value["a"]
         await w.ok("GET", f"/openapi/v3/apis/{GROUP}/v1")
         await w.ok("GET", "/openapi/v2")
+
+
+async def test_an_object_with_items_is_one_row_all_the_same() -> None:
+    anything = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
+    async with site() as w:
+        await established(w, definition(version(schema=anything)))
+        await w.ok("POST", CRONTABS, crontab() | {"items": ["x", "y"]})
+        table = await w.ok("GET", f"{CRONTABS}/a", accept=TABLE)
+        assert [row["cells"][0] for row in table["rows"]] == ["a"]
