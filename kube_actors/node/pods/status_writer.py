@@ -90,14 +90,14 @@ class StatusWriter:
             return True
         if error.code != _CONFLICT:
             return False
+        # No get: a node may not ask for a pod that has gone meanwhile, nor for its namesake.
+        selector = f"spec.nodeName={entry.object()['spec']['nodeName']},metadata.name={entry.name}"
         try:
-            newest = await self._client.get("pods", entry.name, entry.namespace)
-        except StatusError as missing:
-            if missing.code == _NOT_FOUND:
-                entry.wanted = None
-                return True
+            listed = await self._client.list("pods", entry.namespace, field_selector=selector)
+        except StatusError:
             return False
-        if newest["metadata"]["uid"] != entry.uid:
+        newest = next(iter(listed["items"]), None)
+        if newest is None or newest["metadata"]["uid"] != entry.uid:
             entry.wanted = None
             return True
         version = int(newest["metadata"]["resourceVersion"])
