@@ -2,7 +2,8 @@
 
 One apiserver with three store members in memory; both clients are plain users with processes of
 their own, so that they do not steal the server's loop. The modest one gets a ConfigMap again and
-again over two connections; the greedy one lists 100 of them, or creates more.
+again over two connections; the greedy one lists 100 of them, or creates more. Two that are both
+greedy show what sharing costs.
 """
 
 import argparse
@@ -79,7 +80,7 @@ async def _client(port: int, who: str, connections: int, what: str, seconds: flo
     return found
 
 
-async def measure(seconds: float, greedy: int, seats: int) -> dict[str, list[float]]:
+async def measure(seconds: float, greedy: int, seats: int, objects: int) -> dict[str, list[float]]:
     """Return requests per second and the 99th percentile in ms, by case."""
     found: dict[str, list[float]] = {}
     async with AsyncExitStack() as stack:
@@ -88,7 +89,7 @@ async def measure(seconds: float, greedy: int, seats: int) -> dict[str, list[flo
         )
         path = f"/apis/{GROUP}/v1/clusterrolebindings"
         await ask(running.actor, "POST", path, json.dumps(BINDING).encode())
-        for number in range(100):
+        for number in range(objects):
             await ask(running.actor, "POST", CONFIG_MAPS, bytes(config_map(f"c-{number}")))
         tasks = await stack.enter_async_context(anyio.create_task_group())
         listener = await anyio.create_tcp_listener(local_host="127.0.0.1", backlog=1024)
@@ -101,6 +102,14 @@ async def measure(seconds: float, greedy: int, seats: int) -> dict[str, list[flo
 
         tasks.start_soon(serve, counted, listener)
         found["alone"] = await _client(port, "modest", MODEST, "get", seconds)
+        found["greedy alone"] = await _client(port, "greedy", greedy, "list", seconds)
+
+        async def alike(who: str) -> None:
+            found[f"alike {who}"] = await _client(port, who, greedy, "list", seconds)
+
+        async with anyio.create_task_group() as clients:
+            for who in TOKENS:
+                clients.start_soon(alike, who)
         for what in ("list", "create"):
             async with anyio.create_task_group() as clients:
 
@@ -131,10 +140,11 @@ def main(arguments: list[str]) -> None:
     parser.add_argument("--seconds", type=float, default=5.0, help="how long each case runs")
     parser.add_argument("--greedy", type=int, default=GREEDY, help="connections of the greedy one")
     parser.add_argument("--seats", type=int, default=0, help="of the server, 0 for its default")
+    parser.add_argument("--objects", type=int, default=100, help="how many a list has")
     options = parser.parse_args(arguments)
     seconds = 0.3 if options.smoke else options.seconds
     greedy = 20 if options.smoke else options.greedy
-    found = anyio.run(measure, seconds, greedy, options.seats)
+    found = anyio.run(measure, seconds, greedy, options.seats, options.objects)
     rows = [Row("modest client alone", found["alone"][0], "gets/s")]
     for what in ("list", "create"):
         rows += [
@@ -142,6 +152,11 @@ def main(arguments: list[str]) -> None:
             Row(f"beside {greedy} that {what}, 99th percentile", found[what][1], "ms"),
             Row(f"the {greedy} meanwhile", found[f"greedy {what}"][0], f"{what}s/s"),
         ]
+    rows += [
+        Row(f"the {greedy} alone", found["greedy alone"][0], "lists/s"),
+        Row(f"two users with {greedy} each, the one", found["alike greedy"][0], "lists/s"),
+        Row(f"two users with {greedy} each, the other", found["alike modest"][0], "lists/s"),
+    ]
     workload = f"{MODEST} connections of one user, {greedy} of another, 3 members in memory"
     publish("apiserver fairness", workload, rows, as_json=options.json)
 

@@ -102,7 +102,7 @@ def create_app(
             else:
                 answer = await handle(server, request, visit.bring)
                 send = as_messages(scope, answer, send)
-            visit.answered()
+            visit.answered(unfinished=isinstance(answer, PiecesAnswer))
             answer = laid_out(answer, request)
             if takes_gzip(headers.get(b"accept-encoding", b"")):
                 answer = compressed(answer)

@@ -9,6 +9,8 @@ from collections.abc import Awaitable, Callable, Mapping
 from typing import Any
 
 from kube_actors.api import errors
+from kube_actors.api.defaults import EXEMPT
+from kube_actors.apiserver.doors.pace import Pace
 from kube_actors.apiserver.doors.reception import Reception
 from kube_actors.apiserver.doors.shares import Shares
 from kube_actors.apiserver.fairness import Turn
@@ -28,6 +30,7 @@ class Traffic:
     def __init__(self, server: Server) -> None:
         self.config = config = server.config
         self.reception = Reception(server)
+        self.pace = Pace()
         self.bodies = Shares(config.bodies_bytes_max)
         self.answers = Shares(config.answers_bytes_max)
 
@@ -38,6 +41,7 @@ class Visit:
     __slots__ = (
         "_answer",
         "_body",
+        "_flow",
         "_length",
         "_method",
         "_receive",
@@ -57,6 +61,7 @@ class Visit:
         self._receive = receive
         self.who = ""
         self._turn: Turn | None = None
+        self._flow = ""
         self._body = 0
         self._answer = 0
         # What every answer to it says.
@@ -78,6 +83,8 @@ class Visit:
             # Its level may be gone by now.
             flow = traffic.reception.flow(user, target)
         self._turn = await traffic.reception.enter(flow, target)
+        await traffic.pace.begin(flow.key, exempt=flow.level == EXEMPT)
+        self._flow = flow.key
         return request
 
     async def read(self, limit: int) -> bytes:
@@ -100,11 +107,17 @@ class Visit:
             if not message.get("more_body", False):
                 return chunks[0] if len(chunks) == 1 else b"".join(chunks)
 
-    def answered(self) -> None:
-        """Give the body and the seats back: whatever was made of them is made."""
+    def answered(self, *, unfinished: bool = False) -> None:
+        """Give the body and the seats back: whatever was made of them is made.
+
+        An ``unfinished`` answer is made while it is sent, and counts for its flow's pace till then.
+        """
         if self._turn is not None:
             self._traffic.reception.leave(self._turn)
             self._turn = None
+        if self._flow and not unfinished:
+            self._traffic.pace.end(self._flow)
+            self._flow = ""
         if self._body:
             self._traffic.bodies.give_back(self.who, self._body)
             self._body = 0

@@ -57,14 +57,14 @@ class Configured:
         name, level = schema["metadata"]["name"], _level_of(schema)
         queuing = _queuing(self._levels[level])
         hand: tuple[int, ...] = ()
+        told_apart = distinguisher(schema, user, target)
         if queuing:
-            told_apart = distinguisher(schema, user, target)
             hand = deal(name, told_apart, queuing["queues"], queuing["handSize"])
         headers = (
             (b"x-kubernetes-pf-flowschema-uid", _uid(schema)),
             (b"x-kubernetes-pf-prioritylevel-uid", _uid(self._levels[level])),
         )
-        return Flow(name, level, hand, headers)
+        return Flow(name, level, hand, headers, f"{name}/{told_apart}")
 
 
 def configured(levels: Iterable[Object], schemas: Iterable[Object], seats: int) -> Configured:

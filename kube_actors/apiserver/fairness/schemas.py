@@ -17,13 +17,15 @@ _ANY = ("*",)
 class Flow:
     """Requests that share their part of a level's seats; ``hand`` are the queues dealt to it.
 
-    ``headers`` name schema and level by uid in every answer: names would tell too much.
+    ``headers`` name schema and level by uid in every answer: names would tell too much. ``key`` is
+    the same for all requests of a flow.
     """
 
     schema: str
     level: str
     hand: tuple[int, ...] = ()
     headers: tuple[tuple[bytes, bytes], ...] = attrs.field(default=(), repr=False)
+    key: str = ""
 
 
 def in_order(schemas: Iterable[Object]) -> list[Object]:
