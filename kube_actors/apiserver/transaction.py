@@ -112,16 +112,18 @@ async def change(
     decide: Callable[[Stored], Awaitable[Plan | None]],
     *,
     dry_run: bool = False,
+    known: Stored | None = None,
 ) -> Stored:
     """Apply ``decide`` (None: leave it) until it sticks; returns the state it led to.
 
     For a deletion that is the last state with the deletion's revision. ``decide`` must not keep
-    or change what it is given. Raises ``StatusError`` (404, or what ``decide`` raises).
+    or change what it is given; that is first ``known``, else what the cache has. Raises
+    ``StatusError`` (404, or what ``decide`` raises).
     """
     entry = server.cached(kind).get(namespace, name)
     cached = Stored(entry.value, entry.revision) if entry is not None else None
     attempt = partial(_attempt, server, kind, namespace, name, decide, dry_run)
-    done = await attempt(cached, _ATTEMPTS)
+    done = await attempt(known or cached, _ATTEMPTS)
     if done is None:
         # Of many at once only one wins each round: in a row they need one attempt each.
         async with server.turns.of(f"{kind.plural}.{kind.group}/{namespace}/{name}"):

@@ -5,7 +5,7 @@ from typing import Any
 import anyio
 import pytest
 
-from tests.apiserver.world import MERGE, config_map, pod, world
+from tests.apiserver.world import MERGE, Events, config_map, pod, world
 
 MAPS = "/api/v1/namespaces/default/configmaps"
 PODS = "/api/v1/namespaces/default/pods"
@@ -100,6 +100,20 @@ async def test_a_bound_pod_waits_for_its_kubelet_and_an_unbound_one_does_not() -
         assert longer["metadata"] == shorter["metadata"]
         await w.ok("DELETE", f"{PODS}/p", {"gracePeriodSeconds": 0})
         assert (await w.ask("GET", f"{PODS}/p")).status == 404
+
+
+@pytest.mark.anyio
+async def test_watchers_see_a_pod_marked_before_it_goes_however_short_its_grace() -> None:
+    async with world() as w:
+        made = await w.ok("POST", PODS, pod("free"))
+        async with w.watch(PODS, {"resourceVersion": made["metadata"]["resourceVersion"]}) as seen:
+            await w.ok("DELETE", f"{PODS}/free", {"dryRun": ["All"]})
+            gone = await w.ok("DELETE", f"{PODS}/free")
+            events = Events(seen)
+            (first, marked), (second, last) = await events.next(), await events.next()
+        assert (first, second, last) == ("MODIFIED", "DELETED", gone)
+        assert marked["metadata"]["deletionGracePeriodSeconds"] == 0
+        assert marked["metadata"]["deletionTimestamp"] == last["metadata"]["deletionTimestamp"]
 
 
 @pytest.mark.anyio

@@ -4,7 +4,8 @@ A request costs a look-up and some additions. ``MEANINGS`` has a sentence for ev
 others count among them.
 """
 
+from kube_actors.apiserver.metrics.admission import Admitting
 from kube_actors.apiserver.metrics.requests import MEANINGS, RequestCounts, Waited
 from kube_actors.apiserver.metrics.store import MeasuredStore
 
-__all__ = ["MEANINGS", "MeasuredStore", "RequestCounts", "Waited"]
+__all__ = ["Admitting", "MEANINGS", "MeasuredStore", "RequestCounts", "Waited"]

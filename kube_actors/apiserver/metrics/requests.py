@@ -10,6 +10,8 @@ from kube_actors.apiserver.target import VERBS, Target
 MEANINGS = read_meanings("""\
 aggregator_unavailable_apiservice Whether the server behind an APIService is away: 1 or 0.
 aggregator_unavailable_apiservice_total How often one was found to be away, by reason.
+apiserver_admission_controller_admission_duration_seconds Time that policies or webhooks took.
+apiserver_admission_step_admission_duration_seconds Time that all who change, or judge, took.
 apiserver_admission_webhook_admission_duration_seconds Time until a webhook answered.
 apiserver_admission_webhook_fail_open_count Calls of webhooks that failed and were passed over.
 apiserver_admission_webhook_rejection_count Requests refused by a webhook or for want of one.

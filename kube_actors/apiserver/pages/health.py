@@ -13,6 +13,12 @@ from kube_actors.apiserver.request import Answer, Request
 from kube_actors.apiserver.server import Server
 
 TEXT = "text/plain; charset=utf-8"
+_UPSTREAMS = {
+    "etcd": "store-quorum",
+    "etcd-readiness": "store-quorum",
+    "informer-sync": "watch-cache",
+}
+"""Probes and scripts ask for a check, or exclude it, by kube-apiserver's name for it."""
 
 
 @attrs.frozen
@@ -70,10 +76,10 @@ async def _answer(
     results = [await check(server) for check in checks]
     wanted = request.path.strip("/").partition("/")[2]
     if wanted:
-        results = [check for check in results if check.name == wanted]
+        results = [check for check in results if check.name == _UPSTREAMS.get(wanted, wanted)]
         if not results:
             return Answer(404, b"no such check\n", TEXT)
-    excluded = request.query.all("exclude")
+    excluded = [_UPSTREAMS.get(each, each) for each in request.query.all("exclude")]
     results = [check for check in results if check.name not in excluded]
     failed = [check for check in results if check.problem]
     if not failed and not request.query.has("verbose"):

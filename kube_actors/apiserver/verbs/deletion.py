@@ -64,11 +64,11 @@ async def delete_object(
 
     ``noted`` writes down on the object why it goes, along with the mark that it does.
     """
-    gone = False
+    gone = marks_first = False
     call = attrs.evolve(call, dry_run=call.dry_run or options.dry_run, options=options.given)
 
     async def decide(stored: Stored) -> Plan | None:
-        nonlocal gone
+        nonlocal gone, marks_first
         await call.prepare(stored.value)
         old = call.served(stored)
         restrict_delete(call.user, call.kind, old, call.target.subresource)
@@ -78,13 +78,33 @@ async def delete_object(
             await admitting.judged(call, "DELETE", None, old)
         new = marked(call.kind, noted(old), options, call.server.clock.now())
         gone = finished(call.kind, new)
-        if not gone:
+        # Watchers see a pod marked before it goes, however short its grace.
+        unmarked = "deletionTimestamp" not in old["metadata"]
+        marks_first = gone and unmarked and _is_pod(call.kind) and not call.dry_run
+        if marks_first or not gone:
             return Plan(value=await call.value(new), pins=call.pins)
-        # Upstream marks a pod before it goes, however short its grace.
         return delete_now(call, old, await call.value(new) if _is_pod(call.kind) else b"")
 
     stored = await change(call.server, call.storage, namespace, name, decide, dry_run=call.dry_run)
-    return stored, gone
+    return await _remove_marked(call, stored) if marks_first else stored, gone
+
+
+async def _remove_marked(call: Call, stored: Stored) -> Stored:
+    """Remove what was admitted and marked a moment ago, unless somebody else has by now."""
+    metadata = stored.decode()["metadata"]
+
+    async def decide(newest: Stored) -> Plan | None:
+        old = call.served(newest)
+        return delete_now(call, old, b"") if old["metadata"]["uid"] == metadata["uid"] else None
+
+    where = (call.server, call.storage, metadata["namespace"], metadata["name"])
+    try:
+        removed = await change(*where, decide, known=stored)
+    except errors.StatusError as error:
+        if error.code != 404:
+            raise
+        return stored
+    return removed if removed.value == stored.value else stored
 
 
 def delete_now(call: Call, old: Object, shown: bytes) -> Plan:

@@ -11,6 +11,7 @@ import orjson
 from kube_actors.actor import Clock
 from kube_actors.actor.tcp import trusting
 from kube_actors.api import errors
+from kube_actors.api.manifest import decode_yaml
 from kube_actors.apiserver.cache import WatchCache
 from kube_actors.apiserver.webhooks.connection import (
     Connection,
@@ -29,6 +30,11 @@ IDLE_S = 90.0
 IDLE_MAX = 25
 """Of one webhook, as client-go keeps."""
 _STATUS_BYTES_MAX = 1 << 16
+_YAML_BYTES_MAX = 1 << 14
+"""So much is read within a step of the loop."""
+_REDIRECTS_MAX = 10
+_REDIRECTS_WITH_BODY = (307, 308)
+_REDIRECTS = (301, 302, 303, *_REDIRECTS_WITH_BODY)
 
 _Place = tuple[str, int, str, bytes]
 
@@ -70,7 +76,7 @@ class WebhookClient:
         path = f"{hook.path}?{query}" if query else hook.path
         try:
             with anyio.fail_after(timeout_s):
-                reply = await self._exchange(hook, _request(hook, path, body))
+                reply = await self._follow(hook, path, body)
         except TimeoutError:
             text = f'Post "https://{hook.authority}{path}": context deadline exceeded'
             raise WebhookFailed(text, timed_out=True) from None
@@ -80,7 +86,17 @@ class WebhookClient:
             raise WebhookFailed(_refusal(reply), code=reply.status)
         if not reply.body:
             raise WebhookFailed(f"0-length response with status code: {reply.status}")
-        return reply.body
+        return _from_yaml(reply.body) if reply.media_type == b"application/yaml" else reply.body
+
+    async def _follow(self, hook: Hook, path: str, body: bytes | None) -> Reply:
+        """Ask, and go where redirects lead within the webhook, as Go's ``http.Client`` does."""
+        for _ in range(_REDIRECTS_MAX):
+            reply = await self._exchange(hook, _request(hook, path, body))
+            if reply.status not in _REDIRECTS or not reply.location:
+                return reply
+            path = hook.redirected(path, reply.location)
+            body = body if reply.status in _REDIRECTS_WITH_BODY else None
+        raise WebhookFailed(f"stopped after {_REDIRECTS_MAX} redirects")
 
     async def _exchange(self, hook: Hook, request: bytes) -> Reply:
         host, port = hook.host, hook.port
@@ -151,14 +167,27 @@ def _refusal(reply: Reply) -> str:
         status = orjson.loads(reply.body[:_STATUS_BYTES_MAX])
         if (status["kind"], status["status"]) == ("Status", "Failure"):
             return str(status["message"])
-    said = reply.body[:2048].decode(errors="replace").strip() if reply.is_text else ""
+    is_text = reply.media_type.startswith(b"text/")
+    said = reply.body[:2048].decode(errors="replace").strip() if is_text else ""
     return errors.generic(reply.status, said or "unknown").message
 
 
-def _request(hook: Hook, path: str, body: bytes) -> bytes:
+def _from_yaml(body: bytes) -> bytes:
+    if len(body) > _YAML_BYTES_MAX:
+        raise WebhookFailed(f"an answer above {_YAML_BYTES_MAX} bytes must be JSON, not YAML")
+    try:
+        return orjson.dumps(decode_yaml(body).value)
+    except (errors.StatusError, TypeError) as error:
+        raise WebhookFailed(f"error converting YAML to JSON: {error}") from None
+
+
+def _request(hook: Hook, path: str, body: bytes | None) -> bytes:
+    """Return a POST of ``body``, a GET if there is none."""
     head = (
-        f"POST {path} HTTP/1.1\r\nHost: {hook.authority}\r\n"
+        f"{path} HTTP/1.1\r\nHost: {hook.authority}\r\n"
         "User-Agent: kube-apiserver-admission\r\nAccept: application/json, */*\r\n"
-        f"Content-Type: application/json\r\nContent-Length: {len(body)}\r\n\r\n"
     )
-    return head.encode() + body
+    if body is None:
+        return f"GET {head}\r\n".encode()
+    about = f"Content-Type: application/json\r\nContent-Length: {len(body)}\r\n"
+    return f"POST {head}{about}\r\n".encode() + body

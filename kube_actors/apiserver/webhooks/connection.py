@@ -33,16 +33,19 @@ class Reply:
         self.status = 0
         self.complete = False
         self.keeps_alive = False
-        self.is_text = False
+        self.media_type = b""
+        self.location = ""
         self._has_length = False
         self._chunks: list[bytes] = []
         self._left = bytes_max
 
     def on_header(self, name: bytes, value: bytes) -> None:
-        """Note whether the body is a text for people, and whether its end is told."""
+        """Note what the body is, whether its end is told, and where to ask instead."""
         name = name.lower()
         if name == b"content-type":
-            self.is_text = value.lower().startswith(b"text/")
+            self.media_type = value.partition(b";")[0].strip().lower()
+        elif name == b"location":
+            self.location = value.decode("latin-1")
         elif name in (b"content-length", b"transfer-encoding"):
             self._has_length = True
 

@@ -5,7 +5,7 @@ import binascii
 import posixpath
 from collections.abc import Mapping
 from typing import Any
-from urllib.parse import quote, unquote, urlsplit
+from urllib.parse import quote, unquote, urljoin, urlsplit
 
 import attrs
 
@@ -79,3 +79,18 @@ class Hook:
     def authority(self) -> str:
         """``host:port`` as errors and the Host header spell it; a URL's own where it is one."""
         return f"{self.host}:{self.port}" if self.service else urlsplit(self.url).netloc
+
+    def redirected(self, path: str, location: str) -> str:
+        """Return the path, with its query, that a redirect of ``path`` to ``location`` means.
+
+        Raises ``WebhookFailed`` if it leads elsewhere: objects go only where they are meant to.
+        """
+        try:
+            url = urlsplit(urljoin(f"https://{self.authority}{path}", location))
+            place = (url.scheme, url.hostname, url.port or DEFAULT_PORT)
+        except ValueError:
+            place = None
+        if place != ("https", self.host, self.port):
+            raise WebhookFailed(f"a redirect to another server is not followed: {location[:200]!r}")
+        target = f"{url.path or '/'}?{url.query}" if url.query else url.path or "/"
+        return quote(target, safe="/$&+,:;=@?%")

@@ -325,3 +325,14 @@ async def reachable(w: World, name: str, port: int) -> None:
             "ports": [{"port": port, "name": ""}],
         },
     )
+
+
+async def test_admission_is_timed_by_step_and_by_plugin() -> None:
+    async with site(judge=refusing()) as h:
+        await h.register("validating", "all", h.hook("judge"))
+        await h.create("a")
+        text = h.w.server.metrics.exposition()
+    refused = 'operation="CREATE",rejected="true",type="validate"} 1'
+    assert f"apiserver_admission_step_admission_duration_seconds_count{{{refused}" in text
+    plugin = 'name="ValidatingAdmissionWebhook"'
+    assert f"_controller_admission_duration_seconds_count{{{plugin},{refused}" in text

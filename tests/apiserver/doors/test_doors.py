@@ -134,6 +134,8 @@ async def test_health_metrics_and_versions_are_pages() -> None:
         app = create_app(w.server)
         for path, text in (
             ("/readyz?verbose", b"[+]watch-cache ok"),
+            ("/readyz/etcd", b"ok"),
+            ("/readyz?verbose&exclude=informer-sync", b"[+]ping ok\n[+]store-quorum ok"),
             ("/livez", b"ok"),
             ("/healthz/ping", b"ok"),
             ("/version/", b'"gitVersion":"v1.36.0"'),

@@ -52,7 +52,7 @@ async def webhook(
         while more:
             event = await receive()
             body, more = body + event.get("body", b""), event.get("more_body", False)
-        here.heard.append(orjson.loads(body))
+        here.heard.append(orjson.loads(body or b"null"))
         here.paths.append(scope["path"])
         here.ports.append(scope["client"][1])
         found = await answering(here.heard[-1])

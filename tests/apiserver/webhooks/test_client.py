@@ -131,7 +131,7 @@ async def test_a_hook_that_is_slow_fails_or_says_too_much_is_told_as_client_go_d
             await anyio.sleep_forever()
         return answers[value]
 
-    text = ((b"content-type", b"text/plain"), (b"location", b"/elsewhere"))
+    text = ((b"content-type", b"text/plain"),)
     async with client(bytes_max=1000) as c, webhook(answering, headers=text) as site:
         hook = Hook.of(site.config())
 
@@ -200,3 +200,46 @@ async def test_a_call_on_a_kept_connection_that_closes_without_a_word_is_made_ag
         assert asked == [1, 2, 1]
         tasks.cancel_scope.cancel()
     await listener.aclose()
+
+
+@pytest.mark.parametrize(("status", "again"), [(307, 1), (308, 1), (301, None), (303, None)])
+async def test_a_redirect_is_followed_within_the_webhook(status: int, again: int | None) -> None:
+    async def moved(value: Any) -> Any:
+        return (status, b"") if site.paths[-1] == "/a" else {"heard": value}
+
+    async with client() as c, webhook(moved, headers=((b"location", b"a/"),)) as site:
+        found = await c.post(Hook.of(site.config("/a/")), b"1", timeout_s=5.0)
+        assert (orjson.loads(found), site.paths) == ({"heard": again}, ["/a", "/a/"])
+
+
+@pytest.mark.parametrize(
+    ("location", "asked", "said"),
+    [
+        (b"/a", 10, "stopped after 10 redirects"),
+        (b"https://127.0.0.1:1/a", 1, "a redirect to another server is not followed"),
+        (b"//elsewhere/a", 1, "a redirect to another server is not followed"),
+        (b"https://[/a", 1, "a redirect to another server is not followed"),
+    ],
+)
+async def test_a_redirect_that_leads_nowhere_or_away_is_a_failure(
+    location: bytes, asked: int, said: str
+) -> None:
+    async def moved(_: Any) -> Any:
+        return 307, b""
+
+    async with client() as c, webhook(moved, headers=((b"location", location),)) as site:
+        assert said in await failure(c, site.config("/a"))
+        assert len(site.paths) == asked
+
+
+async def test_an_answer_may_be_yaml() -> None:
+    async def say(text: str) -> Any:
+        return 200, text.encode()
+
+    headers = ((b"content-type", b"application/yaml; charset=utf-8"),)
+    async with client() as c, webhook(say, headers=headers) as site:
+        post = partial(c.post, Hook.of(site.config()), timeout_s=5.0)
+        assert await post(b'"allowed: true"') == b'{"allowed":true}'
+        for text, said in (("a: [", "error converting YAML"), ("a" * 20_000, "must be JSON")):
+            with pytest.raises(WebhookFailed, match=said):
+                await post(orjson.dumps(text))

@@ -124,8 +124,6 @@ async def judged(call: Call, operation: str, obj: Object | None, old: Object | N
     Raises the ``StatusError`` of the first that refuses it.
     """
     cache = call.server.cache
-    if not call.server.policies.validating.current(cache):
-        return
     request, judged_at = admission_request(call, operation, obj, old), cache.revision
     if request.is_exempt_from_policies:
         return

@@ -11,9 +11,10 @@ import attrs
 
 from kube_actors.api import Kind, Object
 from kube_actors.api.apply import rechecked
-from kube_actors.apiserver.admission import CONNECT, changeable, judge_limits
+from kube_actors.apiserver.admission import CONNECT, AdmissionRequest, changeable, judge_limits
 from kube_actors.apiserver.admission.webhooks import Rounds
 from kube_actors.apiserver.call import Call
+from kube_actors.apiserver.metrics import Admitting
 from kube_actors.apiserver.verbs.admitting import pod_security, policies, webhooks
 
 _UNMANAGED = (
@@ -33,9 +34,11 @@ async def changed(
 
     Raises the ``StatusError`` of who refuses it.
     """
-    obj = await call.confirmed(partial(_admitted, admit, obj))
-    # What is shown of an object was changed before: ``changed_as_sent``.
-    if call.shown is not None or (made := await _mutated(call, operation, admit, obj, old)) is obj:
+    with Admitting(call.server.metrics, "admit", operation):
+        obj = await call.confirmed(partial(_admitted, admit, obj))
+        # What is shown of an object was changed before: ``changed_as_sent``.
+        made = obj if call.shown is not None else await _mutated(call, operation, admit, obj, old)
+    if made is obj:
         return obj
     made, fault = await call.aside(partial(rechecked, made, obj))
     if fault:
@@ -90,14 +93,21 @@ async def _mutated(
     request = policies.admission_request(call, operation, obj, old)
     invoked: policies.Invoked = set()
     rounds = Rounds()
-    made = await policies.mutated(call, request, invoked)
-    made = await webhooks.mutated(call, made, rounds)
+    timed = partial(Admitting, server.metrics, "admit", operation)
+
+    async def go_round(asked: AdmissionRequest, *, again: bool) -> AdmissionRequest:
+        with timed("MutatingAdmissionPolicy"):
+            asked = await policies.mutated(call, asked, invoked, again=again)
+        if again:
+            rounds.begin_second(asked.obj)
+        with timed("MutatingAdmissionWebhook"):
+            return await webhooks.mutated(call, asked, rounds)
+
+    made = await go_round(request, again=False)
     if made.obj is not None and made.obj is not obj:
         rounds.end(made.obj)
         again = await call.confirmed(partial(_admitted, admit, made.obj))
-        made = await policies.mutated(call, attrs.evolve(made, obj=again), invoked, again=True)
-        rounds.begin_second(made.obj)
-        made = await webhooks.mutated(call, made, rounds)
+        made = await go_round(attrs.evolve(made, obj=again), again=True)
     assert made.obj is not None
     return made.obj
 
@@ -110,17 +120,28 @@ async def judged(call: Call, operation: str, obj: Object | None, old: Object | N
     if obj is None:
         # Those that change objects are asked about a deletion as well.
         request = policies.admission_request(call, operation, None, old)
-        await webhooks.mutated(call, request, Rounds())
-    elif call.shown is None:
-        where = call.server.cache, call.namespace, call.kind, call.target.subresource
+        with Admitting(call.server.metrics, "admit", operation):
+            await webhooks.mutated(call, request, Rounds())
+    with Admitting(call.server.metrics, "validate", operation):
+        await _judged(call, operation, obj, old)
+
+
+async def _judged(call: Call, operation: str, obj: Object | None, old: Object | None) -> None:
+    server = call.server
+    if obj is not None and call.shown is None:
+        where = server.cache, call.namespace, call.kind, call.target.subresource
         await call.confirmed(partial(judge_limits, *where, obj, old))
         await pod_security.judged(call, obj, old)
         if old is not None and "resourceVersion" not in obj["metadata"]:
             # An update without a condition has taken that of what it replaces by now.
             version = old["metadata"]["resourceVersion"]
             obj = {**obj, "metadata": {**obj["metadata"], "resourceVersion": version}}
-    await policies.judged(call, operation, obj, old)
-    await webhooks.judged(call, operation, obj, old)
+    if server.policies.validating.current(server.cache):
+        with Admitting(server.metrics, "validate", operation, "ValidatingAdmissionPolicy"):
+            await policies.judged(call, operation, obj, old)
+    if server.admission_webhooks.validating.current(server.cache):
+        with Admitting(server.metrics, "validate", operation, "ValidatingAdmissionWebhook"):
+            await webhooks.judged(call, operation, obj, old)
 
 
 async def judged_as_sent(call: Call, sent: Object) -> None:

@@ -149,8 +149,6 @@ async def judged(call: Call, operation: str, obj: Object | None, old: Object | N
     Raises the ``StatusError`` of the first, in their order, that refuses it.
     """
     hooks = call.server.admission_webhooks.validating.current(call.server.cache)
-    if not hooks:
-        return
     request = admission_request(call, operation, obj, old)
     if request.is_exempt:
         return
