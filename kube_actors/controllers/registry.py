@@ -28,6 +28,7 @@ from kube_actors.controllers.namespaces import (
 )
 from kube_actors.controllers.nodes import (
     NODE_EVICTION,
+    NODE_TTL,
     TAINT_EVICTION,
     Grace,
     node_ipam,
@@ -106,6 +107,7 @@ def controllers(config: ControllersConfig) -> tuple[Controller[Any], ...]:
         DEVICE_CLAIMS,
         DEVICE_RESERVATIONS,
         node_ipam(config.dual_stack, config.ipv6_alone),
+        NODE_TTL,
         STORAGE_MIGRATION,
         GARBAGE_COLLECTOR,
     )

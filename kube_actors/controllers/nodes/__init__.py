@@ -10,6 +10,7 @@ from kube_actors.controllers.nodes.lifecycle import node_lifecycle
 from kube_actors.controllers.nodes.liveness import Grace
 from kube_actors.controllers.nodes.pod_garbage import pod_garbage_collector
 from kube_actors.controllers.nodes.taint_eviction import TAINT_EVICTION
+from kube_actors.controllers.nodes.ttl import NODE_TTL
 from kube_actors.controllers.nodes.zones import NODE_EVICTION
 
 __all__ = [
@@ -17,6 +18,7 @@ __all__ = [
     "node_ipam",
     "Grace",
     "NODE_EVICTION",
+    "NODE_TTL",
     "TAINT_EVICTION",
     "node_lifecycle",
     "pod_garbage_collector",

@@ -1,0 +1,87 @@
+"""Tells kubelets for how many seconds they may keep Secrets and ConfigMaps (pkg/controller/ttl).
+
+The more nodes there are, the longer. Kubelets of Kubernetes' own read it if they are set to ask
+again instead of watching. The sizes overlap, so that a node more or less does not rewrite them all.
+"""
+
+import math
+from collections.abc import Sequence
+
+from attrs import frozen
+
+from kube_actors.api import Object
+from kube_actors.controllers.loop import (
+    Controller,
+    Effect,
+    Key,
+    Patch,
+    Record,
+    Round,
+    Together,
+    View,
+    Watch,
+    identity,
+)
+
+ANNOTATION = "node.alpha.kubernetes.io/ttl"
+_SIZES = {
+    "0": (0, 100),
+    "15": (90, 500),
+    "30": (450, 1000),
+    "60": (900, 2000),
+    "300": (1800, math.inf),
+}
+_AT_ONCE = 512
+
+
+@frozen
+class NodeTtl(Record):
+    """``ttl`` is "" for none, and for one that this controller would never give."""
+
+    ttl: str
+
+
+@frozen
+class Outdated:
+    """The ``ttl`` that the cluster's size asks for, and the nodes that have another."""
+
+    ttl: str
+    nodes: Sequence[NodeTtl]
+
+
+def node_ttl(obj: Object) -> NodeTtl:
+    """Keep a Node's annotation."""
+    given = (obj["metadata"].get("annotations") or {}).get(ANNOTATION, "")
+    return NodeTtl(*identity(obj), given if given in _SIZES else "")
+
+
+def gather(view: View, _key: Key) -> Outdated | None:
+    """Of two that suit the size, the one stays that most nodes have."""
+    counts = {ttl: view.count("nodes", "ttl", ttl) for ttl in ("", *_SIZES)}
+    size = sum(counts.values())
+    suiting = (ttl for ttl, (least, most) in _SIZES.items() if least <= size <= most)
+    wanted = max(suiting, key=counts.__getitem__)
+    nodes = [node for ttl in counts if ttl != wanted for node in view.indexed("nodes", "ttl", ttl)]
+    return Outdated(wanted, nodes) if nodes else None
+
+
+def reconcile(state: Outdated, _round: Round) -> tuple[Effect, ...]:
+    """Annotate some of them; what that changes brings on the next."""
+    body = {"metadata": {"annotations": {ANNOTATION: state.ttl}}}
+    patches = (Patch("Node", "", node.name, body, gone_ok=True) for node in state.nodes[:_AT_ONCE])
+    return (Together(tuple(patches)),)
+
+
+def _keys(_view: View, old: NodeTtl | None, new: NodeTtl | None) -> tuple[Key, ...]:
+    return () if old and new and old.ttl == new.ttl else ("nodes",)
+
+
+NODE_TTL = Controller(
+    name="ttl",
+    account="ttl-controller",
+    watches=(Watch("nodes", node_ttl, _keys, {"ttl": lambda node: (node.ttl,)}),),
+    gather=gather,
+    reconcile=reconcile,
+    workers=1,
+    interval_s=1.0,
+)
