@@ -7,11 +7,10 @@ the last to be shut down.
 import anyio
 
 from kube_actors.api import parse_quantity
-from kube_actors.node.lifecycle import Eviction
+from kube_actors.node.lifecycle import CRITICAL, Eviction
 from kube_actors.node.pods import NodeContext, PodEntry
 from kube_actors.node.serving import UsageMeter
 
-_CRITICAL = 2_000_000_000
 _LOOK_S = 10.0
 _ENDED_POLL_S = 0.1
 _REPORT_S = 5.0
@@ -67,7 +66,7 @@ class Evictor:
         return [
             entry
             for entry in self._context.pods.values()
-            if entry.share and not entry.over and (_priority(entry) >= _CRITICAL) == critical
+            if entry.share and not entry.over and (entry.priority() >= CRITICAL) == critical
         ]
 
     def _evict(self, entry: PodEntry, eviction: Eviction) -> None:
@@ -78,12 +77,8 @@ class Evictor:
 def _rank(entry: PodEntry, used: int) -> tuple[bool, int, int]:
     """Who uses more than he asked for goes first, then the least important, then the greediest."""
     excess = used - _requested(entry)
-    return excess <= 0, _priority(entry), -excess
+    return excess <= 0, entry.priority(), -excess
 
 
 def _requested(entry: PodEntry) -> int:
     return entry.share.requests.get("memory", 0) if entry.share else 0
-
-
-def _priority(entry: PodEntry) -> int:
-    return int(entry.object()["spec"].get("priority", 0))

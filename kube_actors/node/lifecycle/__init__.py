@@ -28,11 +28,15 @@ from kube_actors.node.lifecycle.observation import (
     Rejection,
     recover_runs,
 )
+from kube_actors.node.lifecycle.preemption import CRITICAL, Tenant, preempted
 from kube_actors.node.lifecycle.restarts import Role, definition_of, roles
 from kube_actors.node.lifecycle.security import limits_of, security_of, unenforced, with_namespaces
 from kube_actors.node.lifecycle.status import compute_status
 
 __all__ = [
+    "CRITICAL",
+    "Tenant",
+    "preempted",
     "Action",
     "Eviction",
     "Finish",

@@ -132,18 +132,29 @@ class Room:
         for port in share.ports:
             self._ports.remove(port)
 
+    def missing(self, share: Share, offer: Offer) -> dict[str, int]:
+        """Return how much more of each resource one more share would need, if any."""
+        return {
+            name: more
+            for name, asked in share.requests.items()
+            if asked
+            and name in offer.allocatable
+            and (more := self._used[name] + asked - offer.allocatable[name]) > 0
+        }
+
     def lacking(self, share: Share, offer: Offer) -> Rejection | None:
         """Return why one more share does not fit; what the node does not know of is not counted."""
-        for name, asked in share.requests.items():
-            used, capacity = self._used[name], offer.allocatable.get(name)
-            if asked and capacity is not None and used + asked > capacity:
-                numbers = f"requested: {asked}, used: {used}, capacity: {capacity}"
-                return Rejection(
-                    f"OutOf{name}", f"Node didn't have enough resource: {name}, {numbers}"
-                )
-        if any(ports_collide(wanted, taken) for wanted in share.ports for taken in self._ports):
+        for name in self.missing(share, offer):
+            asked, used, capacity = share.requests[name], self._used[name], offer.allocatable[name]
+            numbers = f"requested: {asked}, used: {used}, capacity: {capacity}"
+            return Rejection(f"OutOf{name}", f"Node didn't have enough resource: {name}, {numbers}")
+        if self.has_taken_ports(share):
             return _predicate("NodePorts", "didn't have free ports for the requested pod ports")
         return None
+
+    def has_taken_ports(self, share: Share) -> bool:
+        """Say whether a share asks for a port of the node that somebody has."""
+        return any(ports_collide(wanted, taken) for wanted in share.ports for taken in self._ports)
 
     def resize(self, held: Share, wanted: Share, offer: Offer) -> Rejection | None:
         """Exchange one share for the other; or say why never (Infeasible) or not now (Deferred)."""

@@ -4,6 +4,9 @@ Nobody is refused by what was read of the Node a while ago: a label, a taint or 
 been given to it since, and the scheduler has seen that. It is read anew first.
 """
 
+import math
+from collections import Counter
+
 from kube_actors.actor import ActorError
 from kube_actors.api import (
     Object,
@@ -17,12 +20,16 @@ from kube_actors.api import (
     with_resources,
 )
 from kube_actors.node.lifecycle import (
+    CRITICAL,
     TERMINAL,
+    Eviction,
     Offer,
     Rejection,
     Room,
     Share,
+    Tenant,
     offer_of,
+    preempted,
     share_of,
     unsuited,
 )
@@ -30,6 +37,7 @@ from kube_actors.node.pods.context import NodeContext
 from kube_actors.node.pods.entry import PodEntry
 
 _PRESSURE = Taint("node.kubernetes.io/memory-pressure", "", "NoSchedule")
+_PREEMPTED = "Preempted in order to admit critical pod"
 
 
 class Allocator:
@@ -53,17 +61,44 @@ class Allocator:
             self._admit(entry, pod)
 
     async def settle(self, entry: PodEntry) -> bool:
-        """Admit or reject a pod for good; False if the Node cannot be read now."""
+        """Admit or reject a pod for good; False while the Node cannot be read or room is made."""
         if entry.share or entry.rejection or entry.over or entry.gone:
             return True
         try:
             self.offer = offer_of(await self._context.client.get("nodes", self.offer.name))
         except (StatusError, ActorError):
             return False
-        entry.rejection = refused = self._admit(entry, entry.object())
+        refused = self._admit(entry, entry.object())
+        if refused is not None and refused.reason.startswith("OutOf") and self._preempts(entry):
+            self._deferred[entry.uid] = None
+            return False
+        entry.rejection = refused
         if refused is not None:
             self._context.events.record(entry, "Warning", refused.reason, refused.message)
         return True
+
+    def _preempts(self, entry: PodEntry) -> bool:
+        """Have lesser pods end if that makes room for a critical one."""
+        share, priority = share_of(entry.object()["spec"]), entry.priority()
+        if priority < CRITICAL or self._room.has_taken_ports(share):
+            return False
+        context = self._context
+        lacking, tenants = Counter(self._room.missing(share, self.offer)), []
+        for other in context.pods.values():
+            if other.share is None or other.over:
+                continue
+            if other.eviction is not None:
+                lacking.subtract(other.share.requests)
+            elif other.priority() < priority:
+                quality = quality_of_service(other.object())
+                tenants.append(Tenant(other.uid, quality, other.share.requests))
+        chosen = preempted(+lacking, tenants)
+        for tenant in chosen:
+            victim = context.pods[tenant.uid]
+            victim.eviction = Eviction("Preempting", _PREEMPTED, math.inf)
+            context.events.record(victim, "Warning", "Preempting", _PREEMPTED)
+            context.queue.look(victim.uid)
+        return bool(chosen) or not +lacking
 
     def _admit(self, entry: PodEntry, pod: Object) -> Rejection | None:
         share = share_of(pod["spec"])

@@ -95,6 +95,10 @@ class PodEntry:
             self.reported = None
         return self.record.object()
 
+    def priority(self) -> int:
+        """Return the pod's priority; it is read anew, for it is seldom asked for."""
+        return int(self.object()["spec"].get("priority", 0))
+
     def probe_views(self, pod: Object, running: dict[str, str]) -> dict[str, ProbeView]:
         """Return the view of every container; ``running`` maps names to container ids."""
         views: dict[str, ProbeView] = {}

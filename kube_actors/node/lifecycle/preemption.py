@@ -1,0 +1,53 @@
+"""Who makes room for a critical pod that does not fit its node (pkg/kubelet/preemption). Pure.
+
+Guaranteed pods go only as far as all others together would not do, then Burstable ones as far as
+the BestEffort ones would not do. Within a class the pod goes first that leaves least lacking.
+"""
+
+from collections.abc import Iterable, Mapping, Sequence
+
+from attrs import frozen
+
+CRITICAL = 2_000_000_000
+"""The priority of ``system-cluster-critical``."""
+_CLASSES = ("Guaranteed", "Burstable", "BestEffort")
+
+Amounts = Mapping[str, int]
+
+
+@frozen
+class Tenant:
+    """A pod that could go, its class of service, and what it would give back."""
+
+    uid: str
+    quality: str
+    requests: Amounts
+
+
+def preempted(lacking: Amounts, tenants: Sequence[Tenant]) -> list[Tenant]:
+    """Return who goes so that nothing is ``lacking``; nobody if all of them would not do."""
+    if _left(lacking, tenants):
+        return []
+    chosen: list[Tenant] = []
+    for rank, quality in enumerate(_CLASSES):
+        lower = [each for each in tenants if each.quality in _CLASSES[rank + 1 :]]
+        candidates = [each for each in tenants if each.quality == quality]
+        while left := _left(lacking, (*chosen, *lower)):
+            chosen.append(_closest(left, candidates))
+            candidates.remove(chosen[-1])
+    return chosen
+
+
+def _left(lacking: Amounts, gone: Iterable[Tenant]) -> dict[str, int]:
+    given = [each.requests for each in gone]
+    left = {name: need - sum(g.get(name, 0) for g in given) for name, need in lacking.items()}
+    return {name: need for name, need in left.items() if need > 0}
+
+
+def _closest(lacking: Amounts, candidates: Iterable[Tenant]) -> Tenant:
+    def distance(tenant: Tenant) -> tuple[float, int, int]:
+        left = _left(lacking, (tenant,))
+        squares = sum((need / lacking[name]) ** 2 for name, need in left.items())
+        return squares, tenant.requests.get("memory", 0), tenant.requests.get("cpu", 0)
+
+    return min(candidates, key=distance)
