@@ -6,65 +6,87 @@ together. A wildcard is only covered by a wildcard: resources that nobody has na
 """
 
 from collections.abc import Iterable, Iterator
+from functools import reduce
+from itertools import product
+from operator import or_
 
 from kube_actors.api import Object, quote
 
 ANY = "*"
+_DESCRIBED_CHARS_MAX = 128 * 1024
+
+
+class _Held:
+    """Rules as bits of a number: for each word of a field, which rules allow it."""
+
+    def __init__(self, rules: Iterable[Object]) -> None:
+        self._bits: dict[str, dict[str, int]] = {field: {} for _, field in _SHOWN}
+        self._nameless = 0
+        for number, rule in enumerate(rules):
+            bit = 1 << number
+            for field, bits in self._bits.items():
+                for word in rule.get(field) or ():
+                    bits[word] = bits.get(word, 0) | bit
+            if not rule.get("resourceNames"):
+                self._nameless |= bit
+        self._known: dict[tuple[str, str], int] = {}
+
+    def _allowing(self, field: str, word: str) -> int:
+        """``pods/log`` is meant by itself, by ``*/log`` and by ``*``."""
+        bits = self._bits[field]
+        if field == "resourceNames":
+            return self._nameless | bits.get(word, 0)
+        if field == "nonResourceURLs":
+            return reduce(or_, (bits[url] for url in bits if url_matches(url, word)), 0)
+        found = bits.get(word, 0) | bits.get(ANY, 0)
+        _, slash, subresource = word.partition("/")
+        return found | bits.get(f"*/{subresource}", 0) if slash and field == "resources" else found
+
+    def covers(self, atom: Object) -> bool:
+        """Say whether one rule allows all fields of an atom."""
+        found = -1
+        for field, (word,) in atom.items():
+            if (bits := self._known.get((field, word))) is None:
+                bits = self._known[field, word] = self._allowing(field, word)
+            found &= bits
+        if "resources" in atom and "resourceNames" not in atom:
+            found &= self._nameless
+        return bool(found)
 
 
 def uncovered(held: Iterable[Object], wanted: Iterable[Object]) -> list[Object]:
-    """Return the atoms of ``wanted`` PolicyRules that no ``held`` one allows, in their order."""
-    owned = list(held)
-    return [
-        atom
-        for rule in wanted
-        for atom in atoms(rule)
-        if not any(_covers(owner, atom) for owner in owned)
-    ]
+    """Return the atoms of ``wanted`` PolicyRules that no ``held`` one allows, in their order.
+
+    It takes as long as there are atoms: ask ``count_atoms`` first about a stranger's rules.
+    """
+    owned = _Held(held)
+    return [atom for rule in wanted for atom in atoms(rule) if not owned.covers(atom)]
+
+
+def count_atoms(rules: Iterable[Object]) -> int:
+    """Return how many atoms rules have, without making them: a kilobyte can have millions."""
+    count = 0
+    for rule in rules:
+        groups, resources, urls, names, verbs = (len(rule.get(field) or ()) for _, field in _SHOWN)
+        count += verbs * (groups * resources * max(names, 1) + urls)
+    return count
 
 
 def atoms(rule: Object) -> Iterator[Object]:
     """Yield the atoms of a PolicyRule, each a PolicyRule of its own."""
     names = rule.get("resourceNames") or ()
     verbs = rule.get("verbs") or ()
-    for group in rule.get("apiGroups") or ():
-        for resource in rule.get("resources") or ():
-            for verb in verbs:
-                atom = {"apiGroups": [group], "resources": [resource], "verbs": [verb]}
-                yield from ({**atom, "resourceNames": [name]} for name in names)
-                if not names:
-                    yield atom
+    for group, resource, verb in product(
+        rule.get("apiGroups") or (), rule.get("resources") or (), verbs
+    ):
+        atom = {"apiGroups": [group], "resources": [resource], "verbs": [verb]}
+        if names:
+            yield from ({**atom, "resourceNames": [name]} for name in names)
+        else:
+            yield atom
     for url in rule.get("nonResourceURLs") or ():
         for verb in verbs:
             yield {"nonResourceURLs": [url], "verbs": [verb]}
-
-
-def _covers(owner: Object, atom: Object) -> bool:
-    if not _has(owner, "verbs", atom):
-        return False
-    if "nonResourceURLs" in atom:
-        urls = owner.get("nonResourceURLs") or ()
-        return any(url_matches(pattern, atom["nonResourceURLs"][0]) for pattern in urls)
-    if not _has(owner, "apiGroups", atom):
-        return False
-    resources = owner.get("resources") or ()
-    if not any(_resource_matches(pattern, atom["resources"][0]) for pattern in resources):
-        return False
-    names = owner.get("resourceNames") or ()
-    return not names or ("resourceNames" in atom and atom["resourceNames"][0] in names)
-
-
-def _has(owner: Object, field: str, atom: Object) -> bool:
-    owned = owner.get(field) or ()
-    return ANY in owned or atom[field][0] in owned
-
-
-def _resource_matches(pattern: str, resource: str) -> bool:
-    """Say whether ``pods/log`` is meant by itself, by ``*/log`` or by ``*``."""
-    if pattern in (ANY, resource):
-        return True
-    _, slash, subresource = resource.partition("/")
-    return bool(slash) and pattern == f"*/{subresource}"
 
 
 def url_matches(pattern: str, url: str) -> bool:
@@ -75,11 +97,16 @@ def url_matches(pattern: str, url: str) -> bool:
 def described(missing: Iterable[Object]) -> str:
     """Return atoms as Kubernetes names those that are missing: a line each, in order.
 
-    Atoms of one group, resource and name become one line with all their verbs.
+    Atoms of one group, resource and name become one line with all their verbs. Of very many the
+    first are named.
     """
     verbs: dict[tuple[str, ...], list[str]] = {}
     lines = set()
+    chars = 0
     for atom in missing:
+        if chars > _DESCRIBED_CHARS_MAX:
+            break
+        chars += sum(len(field) + len(word) for field, (word,) in atom.items())
         if "nonResourceURLs" in atom:
             lines.add(_line(atom))
         else:

@@ -12,10 +12,12 @@ import attrs
 from kube_actors.api import Kind, Object, errors
 from kube_actors.apiserver.request import User
 from kube_actors.apiserver.who.authorization import GROUP, Attributes, Authorizer
-from kube_actors.apiserver.who.covering import described, listed, uncovered
+from kube_actors.apiserver.who.covering import count_atoms, described, listed, uncovered
 
 _ROLES = frozenset(("clusterroles", "roles"))
 _BINDINGS = frozenset(("clusterrolebindings", "rolebindings"))
+_ATOMS_MAX = 25_000
+"""A microsecond each, in one piece; the role ``admin`` has 700, and eight more with each kind."""
 _EVERYTHING = (
     {"apiGroups": ["*"], "resources": ["*"], "verbs": ["*"]},
     {"nonResourceURLs": ["*"], "verbs": ["*"]},
@@ -87,6 +89,12 @@ def _check_binding(authorizer: Authorizer, user: User, grant: Grant) -> None:
 
 
 def _confirm(authorizer: Authorizer, user: User, grant: Grant, rules: Any) -> None:
+    if (count := count_atoms(rules)) > _ATOMS_MAX:
+        detail = (
+            f'user "{user.name}" is attempting to grant {count} permissions; more than '
+            f"{_ATOMS_MAX} are not compared with those held, and take the right to escalate or bind"
+        )
+        raise errors.forbidden(grant.kind, _name(grant), detail)
     missing = uncovered(authorizer.rules_held(user, grant.namespace), rules)
     if missing:
         detail = (

@@ -113,3 +113,17 @@ def test_missing_rules_are_named_as_kubernetes_names_them(
     rules: list[dict[str, Any]], text: str
 ) -> None:
     assert described(uncovered([], rules)) == text
+
+
+def test_what_is_held_is_read_once_and_not_for_every_atom() -> None:
+    class Counted(dict[str, Any]):
+        reads = 0
+
+        def get(self, *arguments: Any) -> Any:
+            self.reads += 1
+            return super().get(*arguments)
+
+    held = Counted(rule(groups=["*"], resources=["*"], verbs=["get"]))
+    words = [f"w{number}" for number in range(30)]
+    assert uncovered([held], [rule(groups=words, resources=words, verbs=["get"])]) == []
+    assert held.reads < 10

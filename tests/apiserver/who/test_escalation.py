@@ -278,3 +278,23 @@ async def test_an_update_that_creates_takes_the_right_to_create(group: str, plur
         assert text in answered.body["message"]
         await grant(w, rule(["create"], plural, group=group), to="s")
         assert (await w.ask("PUT", path, {"metadata": {"name": "new"}}, **JANE)).status == 201
+
+
+@pytest.mark.anyio
+async def test_rules_that_multiply_are_refused_without_being_spelled_out() -> None:
+    words = [f"w{number}" for number in range(50)]
+    cube = {"apiGroups": words, "resources": words, "verbs": words}
+    async with world() as w:
+        await grant(w, WRITES)
+        await w.ok("POST", f"{HERE}/roles", role("there", cube))
+        for path, body in (("roles", role("new", cube)), ("rolebindings", binding("b", "there"))):
+            answered = await w.ask("POST", f"{HERE}/{path}", body, **JANE)
+            assert answered.status == 403
+            assert "125000 permissions" in answered.body["message"]
+        # Few permissions, each of which repeats a long word.
+        long = role("long", rule(["get"], *words, group="g" * 100_000))
+        answered = await w.ask("POST", f"{HERE}/roles", long, **JANE)
+        assert answered.status == 403
+        assert len(answered.body["message"]) < 300_000
+        await grant(w, rule(["escalate"], "roles", group=GROUP), to="more")
+        await w.ok("POST", f"{HERE}/roles", role("new", cube), **JANE)
