@@ -250,6 +250,11 @@ async def test_a_node_creates_mirror_pods_for_itself_that_refer_to_nothing() -> 
                 mirror(volumes=[{**volume, "projected": sources}]),
                 "that reference clustertrustbundles",
             ),
+            (mirror(volumes=[{**volume, "csi": {"driver": "d"}}]), "that reference csidrivers"),
+            (
+                mirror(volumes=[{**volume, "glusterfs": {"endpoints": "e", "path": "p"}}]),
+                "that reference endpoints",
+            ),
         ):
             assert why in await refused(w, "n1", "POST", PODS, body), why
         made = await as_node(w, "n1", "POST", PODS, mirror())

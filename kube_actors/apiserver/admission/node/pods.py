@@ -56,9 +56,12 @@ def _referred(pod: Object) -> Iterator[tuple[str, Iterator[Any]]]:
     yield "configmaps", references.config_maps_of(pod)
     yield "persistentvolumeclaims", references.volume_claims_of(pod)
     yield "resourceclaims", iter(spec.get("resourceClaims") or ())
+    volumes = spec.get("volumes") or ()
+    yield "csidrivers (via CSI volumes)", references.csi_drivers_of(pod)
+    yield "endpoints (via glusterFS volumes)", (volume.get("glusterfs") for volume in volumes)
     sources = (
         source
-        for volume in spec.get("volumes") or ()
+        for volume in volumes
         for source in (volume.get("projected") or {}).get("sources") or ()
     )
     yield "clustertrustbundles", (source.get("clusterTrustBundle") for source in sources)
