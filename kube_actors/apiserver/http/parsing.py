@@ -154,7 +154,8 @@ class RequestReader:
             self._spend(len(name) + len(value))
             return
         current = self._current
-        name = name.lower()
+        # The parser leaves what is behind a value (RFC 9112, 5.1).
+        name, value = name.lower(), value.rstrip(b" \t")
         current.headers.append((name, value))
         if name == b"host":
             self._hosts += 1

@@ -185,3 +185,9 @@ async def test_a_trailer_changes_nothing_of_what_was_asked() -> None:
             )
     assert found.startswith(b"HTTP/1.1 200")
     assert seen == [[b"host", b"connection", b"transfer-encoding"]]
+
+
+def test_spaces_behind_a_value_are_no_part_of_it() -> None:
+    reader = RequestReader(Limits())
+    reader.feed(b"GET / HTTP/1.1\r\nHost: h \r\nImpersonate-User:  jane \t\r\n\r\n")
+    assert reader.ready[0].headers == [(b"host", b"h"), (b"impersonate-user", b"jane")]
