@@ -70,6 +70,7 @@ from kube_actors.store.messages import (
 )
 
 _KIND_ATTEMPTS = 8
+_INCLUDE_CHARS_MAX = 256
 _COLLECTIVE = ("list", "watch", "deletecollection")
 _NO_FIELDS = FieldSelector()
 _log = logging.getLogger(__name__)
@@ -245,7 +246,8 @@ async def _act(
     # What a proxied request accepts and asks is for who is behind the proxy.
     proxied = target.subresource == "proxy"
     asked = attrs.evolve(request, accept=JSON, query=Query()) if proxied else request
-    include = asked.query.get("includeObject")
+    # What it means is remembered by it.
+    include = asked.query.get("includeObject")[:_INCLUDE_CHARS_MAX]
     custom = kind.custom
     call = Call(
         server=server,
@@ -289,7 +291,7 @@ async def _in_time(handler: Handler, call: Call, limit_s: float) -> AnyAnswer:
 
 async def _written(call: Call, answer: AnyAnswer) -> AnyAnswer:
     """Return an answer that is JSON as YAML or protobuf, as the caller wants it."""
-    if isinstance(answer, PiecesAnswer):
+    if isinstance(answer, PiecesAnswer) and answer.content_type == JSON:
         answer = await answer.whole()
     if not isinstance(answer, Answer) or answer.content_type != JSON:
         return answer

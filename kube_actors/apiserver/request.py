@@ -1,5 +1,6 @@
 """What comes in and what goes out of the pipeline, the same for both doors."""
 
+from collections import deque
 from collections.abc import (
     AsyncGenerator,
     AsyncIterator,
@@ -23,6 +24,7 @@ from kube_actors.apiserver.cache import Refusal, Watcher
 JSON = "application/json"
 YAML = "application/yaml"
 PARAMETERS_MAX = 1000
+_ACCEPT_CHARS_MAX, _CHOICES_MAX = 1024, 32
 PIECES_PER_STEP = 16
 """Pieces of a long answer that are made in one step: a megabyte."""
 
@@ -137,6 +139,13 @@ def _plain(text: str) -> str:
     return unquote_to_bytes(text).decode("utf-8", "replace") if "%" in text else text
 
 
+def _first_choices(accept: str) -> str:
+    """What they mean is remembered, for strangers too, and takes a hundred times their room."""
+    if len(accept) <= _ACCEPT_CHARS_MAX and accept.count(",") < _CHOICES_MAX:
+        return accept
+    return ",".join(accept[:_ACCEPT_CHARS_MAX].split(",")[:_CHOICES_MAX])
+
+
 @attrs.define(kw_only=True)
 class Request:
     """``path`` has no query; ``body`` is whole, once the door has brought it.
@@ -152,7 +161,7 @@ class Request:
     query: Query
     credentials: Credentials
     content_type: str = JSON
-    accept: str = JSON
+    accept: str = attrs.field(default=JSON, converter=_first_choices)
     body: bytes = attrs.field(default=b"", repr=False)
     user_agent: str = ""
     source_ips: tuple[str, ...] = ()
@@ -177,6 +186,7 @@ class PiecesAnswer:
     """A long response with status 200, whose pieces are made when they are asked for, once.
 
     ``held_bytes`` is about what it keeps in memory until then, beside what others keep anyway.
+    With ``rewrite`` a piece is sent as that gives it back: what takes long is done beside the loop.
     """
 
     pieces: Iterator[bytes] = attrs.field(repr=False)
@@ -184,15 +194,24 @@ class PiecesAnswer:
     content_type: str = JSON
     warnings: tuple[str, ...] = ()
     headers: tuple[tuple[str, str], ...] = ()
+    rewrite: Callable[[bytes], Awaitable[bytes]] | None = None
 
     async def whole(self) -> Answer:
         """Return it in one piece, for who takes nothing else; others run while it is made."""
         pieces = []
         for piece in self.pieces:
-            pieces.append(piece)
+            pieces.append(await self.rewrite(piece) if self.rewrite else piece)
             if len(pieces) % PIECES_PER_STEP == 0:
                 await anyio.lowlevel.checkpoint()
         return Answer(200, b"".join(pieces), self.content_type, self.warnings, self.headers)
+
+
+@attrs.define(eq=False)
+class KeptPieces:
+    """Pieces that were made before they are asked for, and the bytes that they had together."""
+
+    pieces: deque[bytes] = attrs.field(factory=deque, repr=False)
+    size: int = 0
 
 
 @attrs.frozen

@@ -4,6 +4,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import AbstractAsyncContextManager
 from random import Random
 from typing import Any, Protocol
+from weakref import WeakSet
 
 import attrs
 
@@ -19,6 +20,7 @@ from kube_actors.apiserver.config import ApiServerConfig
 from kube_actors.apiserver.custom import Conversion, ServedKinds
 from kube_actors.apiserver.intents import Intents
 from kube_actors.apiserver.metrics import RequestCounts
+from kube_actors.apiserver.request import KeptPieces
 from kube_actors.apiserver.side_thread import SideThread
 from kube_actors.apiserver.webhooks import WebhookClient
 from kube_actors.apiserver.who import NodeAuthorizer, Tokens
@@ -44,6 +46,7 @@ class Server:
     """``open_stream`` opens a stream to another actor (a kubelet) by its address.
 
     In ``turns`` those wait who are charged to the quotas of one namespace, or vie for one object.
+    ``kept_lists`` are those of protobuf lists that are being made or sent, however these end.
     """
 
     name: str
@@ -71,6 +74,7 @@ class Server:
     audit: AuditWriter | None = None
     turns: Turns = attrs.field(factory=Turns)
     intents: Intents = attrs.field(factory=Intents)
+    kept_lists: WeakSet[KeptPieces] = attrs.field(factory=WeakSet)
 
     @property
     def kinds(self) -> Kinds:

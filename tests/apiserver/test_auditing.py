@@ -319,3 +319,12 @@ async def test_a_body_of_any_shape_is_on_record_without_its_managed_fields() -> 
         await Exchange("POST", ENDPOINTS, b'{"items": 1, "metadata": 2}').run(create_app(w.server))
         [event] = events(sink)
     assert (event["requestObject"]["items"], event["responseStatus"]["code"]) == (1, 400)
+
+
+@pytest.mark.anyio
+async def test_of_very_many_proxies_the_nearest_are_on_record() -> None:
+    sink, said = MemoryLog(), [f"10.0.{number // 256}.{number % 256}" for number in range(4000)]
+    async with world(**audited(sink, ENDS)) as w:
+        await get(w, "/version", authorization="Bearer tok-root", x_forwarded_for=",".join(said))
+        [event] = events(sink, "root")
+    assert event["sourceIPs"] == [*said[-63:], "10.1.2.3"]

@@ -2,8 +2,7 @@
 
 It translates HTTP to the pipeline's ``Request`` and answers back, no more. A body is read when the
 pipeline asks for it: once it is known who brings it and that he may. Watches and logs are streamed
-with back-pressure and end when the client leaves. ``extra_routes`` lets the cluster add
-pages of its own; they are asked before the pipeline and must check the user themselves.
+with back-pressure and end when the client leaves.
 """
 
 import ipaddress
@@ -59,21 +58,13 @@ Scope = dict[str, Any]
 Receive = Callable[[], Awaitable[Message]]
 Send = Callable[[Message], Awaitable[None]]
 AsgiApp = Callable[[Scope, Receive, Send], Awaitable[None]]
-Route = Callable[[Request], Awaitable[Answer]]
+
+_PROXIES_MAX = 64
+"""The nearest so many are read of those that are named: anybody may send 14,000, at 7 µs each."""
 
 
-def create_app(
-    server: Server,
-    *,
-    extra_routes: Mapping[str, Route] | None = None,
-    faults: RuleBook | None = None,
-) -> AsgiApp:
-    """Return the API of ``server`` as an ASGI app.
-
-    ``extra_routes`` maps a path (or a prefix that ends in ``/``) to what answers it. The rules of
-    ``faults`` strike what comes this way.
-    """
-    routes = dict(extra_routes or {})
+def create_app(server: Server, *, faults: RuleBook | None = None) -> AsgiApp:
+    """Return the API of ``server`` as an ASGI app; the rules of ``faults`` strike its requests."""
     rules = RuleBook(anyio.current_time) if faults is None else faults
     traffic, rota, pieces = Traffic(server), Rota(), LastPieces()
 
@@ -90,12 +81,7 @@ def create_app(
         visit = Visit(traffic, scope["method"], headers, receive)
         try:
             request = _read(scope, headers)
-            route = _route(routes, request.path)
-            if route is not None:
-                if request.method not in ("GET", "HEAD"):
-                    request.body = await visit.read(server.config.body_bytes_max)
-                answer: AnyAnswer = await route(request)
-            elif rules.standing or rules.listeners:
+            if rules.standing or rules.listeners:
                 injector = Injector(rules, server, visit.bring)
                 answer = await handle(server, request, injector.bring)
                 send = injector.answered(request, answer, as_messages(scope, answer, send))
@@ -123,15 +109,6 @@ def create_app(
             visit.leave()
 
     return app
-
-
-def _route(routes: Mapping[str, Route], path: str) -> Route | None:
-    found = routes.get(path)
-    if found is None and routes:
-        prefixes = (prefix for prefix in routes if prefix.endswith("/"))
-        longest = max((p for p in prefixes if path.startswith(p)), key=len, default="")
-        found = routes.get(longest)
-    return found
 
 
 async def _lifespan(receive: Receive, send: Send) -> None:
@@ -180,7 +157,8 @@ def _source_ips(scope: Scope, headers: Mapping[bytes, bytes]) -> tuple[str, ...]
 
 @lru_cache(maxsize=256)
 def _addresses(said: bytes, peer: str) -> tuple[str, ...]:
-    found = dict.fromkeys([*map(str.strip, said.decode("latin-1").split(",")), peer])
+    named = said.decode("latin-1").rsplit(",", _PROXIES_MAX)[-_PROXIES_MAX:]
+    found = dict.fromkeys([*map(str.strip, named), peer])
     return tuple(each for each in found if 0 < len(each) < 64 and _is_address(each))
 
 
@@ -230,7 +208,8 @@ async def _give(answer: Answer | PiecesAnswer, visit: Visit, send: Send) -> None
         visit.hold(answer.held_bytes)
         await _start(send, answer, visit)
         for number, piece in enumerate(answer.pieces, 1):
-            await send({"type": "http.response.body", "body": piece, "more_body": True})
+            body = await answer.rewrite(piece) if answer.rewrite else piece
+            await send({"type": "http.response.body", "body": body, "more_body": True})
             if number % PIECES_PER_STEP == 0:
                 # A quick reader makes nobody wait.
                 await anyio.lowlevel.checkpoint()

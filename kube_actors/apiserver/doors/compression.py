@@ -1,7 +1,7 @@
 """Long answers are compressed for clients that take gzip, as kube-apiserver does it. Pure.
 
-Watches are not: each event leaves at once. Limit and level are those of apiserver's
-``responsewriters``.
+Watches are not: each event leaves at once. Nor are long lists in YAML, which are written as they
+leave. Limit and level are those of apiserver's ``responsewriters``.
 """
 
 import zlib
@@ -32,7 +32,7 @@ def compressed(answer: AnyAnswer) -> AnyAnswer:
         pieces = (body[at : at + _PIECE_BYTES] for at in range(0, len(body), _PIECE_BYTES))
         kind, warnings, headers = answer.content_type, answer.warnings, answer.headers
         return PiecesAnswer(_gzip(pieces), len(body), kind, warnings, (*headers, *_HEADERS))
-    if isinstance(answer, PiecesAnswer):
+    if isinstance(answer, PiecesAnswer) and answer.rewrite is None:
         begun: list[bytes] = []
         size = 0
         for piece in answer.pieces:

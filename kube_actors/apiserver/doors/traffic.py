@@ -74,13 +74,13 @@ class Visit:
             limit = traffic.config.body_bytes_max
             if user.name == ANONYMOUS.name:
                 limit = min(limit, traffic.config.anonymous_body_bytes_max)
-            request.body = await self.read(limit)
+            request.body = await self._read(limit)
             # Its level may be gone by now.
             flow = traffic.reception.flow(user, target)
         self._turn = await traffic.reception.enter(flow, target)
         return request
 
-    async def read(self, limit: int) -> bytes:
+    async def _read(self, limit: int) -> bytes:
         """Return the whole body; raises ``StatusError`` 400, 413 or 429."""
         if self._length.isdigit() and int(self._length) > limit:
             raise errors.too_large(f"limit is {limit}")

@@ -10,6 +10,7 @@ from kube_actors.apiserver.protobuf.encoder import (
     encode,
     encode_openapi,
     envelope,
+    envelope_head,
     message,
     watch_frame,
 )
@@ -22,6 +23,7 @@ __all__ = [
     "encode",
     "encode_openapi",
     "envelope",
+    "envelope_head",
     "message",
     "type_name",
     "watch_frame",

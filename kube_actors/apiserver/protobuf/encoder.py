@@ -24,6 +24,8 @@ from kube_actors.apiserver.protobuf.types import (
 )
 
 Write = Callable[[Any], Any]
+_RAW_TAG = 2 << 3 | 2
+"""The envelope's second field, whose length follows as a varint."""
 
 
 def encode(obj: dict[str, Any]) -> bytes:
@@ -35,7 +37,17 @@ def encode(obj: dict[str, Any]) -> bytes:
 
 def envelope(api_version: str, kind: str, raw: bytes) -> bytes:
     """Return a body that says what ``raw``, a message, is."""
-    return MAGIC + _serialize(ENVELOPE, {"f1": {"f1": api_version, "f2": kind}, "f2": raw})
+    return envelope_head(api_version, kind, len(raw)) + raw
+
+
+def envelope_head(api_version: str, kind: str, size: int) -> bytes:
+    """Return what comes before a message of ``size`` bytes in its ``envelope``."""
+    head = bytearray(MAGIC + _serialize(ENVELOPE, {"f1": {"f1": api_version, "f2": kind}}))
+    head.append(_RAW_TAG)
+    while size > 0x7F:
+        head.append(size & 0x7F | 0x80)
+        size >>= 7
+    return bytes((*head, size))
 
 
 def message(obj: dict[str, Any]) -> bytes:

@@ -18,7 +18,7 @@ from kube_actors.apiserver.custom import DEFINITIONS
 from kube_actors.apiserver.request import Answer, AnyAnswer, answer_success
 from kube_actors.apiserver.transaction import Plan, Stored, change
 from kube_actors.apiserver.verbs import admitting, allocation, charging
-from kube_actors.apiserver.verbs.lists import answer_list
+from kube_actors.apiserver.verbs.lists import answer_stored
 from kube_actors.apiserver.verbs.options import DeleteOptions, parse_options
 from kube_actors.apiserver.verbs.reading import listed
 
@@ -209,4 +209,4 @@ async def delete_collection(call: Call) -> AnyAnswer:
         except errors.StatusError as error:
             if error.code != 404:
                 raise
-    return answer_list(call, page)
+    return await answer_stored(call, page)

@@ -6,23 +6,26 @@ stored.
 """
 
 from collections.abc import Callable, Iterator, Sequence
-from itertools import chain
+from itertools import chain, islice
 from typing import Any
 
 import anyio
 import attrs
 import orjson
 
+from kube_actors.api.manifest import dump_yaml
 from kube_actors.apiserver import protobuf
 from kube_actors.apiserver.cache import Entry
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.objects import encode_token
 from kube_actors.apiserver.output import PROTOBUF, partial, recorded, table
-from kube_actors.apiserver.request import JSON, Answer, PiecesAnswer
+from kube_actors.apiserver.request import JSON, YAML, Answer, KeptPieces, PiecesAnswer
 from kube_actors.apiserver.transaction import Stored
 
 PIECE_BYTES = 64 * 1024
 """How much is spliced at a time; a single object may be longer."""
+KEPT_BYTES_MAX = 32 * 1024 * 1024
+"""Of all protobuf lists of one apiserver together, beside the first piece of each."""
 _REFERENCE_BYTES = 8
 
 
@@ -43,24 +46,73 @@ def answer_list(call: Call, page: Page) -> Answer | PiecesAnswer:
     second = next(pieces, None)
     if second is None:
         return call.answer_body(first)
-    return PiecesAnswer(
-        chain((first, second), pieces),
-        2 * PIECE_BYTES + _REFERENCE_BYTES * len(page.entries),
-        JSON,
-        recorded(call.warnings),
-    )
+    held, warnings = _held_bytes(page), recorded(call.warnings)
+    if call.output.media != YAML:
+        return PiecesAnswer(chain((first, second), pieces), held, JSON, warnings)
+
+    async def rewrite(piece: bytes) -> bytes:
+        return await call.server.side_thread.run(lambda: _as_yaml(piece))
+
+    return PiecesAnswer(_closed(call, page), held, YAML, warnings, rewrite=rewrite)
 
 
-async def answer_binary(call: Call, page: Page) -> Answer:
-    """Answer a page as protobuf, which begins with its length; others run while it is made."""
+async def answer_stored(call: Call, page: Page) -> Answer | PiecesAnswer:
+    """Answer a page of a kind that is stored, which may have a protobuf.
+
+    That begins with its length, so it is made at once, while others run. What there is no room to
+    keep is made a second time as it is read.
+    """
+    if call.output.media != PROTOBUF:
+        return answer_list(call, page)
     head, _, encode = _layout(call)
-    parts = [protobuf.message({**head, "metadata": _metadata(page)})]
-    for batch in _batches(page.entries):
-        items = orjson.loads(b"[%b]" % encode(batch))
-        parts.append(protobuf.message({**head, "items": items}))
+
+    def binary(batch: list[Entry]) -> bytes:
+        return protobuf.message({**head, "items": orjson.loads(b"[%b]" % encode(batch))})
+
+    first = protobuf.message({**head, "metadata": _metadata(page)})
+    kept, others, size, count = KeptPieces(), call.server.kept_lists, len(first), 0
+    others.add(kept)
+    for count, piece in enumerate(map(binary, _batches(page.entries)), 1):
+        size += len(piece)
+        has_room = count == 1 or sum(each.size for each in others) < KEPT_BYTES_MAX
+        if has_room and count == len(kept.pieces) + 1:
+            kept.pieces.append(piece)
+            kept.size += len(piece)
         await anyio.lowlevel.checkpoint()
-    body = protobuf.envelope(head["apiVersion"], head["kind"], b"".join(parts))
-    return Answer(200, body, PROTOBUF, recorded(call.warnings))
+    first = protobuf.envelope_head(head["apiVersion"], head["kind"], size) + first
+    if count <= 1:
+        return Answer(200, b"".join((first, *kept.pieces)), PROTOBUF, recorded(call.warnings))
+    again = map(binary, islice(_batches(page.entries), len(kept.pieces), None))
+    pieces = chain((first,), _given_away(kept), again)
+    return PiecesAnswer(pieces, _held_bytes(page) + kept.size, PROTOBUF, recorded(call.warnings))
+
+
+def _given_away(kept: KeptPieces) -> Iterator[bytes]:
+    while kept.pieces:
+        yield kept.pieces.popleft()
+
+
+def _held_bytes(page: Page) -> int:
+    return 2 * PIECE_BYTES + _REFERENCE_BYTES * len(page.entries)
+
+
+def _closed(call: Call, page: Page) -> Iterator[bytes]:
+    """Give pieces that are JSON each: the list with its first elements, then arrays of the rest."""
+    head, rows, encode = _layout(call)
+    opening, closing = _opening(head, rows, page), b"]}"
+    for batch in _batches(page.entries):
+        yield opening + encode(batch) + closing
+        opening, closing = b"[", b"]"
+
+
+def _as_yaml(piece: bytes) -> bytes:
+    """A sequence is not indented below its key, so the next continues it, but for an end mark."""
+    text = dump_yaml(orjson.loads(piece))
+    return (text.removesuffix("...\n") if text.endswith("\n...\n") else text).encode()
+
+
+def _opening(head: dict[str, Any], rows: bytes, page: Page) -> bytes:
+    return orjson.dumps({**head, "metadata": _metadata(page)})[:-1] + b',"%b":[' % rows
 
 
 def _metadata(page: Page) -> dict[str, object]:
@@ -74,7 +126,7 @@ def _metadata(page: Page) -> dict[str, object]:
 
 def _pieces(call: Call, page: Page) -> Iterator[bytes]:
     head, rows, encode = _layout(call)
-    opening = orjson.dumps({**head, "metadata": _metadata(page)})[:-1] + b',"%b":[' % rows
+    opening = _opening(head, rows, page)
     batches = _batches(page.entries)
     batch = next(batches, None)
     if batch is None:

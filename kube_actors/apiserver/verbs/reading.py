@@ -24,11 +24,10 @@ from kube_actors.apiserver.objects import (
     resource_prefix,
     split_key,
 )
-from kube_actors.apiserver.output import PROTOBUF
 from kube_actors.apiserver.request import Answer, AnyAnswer
 from kube_actors.apiserver.transaction import Stored
 from kube_actors.apiserver.verbs.list_options import check_list
-from kube_actors.apiserver.verbs.lists import Page, answer_binary, answer_list
+from kube_actors.apiserver.verbs.lists import Page, answer_stored
 from kube_actors.store.messages import Compacted, FutureRevision, Range, Ranged
 
 _STEP_MAX = 10_000
@@ -98,10 +97,7 @@ def _core_event_fields(fields: FieldSelector) -> FieldSelector:
 
 async def list_objects(call: Call) -> AnyAnswer:
     """Answer a list; raises as ``listed``."""
-    page = await listed(call)
-    if call.output.media == PROTOBUF:
-        return await answer_binary(call, page)
-    return answer_list(call, page)
+    return await answer_stored(call, await listed(call))
 
 
 async def listed(call: Call) -> Page:

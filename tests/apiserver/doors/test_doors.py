@@ -6,7 +6,6 @@ import pytest
 
 from kube_actors.actor import Actor, Blob, Child
 from kube_actors.apiserver import create_app
-from kube_actors.apiserver.request import Answer, Request
 from kube_actors.client import KubeletRefused, LogChunk, ReadLog
 from tests.apiserver.doors.exchange import Exchange
 from tests.apiserver.world import config_map, pod, world
@@ -115,17 +114,6 @@ async def test_a_log_is_streamed_from_the_node_of_the_pod() -> None:
             refused = await Exchange("GET", path).run(app)
             assert refused.status == status, path
             assert text in orjson.loads(refused.body)["message"]
-
-
-@pytest.mark.anyio
-async def test_the_cluster_adds_pages_of_its_own() -> None:
-    async def page(request: Request) -> Answer:
-        return Answer(200, request.path.encode(), "text/plain")
-
-    async with world() as w:
-        app = create_app(w.server, extra_routes={"/debug/": page})
-        done = await Exchange("GET", "/debug/x").run(app)
-        assert (done.status, done.body) == (200, b"/debug/x")
 
 
 @pytest.mark.anyio

@@ -1,6 +1,7 @@
 """Long answers leave in pieces, made as they are read; who does not read is dropped in time."""
 
 import socket
+import tracemalloc
 from typing import Any
 
 import anyio
@@ -8,7 +9,11 @@ import orjson
 import pytest
 from anyio.abc import SocketAttribute, SocketStream
 
+from kube_actors.api.manifest import decode_yaml
+from kube_actors.apiserver import create_app, protobuf
 from kube_actors.apiserver.http import Drain
+from kube_actors.apiserver.verbs import lists
+from tests.apiserver.doors.exchange import Exchange
 from tests.apiserver.doors.test_traffic import MAPS, Site, head, site
 from tests.apiserver.http.loopback import answer, converse, dial, until
 from tests.apiserver.world import config_map
@@ -17,6 +22,7 @@ pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
 
 TABLE = "Accept: application/json;as=Table;v=v1;g=meta.k8s.io"
 PARTIAL = "Accept: application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io"
+BINARY, YAML = f"Accept: {protobuf.MEDIA_TYPE}", "Accept: application/yaml"
 
 
 async def fill(s: Site, count: int, size: int) -> None:
@@ -55,6 +61,64 @@ async def test_a_long_list_comes_in_pieces_and_is_the_same(accept: str) -> None:
             row["cells"].pop()
         assert got == whole
         assert len(got[rows]) >= 40
+
+
+@pytest.mark.parametrize("kept", [0, 100_000, 1 << 30])
+async def test_a_long_list_in_protobuf_is_the_same_however_much_of_it_was_kept(
+    kept: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(lists, "KEPT_BYTES_MAX", kept)
+    async with site() as s:
+        await fill(s, 60, 5000)
+        found = await converse(s.port, head("GET", MAPS, "a", BINARY, "Connection: close"))
+        whole = await s.world.ok("GET", MAPS)
+        assert b"".join(unchunked(found)) == protobuf.encode(whole)
+
+
+async def test_a_long_list_in_yaml_is_one_document() -> None:
+    async with site() as s:
+        for number in range(40):
+            # Such a text, at the end of a document, is followed by a mark.
+            made = config_map(f"c{number:03}", key="v" * 5000 + "\n\n")
+            await s.world.ok("POST", MAPS, made)
+        found = await converse(s.port, head("GET", MAPS, "a", YAML, "Connection: close"))
+        assert b"content-type: application/yaml" in found
+        assert decode_yaml(b"".join(unchunked(found))).value == await s.world.ok("GET", MAPS)
+
+
+@pytest.mark.parametrize("accept", ["Accept: application/json", TABLE, BINARY, YAML])
+async def test_readers_who_stall_have_no_list_of_their_own_in_any_syntax(
+    accept: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(lists, "KEPT_BYTES_MAX", 1_000_000)
+    headers = [(b"accept", accept.partition(": ")[2].encode())]
+    begun, waiting = anyio.create_memory_object_stream[int](8)
+    async with site() as s, begun, waiting, anyio.create_task_group() as readers:
+        await fill(s, 100, 60_000)
+        app = create_app(s.world.server)
+
+        async def never_read(scope: Any, receive: Any, _: Any) -> None:
+            async def send(message: Any) -> None:
+                if message["type"] == "http.response.start":
+                    assert message["status"] == 200
+                else:
+                    await begun.send(1)
+                    await anyio.sleep_forever()
+
+            await app(scope, receive, send)
+
+        await Exchange("GET", f"{MAPS}/c000", headers=headers).run(app)
+        tracemalloc.start()
+        try:
+            for _ in range(8):
+                readers.start_soon(Exchange("GET", MAPS, headers=headers).run, never_read)
+            for _ in range(8):
+                await waiting.receive()
+            _, peak = tracemalloc.get_traced_memory()
+        finally:
+            tracemalloc.stop()
+        readers.cancel_scope.cancel()
+    assert peak < 100 * 60_000
 
 
 async def test_a_short_list_says_its_length() -> None:

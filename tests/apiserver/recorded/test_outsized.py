@@ -9,9 +9,11 @@ from typing import Any
 import pytest
 
 from kube_actors.api import Object
+from kube_actors.apiserver import create_app
+from tests.apiserver.doors.exchange import Exchange
 from tests.apiserver.recorded.questions import objects
 from tests.apiserver.rules.table import collection
-from tests.apiserver.world import World, world
+from tests.apiserver.world import PODS, World, world
 
 pytestmark = [
     pytest.mark.anyio,
@@ -61,3 +63,21 @@ async def test_what_was_not_stored_is_not_kept() -> None:
             tracemalloc.stop()
     # The last sixteen bodies are known to be light or heavy.
     assert len(large) <= 18
+
+
+async def test_what_a_stranger_accepts_is_not_kept() -> None:
+    async with world() as w:
+        app = create_app(w.server)
+        await Exchange("GET", PODS, extensions={}).run(app)
+        tracemalloc.start()
+        try:
+            for number in range(10):
+                headers = [(b"accept", b"x/%d," % number + b"/," * 30_000)]
+                done = await Exchange("GET", PODS, headers=headers, extensions={}).run(app)
+                assert done.status == 403
+                await w.ok("GET", PODS, query={"includeObject": f"{number}" * 60_000})
+            gc.collect()
+            held, _ = tracemalloc.get_traced_memory()
+        finally:
+            tracemalloc.stop()
+    assert held < 400_000
