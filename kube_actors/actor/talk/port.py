@@ -239,14 +239,16 @@ class Port:
             given_up.fail(Overloaded(str(self.address)))
 
     def _answered(self, envelope: Envelope) -> None:
-        call = self._calls.pop(envelope.number, None)
-        if call is not None:
+        call = self._calls.get(envelope.number)
+        # A number can be guessed; the source is what a network vouches for.
+        if call is not None and call.target == envelope.source:
+            del self._calls[envelope.number]
             call.cancel()
             if not call.slot.done():
                 call.slot.set_result(envelope)
         elif envelope.kind == FAIL:
             reader = self.readers.get(envelope.number)
-            if reader is not None:
+            if reader is not None and reader.target == envelope.source:
                 reader.end(envelope)
 
     def _control(self, envelope: Envelope) -> None:
@@ -263,7 +265,7 @@ class Port:
 
     def _streamed(self, envelope: Envelope) -> None:
         reader = self.readers.get(envelope.number)
-        if reader is None:
+        if reader is None or reader.target != envelope.source:
             if envelope.kind != END:
                 self.send(Envelope(CANCEL, self.address, envelope.source, envelope.number))
         elif envelope.kind == ITEM:

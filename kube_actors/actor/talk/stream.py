@@ -131,7 +131,7 @@ class StreamReader:
     def accept(self, place: int, frame: Frame) -> None:
         """Put an item where it belongs; ``place`` counts from 1, one beyond the credit is lost."""
         self.heard_s = self._port.time()
-        if place == self._received + 1:
+        if place == self._received + 1 <= self._limit:
             self._received = place
             self._items.append(frame)
             while self._early and self._received + 1 in self._early:

@@ -35,7 +35,8 @@ from kube_actors.client import (
 
 NODE_USER_PREFIX = "system:node:"
 PROXY_USER = "system:kube-proxy"
-NODE_GROUPS = frozenset({"system:nodes", "system:authenticated"})
+AUTHENTICATED = "system:authenticated"
+NODE_GROUPS = frozenset({"system:nodes", AUTHENTICATED})
 
 # They are the managers of the fields that these actors write.
 _PROGRAMS = {
@@ -169,8 +170,9 @@ async def _whole(answer: StreamAnswer) -> Answer:
 
 def _is_of_node(message: ApiRequest, node: str) -> bool:
     """Say whether a node's process may make a request as the user that it names."""
-    users = ("", f"{NODE_USER_PREFIX}{node}", PROXY_USER)
-    return message.user in users and set(message.groups) <= NODE_GROUPS
+    if message.user == f"{NODE_USER_PREFIX}{node}":
+        return set(message.groups) <= NODE_GROUPS
+    return message.user in ("", PROXY_USER) and set(message.groups) <= {AUTHENTICATED}
 
 
 def to_request(message: ApiRequest, source: str = "") -> Request:

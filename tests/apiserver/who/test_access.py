@@ -112,6 +112,8 @@ async def test_what_comes_from_a_nodes_process_acts_for_that_node_only() -> None
         for user, groups in (
             ("system:node:n1", MASTERS),
             ("system:node:n2", ("system:nodes",)),
+            # What is granted to nodes, without what restricts them.
+            ("system:kube-proxy", ("system:nodes",)),
             ("admin", MASTERS),
             ("", MASTERS),
         ):
