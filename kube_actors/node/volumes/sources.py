@@ -107,6 +107,9 @@ def contents(
             mode = projected.get("defaultMode")
         files.update(_of_source(pod, source, sources, mode))
     mode = _first((projected or {}).get("defaultMode"), DEFAULT_MODE)
+    if (pod["spec"].get("securityContext") or {}).get("fsGroup") is not None:
+        # Whatever the volume says, as the kubelet has it: the group is given its share later.
+        mode = 0o600
     for token in tokens(volume):
         if issued is not None and token in issued:
             files[token.path] = File(issued[token].encode(), mode)

@@ -50,6 +50,13 @@ def test_a_projection_belongs_to_the_pods_group(site: Site) -> None:
     assert site.says("stat -Lc '%a %g' /v/k; cat /v/k", MOUNT, spec) == "440 7 text"
 
 
+def test_a_token_is_for_the_pods_group_alone(site: Site) -> None:
+    site.needs_root()
+    spec = "securityContext: {runAsUser: 5, runAsGroup: 6, fsGroup: 7}"
+    token = "/var/run/secrets/kubernetes.io/serviceaccount/token"
+    assert site.says(f"stat -Lc '%a %g' {token}; head -c 2 {token}", "", spec) == "640 7 ey"
+
+
 @FORMS
 @KINDS
 def test_files_come_change_and_go_with_their_object(site: Site, kind: str, projected: bool) -> None:
