@@ -49,6 +49,8 @@ _REASON = "authorization.k8s.io/reason"
 _PATCH = "patch.webhook.admission.k8s.io/"
 _STATUS = re.compile(rb'"Status"|\x12\x06Status|kind: Status\n')
 """How a Status begins, in JSON, in protobuf's envelope and in YAML."""
+_AGENT_CHARS_MAX = 1024
+_ASTRAY = ("Secret", "SecretList", "ConfigMap", "ConfigMapList", "TokenReview", "List")
 _URI_SAFE = "/:@!$&'()*+,;=~"
 _CLOSED_EARLY = {"kind": "Status", "status": "Success", "message": "Connection closed early"}
 
@@ -212,7 +214,8 @@ class Audit:
         if request.source_ips:
             event["sourceIPs"] = list(request.source_ips)
         if request.user_agent:
-            event["userAgent"] = request.user_agent
+            cut = "...TRUNCATED" if len(request.user_agent) > _AGENT_CHARS_MAX else ""
+            event["userAgent"] = request.user_agent[:_AGENT_CHARS_MAX] + cut
         if target.is_resource:
             reference = {
                 "resource": target.resource,
@@ -245,7 +248,7 @@ class Audit:
             name = found.get("name") if isinstance(found, dict) else None
             if isinstance(name, str) and name:
                 trail.named(name)
-        if trail.wants_request:
+        if trail.wants_request and not _is_astray(body):
             trail.asked_for(body)
 
     async def _note_answer(self, trail: Trail, answer: AnyAnswer) -> None:
@@ -293,6 +296,11 @@ def _info(user: User) -> dict[str, Any]:
     if user.uid:
         info["uid"] = user.uid
     return {**info, "groups": list(user.groups)}
+
+
+def _is_astray(body: Any) -> bool:
+    """Say whether what may be secret was sent to another resource's path."""
+    return isinstance(body, dict) and body.get("kind") in _ASTRAY
 
 
 def _asked(request: Request) -> Any:

@@ -328,3 +328,23 @@ async def test_of_very_many_proxies_the_nearest_are_on_record() -> None:
         await get(w, "/version", authorization="Bearer tok-root", x_forwarded_for=",".join(said))
         [event] = events(sink, "root")
     assert event["sourceIPs"] == [*said[-63:], "10.1.2.3"]
+
+
+@pytest.mark.anyio
+async def test_a_long_user_agent_is_cut_short() -> None:
+    sink = MemoryLog()
+    async with world(**audited(sink, ENDS)) as w:
+        await get(w, "/version", authorization="Bearer tok-root", user_agent="x" * 60_000)
+        [event] = events(sink, "root")
+    assert event["userAgent"] == "x" * 1024 + "...TRUNCATED"
+
+
+@pytest.mark.anyio
+async def test_a_secret_that_is_sent_to_the_wrong_path_is_not_on_record() -> None:
+    sink = MemoryLog()
+    secret = {"apiVersion": "v1", "kind": "Secret", "stringData": {"key": "hush"}}
+    async with world(**audited(sink, ENDS)) as w:
+        for body in (secret, {"apiVersion": "v1", "kind": "List", "items": [secret]}):
+            assert (await w.ask("POST", PODS, body)).status == 400
+        assert len(events(sink)) == 2
+    assert b"hush" not in b"".join(sink.lines)
