@@ -14,6 +14,7 @@ from anyio.streams.stapled import StapledObjectStream
 from h2 import events
 from h2.connection import H2Connection
 from h2.errors import ErrorCodes
+from h2.settings import SettingCodes
 
 from kube_actors.apiserver.http import Endpoint, Limits
 from kube_actors.apiserver.http.multiplexed import serve_connection
@@ -145,6 +146,18 @@ async def test_requests_count_though_they_are_reset(limit: str) -> None:
         last = peer.ask("/")
         assert await peer.hear() == {last: ErrorCodes.REFUSED_STREAM}
         assert peer.app.running == 3
+
+
+@pytest.mark.parametrize(("connections_max", "running"), [(1000, 0), (2, 3)])
+async def test_closed_windows_do_not_hold_room_that_is_scarce(
+    connections_max: int, running: int
+) -> None:
+    async with connected(room=4, connections_max=connections_max) as peer:
+        peer.h2.update_settings({SettingCodes.INITIAL_WINDOW_SIZE: 0})
+        for _ in range(3):
+            peer.h2.send_data(peer.ask("/", whole=False), b"said back", end_stream=True)
+        await peer.hear(5)
+        assert peer.app.running == running
 
 
 async def test_a_watch_ends_with_its_stream_or_connection() -> None:

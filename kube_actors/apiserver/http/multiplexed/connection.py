@@ -125,6 +125,10 @@ class _Connection:
             if not self.link.waiting(stream):
                 return
 
+    @property
+    def is_crowded(self) -> bool:
+        return self._room.value < self.limits.connections_max // 2
+
     def _is_full(self) -> bool:
         return (
             self._closing or not self._room.value or len(self._streams) >= self.limits.streams_max

@@ -24,6 +24,10 @@ class Shared(Protocol):
     output: Signal
     """Notified when there is something to write."""
 
+    @property
+    def is_crowded(self) -> bool:
+        """Whether less than half of the room for the streams of all connections is left."""
+
     async def wait_sent(self, stream: int) -> None:
         """Wait until what a stream has said has left, or never will."""
 
@@ -120,6 +124,7 @@ class Stream:
         shared = self._shared
         if self.gone or self.problem:
             raise ClientGone("the stream has ended")
+        whole = last and not self.started
         if not self.started:
             self.started = True
             self.take()
@@ -127,7 +132,10 @@ class Stream:
             self._head = []
         if piece or last:
             shared.link.data(self.number, piece, end=last)
-        with anyio.move_on_after(shared.limits.send_timeout_s):
+        # Or strangers with closed windows would hold all the room with their refusals.
+        hurry = whole and shared.is_crowded and shared.link.waiting(self.number)
+        limits = shared.limits
+        with anyio.move_on_after(limits.lingering_timeout_s if hurry else limits.send_timeout_s):
             await shared.wait_sent(self.number)
             if last:
                 self.finished = True
