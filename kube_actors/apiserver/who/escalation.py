@@ -16,8 +16,8 @@ from kube_actors.apiserver.who.covering import count_atoms, described, listed, u
 
 _ROLES = frozenset(("clusterroles", "roles"))
 _BINDINGS = frozenset(("clusterrolebindings", "rolebindings"))
-_ATOMS_MAX = 25_000
-"""A microsecond each, in one piece; the role ``admin`` has 700, and eight more with each kind."""
+_ATOMS_MAX = 20_000
+"""Up to 4 µs each, in one piece; the role ``admin`` has 430, and eight more with each kind."""
 _EVERYTHING = (
     {"apiGroups": ["*"], "resources": ["*"], "verbs": ["*"]},
     {"nonResourceURLs": ["*"], "verbs": ["*"]},

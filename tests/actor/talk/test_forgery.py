@@ -59,8 +59,7 @@ async def test_a_writer_that_ignores_its_credit_fills_nobody() -> None:
             for place in range(1, 100):
                 network.send(forged(ITEM, "kubelet", came[0], place))
             came[0].open().close(No("over"))
-            read = []
-            with pytest.raises(No):  # noqa: PT012
-                async for item in items:
-                    read.append(item)
-    assert len(read) == 4
+            for _ in range(4):
+                await anext(items)
+            with pytest.raises(No):
+                await anext(items)
