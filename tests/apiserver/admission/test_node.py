@@ -220,6 +220,7 @@ async def test_a_node_creates_mirror_pods_for_itself_that_refer_to_nothing() -> 
         volume = {"name": "v"}
         sources = {"sources": [{"clusterTrustBundle": {"name": "b", "path": "c"}}]}
         env = [{"name": "A", "valueFrom": {"secretKeyRef": {"name": "s", "key": "k"}}}]
+        gluster = {"endpoints": "e", "path": "p"}
         for body, why in (
             (mirror("n2"), "with spec.nodeName set to itself"),
             (mirror(owners=()), "with an owner reference set to itself"),
@@ -234,10 +235,7 @@ async def test_a_node_creates_mirror_pods_for_itself_that_refer_to_nothing() -> 
                 mirror(containers=[{"name": "c", "image": "i", "env": env}]),
                 "may not reference secrets",
             ),
-            (
-                mirror(volumes=[{**volume, "configMap": {"name": "c"}}]),
-                "that reference configmaps",
-            ),
+            (mirror(volumes=[{**volume, "configMap": {"name": "c"}}]), "that reference configmaps"),
             (
                 mirror(volumes=[{**volume, "persistentVolumeClaim": {"claimName": "c"}}]),
                 "that reference persistentvolumeclaims",
@@ -251,10 +249,7 @@ async def test_a_node_creates_mirror_pods_for_itself_that_refer_to_nothing() -> 
                 "that reference clustertrustbundles",
             ),
             (mirror(volumes=[{**volume, "csi": {"driver": "d"}}]), "that reference csidrivers"),
-            (
-                mirror(volumes=[{**volume, "glusterfs": {"endpoints": "e", "path": "p"}}]),
-                "that reference endpoints",
-            ),
+            (mirror(volumes=[{**volume, "glusterfs": gluster}]), "that reference endpoints"),
         ):
             assert why in await refused(w, "n1", "POST", PODS, body), why
         made = await as_node(w, "n1", "POST", PODS, mirror())
