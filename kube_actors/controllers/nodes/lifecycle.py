@@ -83,8 +83,8 @@ def _declare_dead(node: NodeRecord, round_: Round) -> tuple[Effect, ...]:
 def _mark_pods(state: NodeState, round_: Round) -> list[Effect]:
     """Take readiness from pods that were ready before their node was lost."""
     lost_s = state.node.ready_changed_s
-    if state.node.ready == "False":
-        # Its kubelet lives and contradicts at once: within that second the two would never end.
+    if state.node.ready == "False" or round_.now_s < lost_s + 1:
+        # A kubelet that lives contradicts at once: within that second the two would never end.
         lost_s -= 1
     lost = [
         pod

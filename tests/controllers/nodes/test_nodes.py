@@ -131,6 +131,20 @@ def test_a_pod_that_became_ready_after_its_node_was_lost_is_believed():
     assert condition(world.get("Pod", "p"), "Ready")["status"] == "True"
 
 
+def test_a_pod_that_was_ready_in_the_second_of_the_loss_is_marked_once_that_is_over():
+    world = World(node("a"), node("b"))
+    world.now_s += 41
+    ready_now = pod("p", node="a", ready=True)
+    ready_now["status"]["conditions"][0]["lastTransitionTime"] = timestamp(world.now_s)
+    world.create(ready_now)
+    world.settle(LIFECYCLE)
+    assert ready(world, "a")["status"] == "Unknown"
+    assert condition(world.get("Pod", "p"), "Ready")["status"] == "True"
+    world.now_s += 1
+    world.settle(LIFECYCLE)
+    assert condition(world.get("Pod", "p"), "Ready")["status"] == "False"
+
+
 DUE = [
     ("a pod that tolerates nothing goes at once", [], 100.0),
     ("one that tolerates it for a time goes when that is over", [(UNREACHABLE, 300)], 310.0),
