@@ -11,7 +11,7 @@ import logging
 import math
 import ssl
 from collections.abc import Awaitable, Callable
-from typing import Any
+from typing import Any, Protocol
 from urllib.parse import unquote_to_bytes
 
 import anyio
@@ -46,6 +46,17 @@ _ASGI = {"version": "3.0", "spec_version": "2.4"}
 _UPGRADED_READS = 8
 """So many times as much is read at once of who has been let in: he may be copying files."""
 _log = logging.getLogger(__name__)
+
+
+class Closable(Protocol):
+    """What a server needs of a connection."""
+
+    @property
+    def busy(self) -> bool:
+        """Whether it has a request at hand."""
+
+    def close(self) -> None:
+        """Answer what is at hand, if anything, and end."""
 
 
 @attrs.frozen(kw_only=True)
@@ -340,15 +351,15 @@ async def serve_connection(
     *,
     endpoint: Endpoint | None = None,
     limits: Limits | None = None,
-    opened: Callable[[Callable[[], None]], None] | None = None,
+    opened: Callable[[Closable], None] | None = None,
 ) -> None:
     """Serve ``app`` on ``stream`` until either side ends it, then close the stream.
 
-    ``opened`` is given a function that ends the connection after the request at hand.
+    ``opened`` is given the connection before anything is read.
     """
     connection = _Connection(app, stream, endpoint or Endpoint(), limits or Limits())
     if opened is not None:
-        opened(connection.close)
+        opened(connection)
     try:
         await connection.run()
     finally:

@@ -7,22 +7,53 @@ at hand answered within a grace period.
 
 import logging
 import ssl
+from collections import OrderedDict
 from collections.abc import Awaitable, Callable
 from functools import lru_cache, partial
 from importlib import import_module
 from importlib.util import find_spec
+from itertools import islice
 from typing import Any
 
 import anyio
+import attrs
 from anyio.abc import AnyByteStream, SocketAttribute
 from anyio.streams.tls import TLSAttribute
 
 from kube_actors.actor.loop import run_aside
 from kube_actors.actor.tcp import listening as tcp_listening
-from kube_actors.apiserver.http.connection import PEER_FAULTS, AsgiApp, Endpoint, serve_connection
+from kube_actors.apiserver.http.connection import (
+    PEER_FAULTS,
+    AsgiApp,
+    Closable,
+    Endpoint,
+    serve_connection,
+)
 from kube_actors.apiserver.http.limits import Limits
 
+_SEARCHED_MAX = 1000
 _log = logging.getLogger(__name__)
+
+
+@attrs.define
+class _Greeting:
+    """A connection whose handshake is not over."""
+
+    scope: anyio.CancelScope = attrs.field(factory=anyio.CancelScope)
+    busy: bool = False
+
+    def close(self) -> None:
+        self.scope.cancel()
+
+
+@attrs.frozen
+class _Closing:
+    """One that has made room already."""
+
+    busy: bool = True
+
+    def close(self) -> None:
+        pass
 
 
 class Drain:
@@ -31,21 +62,21 @@ class Drain:
     def __init__(self) -> None:
         self._begun = anyio.Event()
         self._empty = anyio.Event()
-        self._closers: dict[int, Callable[[], None]] = {}
+        self._open: OrderedDict[int, Closable] = OrderedDict()
         self._next = 0
 
     def begin(self) -> None:
         """Ask every connection to close after the response at hand; new ones close at once."""
         self._begun.set()
-        for close in list(self._closers.values()):
-            close()
-        if not self._closers:
+        for connection in list(self._open.values()):
+            connection.close()
+        if not self._open:
             self._empty.set()
 
     @property
     def connections(self) -> int:
         """How many connections are open."""
-        return len(self._closers)
+        return len(self._open)
 
     async def wait_begun(self) -> None:
         """Wait until draining has begun."""
@@ -55,26 +86,36 @@ class Drain:
         """Wait until draining has begun and the last connection is gone."""
         await self._empty.wait()
 
-    def enter(self) -> int:
+    def enter(self, connection: Closable) -> int:
         """Count a connection that is being accepted; the ticket is for ``opened`` and ``leave``."""
         self._next += 1
-        self._closers[self._next] = _nothing
+        self.opened(self._next, connection)
         return self._next
 
-    def opened(self, ticket: int, close: Callable[[], None]) -> None:
-        """Say how the connection is asked to close; it is asked at once if draining has begun."""
-        self._closers[ticket] = close
+    def opened(self, ticket: int, connection: Closable) -> None:
+        """Say what a connection is from now on; it is closed at once if draining has begun."""
+        self._open[ticket] = connection
         if self._begun.is_set():
-            close()
+            connection.close()
 
     def leave(self, ticket: int) -> None:
         """Count a connection out."""
-        del self._closers[ticket]
-        if self._begun.is_set() and not self._closers:
+        del self._open[ticket]
+        if self._begun.is_set() and not self._open:
             self._empty.set()
 
+    def make_room(self) -> bool:
+        """Close the oldest connection without a request at hand; False if none is found.
 
-def _nothing() -> None: ...
+        Or whoever opens connections and says nothing would keep all newcomers out.
+        """
+        for ticket, connection in list(islice(self._open.items(), _SEARCHED_MAX)):
+            self._open.move_to_end(ticket)
+            if not connection.busy:
+                connection.close()
+                self._open[ticket] = _Closing()
+                return True
+        return False
 
 
 async def serve(
@@ -123,17 +164,20 @@ async def _handle(
     drain: Drain,
     streams: anyio.Semaphore,
 ) -> None:
-    ticket = drain.enter()
+    has_room = drain.connections < limits.connections_max or drain.make_room()
+    greeting = _Greeting()
+    ticket = drain.enter(greeting)
     try:
-        if drain.connections > limits.connections_max:
+        stream: AnyByteStream | None = raw if tls is None else None
+        if has_room and tls is not None:
+            with greeting.scope:
+                stream = await tcp_listening.secure(
+                    raw, tls, timeout_s=limits.handshake_timeout_s, trouble=_not_secured
+                )
+        if stream is None or not has_room or greeting.scope.cancel_called:
             return
-        stream: AnyByteStream | None = raw
-        if tls is not None:
-            stream = await tcp_listening.secure(
-                raw, tls, timeout_s=limits.handshake_timeout_s, trouble=_not_secured
-            )
-        if stream is None:
-            return
+        # An idle connection would keep it.
+        del greeting
         serving = await _negotiated(stream, streams)
         await serving(
             app,

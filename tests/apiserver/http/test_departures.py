@@ -6,6 +6,7 @@ import ssl
 import struct
 import time
 from collections.abc import Iterator
+from contextlib import AsyncExitStack
 from typing import Any
 
 import anyio
@@ -209,3 +210,26 @@ async def test_a_broken_body_is_refused_once() -> None:
         )
     assert found.startswith(b"HTTP/1.1 400")
     assert found.count(b"content-length: ") == 1
+
+
+@pytest.mark.parametrize("secure", [False, True])
+async def test_who_says_nothing_makes_room_for_a_newcomer(secure: bool) -> None:
+    authority = create_authority("ca", now_s=time.time(), entropy=os.urandom)
+    pair = issue_server(authority, "api", ["127.0.0.1"], now_s=time.time(), entropy=os.urandom)
+    trusting = ssl.create_default_context(cadata=authority.certificate_pem.decode())
+    tls = server_context(pair, None) if secure else None
+
+    async def watching(port: int) -> None:
+        stream: Any = await held.enter_async_context(await dial(port))
+        if secure:
+            stream = await TLSStream.wrap(stream, hostname="127.0.0.1", ssl_context=trusting)
+        await stream.send(STREAM)
+        assert (await until(stream, lambda data: b"\r\n\r\n" in data)).startswith(b"HTTP/1.1 200")
+
+    async with served(Silence(), tls=tls, connections_max=2) as port, AsyncExitStack() as held:
+        await watching(port)
+        silent = await held.enter_async_context(await dial(port))
+        await watching(port)
+        assert await until(silent, lambda _: False) == b""
+        # Those two are busy.
+        assert await converse(port, STREAM) == b""

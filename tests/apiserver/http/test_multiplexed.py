@@ -97,7 +97,9 @@ async def connected(room: int = 1000, **limits: Any) -> AsyncIterator[Peer]:
             room=anyio.Semaphore(room),
         )
         theirs = StapledObjectStream(down[0], up[1])
-        tasks.start_soon(partial(serve, peer.app, theirs, opened=peer.closers.append))
+        tasks.start_soon(
+            partial(serve, peer.app, theirs, opened=lambda it: peer.closers.append(it.close))
+        )
         yield peer
         tasks.cancel_scope.cancel()
 

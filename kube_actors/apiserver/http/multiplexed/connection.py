@@ -16,7 +16,7 @@ from anyio.abc import AnyByteStream, TaskGroup
 from h2.errors import ErrorCodes
 
 from kube_actors.actor.loop import loop_time
-from kube_actors.apiserver.http.connection import PEER_FAULTS, AsgiApp, Endpoint
+from kube_actors.apiserver.http.connection import PEER_FAULTS, AsgiApp, Closable, Endpoint
 from kube_actors.apiserver.http.exchange import ClientGone
 from kube_actors.apiserver.http.limits import Limits
 from kube_actors.apiserver.http.multiplexed.frames import Frames
@@ -76,6 +76,10 @@ class _Connection:
                 self.link.close(reason)
                 with anyio.move_on_after(self.limits.lingering_timeout_s), suppress(*PEER_FAULTS):
                     await self._stream.send(self.link.data_to_send())
+
+    @property
+    def busy(self) -> bool:
+        return bool(self._streams)
 
     def close(self) -> None:
         """Answer the requests at hand, and end."""
@@ -198,16 +202,16 @@ async def serve_connection(
     endpoint: Endpoint,
     limits: Limits,
     room: anyio.Semaphore,
-    opened: Callable[[Callable[[], None]], None],
+    opened: Callable[[Closable], None],
 ) -> None:
     """Serve ``app`` on ``stream`` until either side ends it, then close the stream.
 
-    ``opened`` is given a function that ends the connection after the requests at hand. ``room`` is
-    for the streams of all connections: each costs what a connection of HTTP/1.1 does.
+    ``opened`` is given the connection before anything is read. ``room`` is for the streams of all
+    connections: each costs what a connection of HTTP/1.1 does.
     """
     try:
         connection = _Connection(app, stream, endpoint, limits, room)
-        opened(connection.close)
+        opened(connection)
         await connection.run()
     finally:
         await anyio.aclose_forcefully(stream)
