@@ -32,6 +32,10 @@ _RESTORED = (
     "store/{} has heard from a later life of {}: this disk is older than what it has promised, or "
     "a second copy is running; run `kube-actors store rebuild` with its directory"
 )
+_SHORTER = (
+    "store/{} knows that {} has acknowledged entry {}, and its log ends at {}: this disk is older "
+    "than what it has promised; run `kube-actors store rebuild` with its directory"
+)
 
 
 class Greetings:
@@ -124,7 +128,7 @@ class Greetings:
 
     def _take_answer(self, source: Address, answer: Greeted) -> None:
         """Conclude from an answer whether this member is the one that the group knows."""
-        own, address = self._incarnation, self._replica.actor.address
+        own, address, raft = self._incarnation, self._replica.actor.address, self._replica.raft
         if answer.removed:
             self._membership.ended = True
         elif own.knows_otherwise(answer.known):
@@ -134,6 +138,10 @@ class Greetings:
                 self._fail(LostLog(LOST.format(address)))
         elif is_restored(own.life, answer.lived):
             self._fail(ForeignDisk(_RESTORED.format(answer.member, address)))
+        # Only the leader of a later term may have cut off what was acknowledged.
+        elif answer.acknowledged > raft.last_index and answer.term >= raft.term:
+            text = _SHORTER.format(answer.member, address, answer.acknowledged, raft.last_index)
+            self._fail(ForeignDisk(text))
         else:
             self._answered[source] = answer.member
             own.agreed(answer.member, answer.incarnation)
@@ -153,6 +161,9 @@ class Greetings:
             group=state.roster.identity,
             lived=state.sessions.incarnation(number),
             removed=state.roster.was_removed(number),
+            acknowledged=next(
+                (peer.match_index for peer in replica.raft.status().peers if peer.id == number), 0
+            ),
         )
         replica.actor.tell(source, greeted)
 

@@ -34,7 +34,8 @@ class Greeted:
 
     ``incarnation`` is the answering member's, ``known`` the asker's as this member has it: 0
     while it has not begun itself, -1 when it does not know. ``lived``: the newest life of the
-    asker that has proposed anything. ``removed``: the group has removed the asker.
+    asker that has proposed anything. ``removed``: the group has removed the asker. ``acknowledged``:
+    how far the asker has said that its log is durable, in ``term``; 0 from who does not lead.
     """
 
     member: int
@@ -47,6 +48,7 @@ class Greeted:
     group: int = -1
     lived: int = 0
     removed: bool = False
+    acknowledged: int = 0
 
 
 class Peers:

@@ -72,6 +72,25 @@ async def test_a_disk_of_another_day_is_noticed_once_it_has_lived_since(tmp_path
 
 
 @pytest.mark.anyio
+async def test_a_copy_made_in_its_last_life_is_noticed_by_what_it_acknowledged_since(
+    tmp_path: Path,
+) -> None:
+    disks = [FileDisk(tmp_path / str(number)) for number in (1, 2, 3)]
+    async with open_group(disks=disks) as group:
+        await group.client.txn(put(b"a"))
+        await group.assert_equal()
+        shutil.copytree(tmp_path / "3", tmp_path / "backup")
+        await group.client.txn(put(b"b"))
+        await group.assert_equal()
+        group.kill(3)
+        await anyio.sleep(0.2)
+        with pytest.raises(ForeignDisk, match="store/3 has acknowledged entry"):
+            await run_alone(group, 3, FileDisk(tmp_path / "backup"))
+        group.revive(3)
+        await group.assert_equal()
+
+
+@pytest.mark.anyio
 async def test_an_identity_without_its_log_is_a_lost_log(tmp_path: Path) -> None:
     disks = [FileDisk(tmp_path / str(number)) for number in (1, 2, 3)]
     async with open_group(disks=disks) as group:
