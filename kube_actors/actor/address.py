@@ -11,11 +11,13 @@ from typing import NewType
 Address = NewType("Address", str)
 
 
-def covers(prefix: str, address: str) -> bool:
-    """Say whether ``address`` is ``prefix`` itself or below it."""
-    if not prefix or address == prefix:
-        return True
-    return address.startswith(prefix) and address[len(prefix)] == "/"
+def covering(address: str) -> list[str]:
+    """Return every prefix that covers ``address``, from itself up to the empty one."""
+    found = [address]
+    while address:
+        address = address.rpartition("/")[0]
+        found.append(address)
+    return found
 
 
 def prefixes(group: str | Iterable[str]) -> tuple[str, ...]:

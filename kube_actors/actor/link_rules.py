@@ -9,7 +9,7 @@ from typing import Generic, TypeVar
 
 import attrs
 
-from kube_actors.actor.address import covers
+from kube_actors.actor.address import covering
 
 Group = tuple[str, ...]
 T = TypeVar("T")
@@ -45,24 +45,19 @@ class Fault:
 NO_FAULT = Fault()
 
 
-def in_group(group: Group, address: str) -> bool:
-    """Say whether a group of prefixes covers an address."""
-    return any(covers(prefix, address) for prefix in group)
-
-
 class Rules(Generic[T]):
     """Verdicts for links, by groups of sources and of targets."""
 
     def __init__(self, default: T) -> None:
         self._default = default
-        self._rules: dict[tuple[Group, Group | None], T] = {}
+        self._rules: dict[tuple[frozenset[str], frozenset[str] | None], T] = {}
 
     def put(self, sources: Group, targets: Group | None, verdict: T) -> None:
         """Rule on the links from ``sources`` to ``targets``.
 
         None as targets means the border of the group ``sources``: links that cross it, either way.
         """
-        key = (sources, targets)
+        key = (frozenset(sources), None if targets is None else frozenset(targets))
         self._rules.pop(key, None)
         self._rules[key] = verdict
         if all(verdict == self._default for verdict in self._rules.values()):
@@ -70,12 +65,15 @@ class Rules(Generic[T]):
 
     def verdict(self, source: str, target: str) -> T:
         """Find what the latest matching rule says."""
+        if not self._rules:
+            return self._default
+        above_source, above_target = covering(source), covering(target)
         for (sources, targets), verdict in reversed(self._rules.items()):
-            inside = in_group(sources, source)
+            outside = sources.isdisjoint(above_source)
             if targets is None:
-                if inside != in_group(sources, target):
+                if outside != sources.isdisjoint(above_target):
                     return verdict
-            elif inside and in_group(targets, target):
+            elif not outside and not targets.isdisjoint(above_target):
                 return verdict
         return self._default
 

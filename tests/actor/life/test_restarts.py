@@ -1,6 +1,6 @@
 import pytest
 
-from kube_actors.actor.address import covers, prefixes
+from kube_actors.actor.address import covering, prefixes
 from kube_actors.actor.life import Strategy
 from kube_actors.actor.life.restarts import Backoff, Intensity
 from kube_actors.actor.link_rules import Rules
@@ -56,7 +56,7 @@ def test_nonsense_is_refused_on_construction() -> None:
 def test_a_prefix_covers_whole_parts_of_an_address(
     prefix: str, address: str, covered: bool
 ) -> None:
-    assert covers(prefix, address) is covered
+    assert (prefix in covering(address)) is covered
 
 
 def test_the_latest_matching_rule_decides_and_repeating_one_replaces_it() -> None:
