@@ -262,11 +262,11 @@ def run(
 def collect() -> None:
     """Collect garbage now: to be called inside a run, at points that are the same in every one.
 
-    What is alive then is not looked at again before the run ends, or each collection would walk the
-    whole history of the store once more.
+    What is alive then joins the oldest generation, which is not looked at before the run ends, or
+    each collection would walk the whole history of the store once more. Freezing would do that too,
+    but can only be undone together with what the process has frozen for good.
     """
-    gc.collect()
-    gc.freeze()
+    gc.collect(1)
 
 
 @contextmanager
@@ -288,16 +288,13 @@ def _replaced(owner: Any, name: str, value: Any) -> Iterator[None]:
 def _collected_by_hand(tidy: bool) -> Iterator[None]:
     """Keep the collector from running when it likes: it runs finalizers, and they run code."""
     enabled = gc.isenabled()
-    if not tidy:
-        gc.collect()
+    gc.collect(1 if tidy else 2)
     gc.disable()
-    gc.freeze()
     try:
         yield
     finally:
         if tidy:
-            gc.collect()
-        gc.unfreeze()
+            collect()
         if enabled:
             gc.enable()
 
