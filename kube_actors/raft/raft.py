@@ -366,6 +366,11 @@ class Raft:
         """Whether ``answering`` suffices for a decision."""
         return self._state.quorum.is_met(self._state.answering())
 
+    def match_index(self, member: int) -> Index:
+        """Return how far a member has acknowledged its log in this term; 0 unless this leads."""
+        progress = self._state.progress.get(member)
+        return Index(0 if progress is None else progress.match_index)
+
     def status(self) -> Status:
         """Describe this member and, if it leads, what it knows of the others."""
         return describe(self._state)

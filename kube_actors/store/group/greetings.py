@@ -161,9 +161,7 @@ class Greetings:
             group=state.roster.identity,
             lived=state.sessions.incarnation(number),
             removed=state.roster.was_removed(number),
-            acknowledged=next(
-                (peer.match_index for peer in replica.raft.status().peers if peer.id == number), 0
-            ),
+            acknowledged=replica.raft.match_index(number),
         )
         replica.actor.tell(source, greeted)
 
