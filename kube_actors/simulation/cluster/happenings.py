@@ -1,7 +1,7 @@
 """What can happen in a cluster, and by which call it is known; the store's own are among it.
 
-A cluster has a store with room, and nobody in it uses the store's own leases or reads its past:
-what needs any of that is counted in the store world alone.
+Nobody in a cluster reads the store's past, keeps one of its leases for long, floods it or changes
+its members unwisely: what needs any of that is counted in the store world alone.
 """
 
 from typing import Any, Final
@@ -11,13 +11,8 @@ from kube_actors.simulation.surroundings import STORE_HAPPENINGS, Happening, Hap
 
 _STORE_WORLD_ONLY: Final = (
     "store: asked for what is compacted",
-    "store: lease granted",
-    "store: lease expired",
     "store: lease checkpointed",
     "store: leases taken over",
-    "store: alarm raised",
-    "store: alarm ended",
-    "store: no room",
     "store: too many requests",
     "store: change refused",
 )

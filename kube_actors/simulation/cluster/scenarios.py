@@ -12,6 +12,7 @@ from kube_actors.simulation.cluster.users import (
     come_and_go,
     compete_for_devices,
     devices_are_free,
+    fill_and_make_room,
     hoard,
     join_and_leave,
     keep_apart,
@@ -83,6 +84,7 @@ DEVICES = Plan(
     expectations=(devices_are_free,),
 )
 LARGE = Plan(shape=Shape(nodes=1, faults_s=10.0), setup=(come_and_go,))
+FULL = Plan(shape=Shape(nodes=2, faults_s=20.0), quota_bytes=4 << 20, parts=(fill_and_make_room,))
 READ_ONLY = Plan(
     shape=Shape(nodes=2, faults_s=30.0, majority_losses=2, verbs=("kill", "pause", "crash")),
     read_only_probe=True,
@@ -100,6 +102,7 @@ for _scenario in (
     ClusterScenario("cluster-devices", "more pods than devices, every fault", DEVICES),
     ClusterScenario("cluster-nodes", "nodes want the same addresses, every fault", NODES),
     ClusterScenario("cluster-large", "one request touches very many keys, every fault", LARGE),
+    ClusterScenario("cluster-full", "the store runs out of room at times, every fault", FULL),
     ClusterScenario("cluster-kinds", "custom kinds come and go, every fault", KINDS),
     ClusterScenario("cluster-network", "links alone are at fault", NETWORK),
     ClusterScenario(

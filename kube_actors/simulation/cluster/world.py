@@ -71,7 +71,7 @@ class Plan:
     ``setup`` is done before the faults begin; ``parts`` run beside the users and go on to the end;
     ``expectations`` raise AssertionError as long as they are not fulfilled, and are asked when the
     faults have stopped. After ``settle_s`` seconds without faults everything must be as it was
-    asked.
+    asked. Over ``quota_bytes`` the store takes nothing more; 0: no limit.
     """
 
     shape: Shape = field(factory=Shape)
@@ -82,6 +82,7 @@ class Plan:
     read_only_probe: bool = False
     timings: Timings = field(factory=Timings.quick)
     settle_s: float = 150.0
+    quota_bytes: int = 0
     setup: tuple[Part, ...] = ()
     parts: tuple[Part, ...] = ()
     expectations: tuple[Part, ...] = ()
@@ -246,6 +247,7 @@ class ClusterWorld:
             network=self.network,
             clock=self.clocks,
             timings=self.plan.timings,
+            quota_bytes=self.plan.quota_bytes,
             disk=self._disks.__getitem__,
         ) as self.cluster:
             self.system = self.cluster.system

@@ -4,13 +4,14 @@ from collections import Counter
 from functools import cache
 
 import pytest
+from attrs import evolve
 
 from kube_actors.simulation.cluster import PROMISES, ClusterWorld, Plan
 from kube_actors.simulation.cluster import read_only as cluster_read_only
 from kube_actors.simulation.cluster.faults import VERBS, Shape, draw_schedule
 from kube_actors.simulation.cluster.happenings import HAPPENINGS
 from kube_actors.simulation.cluster.promises import Breaches
-from kube_actors.simulation.cluster.scenarios import GENERAL
+from kube_actors.simulation.cluster.scenarios import FULL, GENERAL
 from kube_actors.simulation.determinism import BACKENDS
 from kube_actors.simulation.recording import Recording
 from kube_actors.simulation.scenario import find_scenario, load_scenarios
@@ -62,6 +63,14 @@ def test_a_seed_of_the_general_scenario_keeps_every_promise() -> None:
     counts = dict(run.events)
     assert list(counts) == list(HAPPENINGS)
     assert [name for name in ALWAYS if not counts[name]] == []
+
+
+def test_a_store_runs_out_of_room_and_its_cluster_recovers() -> None:
+    world = ClusterWorld(0, schedule=SHORT, plan=evolve(FULL, shape=SMALL.shape))
+    world.run()
+    assert breached(world) == {}
+    reached = ("no room", "alarm raised", "lease expired", "history compacted", "alarm ended")
+    assert [name for name in reached if not world.counts[f"store: {name}"]] == []
 
 
 def test_a_majority_is_lost_and_the_cluster_is_read_only(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -159,7 +168,8 @@ def test_scenarios_and_promises_say_what_they_are() -> None:
 @pytest.mark.soak
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize(
-    "name", ["cluster", "cluster-crowded", "cluster-trio", "cluster-rollout", "cluster-readonly"]
+    "name",
+    ["cluster", *(f"cluster-{one}" for one in ("crowded", "trio", "rollout", "readonly", "full"))],
 )
 def test_many_seeds_keep_every_promise(name: str) -> None:
     found = {seed: find_scenario(name).run(seed).findings for seed in range(1000, 1050)}
@@ -169,7 +179,7 @@ def test_many_seeds_keep_every_promise(name: str) -> None:
 @pytest.mark.soak
 def test_everything_that_is_counted_is_reached() -> None:
     counts: Counter[str] = Counter()
-    for name in ("cluster", "cluster-crowded"):
+    for name in ("cluster", "cluster-crowded", "cluster-full"):
         for seed in (10, 11, 12):
             counts.update(dict(find_scenario(name).run(seed).events))
     never = {name for name in HAPPENINGS if not counts[name]}

@@ -13,6 +13,7 @@ from kube_actors.simulation.cluster.users.devices import (
     devices_are_free,
     offer_devices,
 )
+from kube_actors.simulation.cluster.users.filling import fill_and_make_room
 from kube_actors.simulation.cluster.users.hoarding import hoard
 from kube_actors.simulation.cluster.users.joining import join_and_leave
 
@@ -23,6 +24,7 @@ __all__ = [
     "come_and_go",
     "compete_for_devices",
     "devices_are_free",
+    "fill_and_make_room",
     "hoard",
     "keep_apart",
     "offer_devices",

@@ -1,0 +1,64 @@
+"""Somebody fills the store up to its quota, again and again, and an operator makes room.
+
+The ballast lies beside the registry and hangs on a lease of the store, so it goes by itself. Until
+the alarm is ended the cluster can write nothing: leaders lose their Leases, nodes fall silent.
+"""
+
+from contextlib import suppress
+from itertools import count
+from random import Random
+
+import anyio
+
+from kube_actors.actor import ActorError, Blob
+from kube_actors.simulation.cluster.world import ClusterWorld
+from kube_actors.store import (
+    AlarmKind,
+    Compacted,
+    LeaseGrant,
+    Put,
+    Range,
+    StoreClient,
+    Txn,
+    member_address,
+)
+
+BALLAST = Blob(b"b" * 200_000)
+LOOK_S = 0.5
+PATIENCE_S = 2.0
+PAUSE_S_MAX = 6.0
+
+
+async def fill_and_make_room(world: ClusterWorld) -> None:
+    """Fill the store while there are faults; make room whenever it has none, to the end."""
+    draw, shape = Random(f"{world.seed}/filling"), world.plan.shape
+    until_s = anyio.current_time() + shape.faults_s
+    due_s = anyio.current_time() + draw.uniform(0, PAUSE_S_MAX / 2)
+    members = [member_address(number) for number in range(1, shape.masters + 1)]
+    async with world.system.client("client/filler") as actor:
+        store = StoreClient(actor, members, timeout_s=PATIENCE_S)
+        while True:
+            await anyio.sleep(LOOK_S)
+            with suppress(ActorError):
+                if await store.alarms():
+                    await _make_room(store)
+                    due_s = anyio.current_time() + draw.uniform(0, PAUSE_S_MAX)
+                elif due_s <= anyio.current_time() < until_s:
+                    await _fill(store, ttl_s=draw.randint(2, 5))
+
+
+async def _fill(store: StoreClient, ttl_s: int) -> None:
+    """Write until something is raised: NoSpace, if no fault comes first."""
+    lease = await store.lease(LeaseGrant(ttl_s=ttl_s))
+    for number in count():
+        await store.txn(Txn((), (Put(b"/ballast/%d" % number, BALLAST, lease=lease.id),)))
+
+
+async def _make_room(store: StoreClient) -> None:
+    """Do what etcd's manual says, once the ballast has expired: compact, then end the alarm."""
+    left = await store.range(Range(b"/ballast/", b"/ballast0", count_only=True))
+    if not left.count:
+        # It may have been done already, with an answer that was lost.
+        with suppress(Compacted):
+            await store.compact(left.revision)
+        await store.disarm_alarm(0, AlarmKind.NOSPACE)
