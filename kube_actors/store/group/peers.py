@@ -34,8 +34,9 @@ class Greeted:
 
     ``incarnation`` is the answering member's, ``known`` the asker's as this member has it: 0
     while it has not begun itself, -1 when it does not know. ``lived``: the newest life of the
-    asker that has proposed anything. ``removed``: the group has removed the asker. ``acknowledged``:
-    how far the asker has said that its log is durable, in ``term``; 0 from who does not lead.
+    asker that has proposed anything. ``removed``: the group has removed the asker.
+    ``acknowledged``: how far the asker has said in ``term`` that its log is durable; 0 from who
+    does not lead.
     """
 
     member: int
