@@ -35,6 +35,8 @@ class Greeted:
     ``incarnation`` is the answering member's, ``known`` the asker's as this member has it: 0
     while it has not begun itself, -1 when it does not know. ``lived``: the newest life of the
     asker that has proposed anything. ``removed``: the group has removed the asker.
+    ``acknowledged``: how far the asker has said in ``term`` that its log is durable; 0 from who
+    does not lead.
     """
 
     member: int
@@ -47,6 +49,7 @@ class Greeted:
     group: int = -1
     lived: int = 0
     removed: bool = False
+    acknowledged: int = 0
 
 
 class Peers:
