@@ -97,8 +97,5 @@ class StorageViews:
         self._changed()
 
     def _on_capacity(self, old: Capacity | None, new: Capacity | None) -> None:
-        if old is not None:
-            del self._storage.capacities[old.key]
-        if new is not None:
-            self._storage.capacities[new.key] = new
+        self._storage.set_capacity(old, new)
         self._changed()

@@ -4,8 +4,9 @@ from typing import Any
 
 import pytest
 
+from kube_actors.api.selectors import LabelSelector
 from kube_actors.api.storage import project_claim, project_class, project_volume
-from kube_actors.scheduler.picture import Misfit, Snapshot, project_limits
+from kube_actors.scheduler.picture import Misfit, Snapshot, project_capacity, project_limits
 from kube_actors.scheduler.plugins import choose_volumes
 from tests.scheduler.test_cycle import cluster, node, placed_on, pod, refusal
 
@@ -161,3 +162,35 @@ def test_a_disk_is_written_by_one_pod_of_a_node_and_read_by_many() -> None:
     snapshot = cluster(node("n1"), pods=(with_disk("reader", True, on="n1"),))
     assert placed_on(with_disk("p", True), snapshot) == "n1"
     assert "1 node(s) had no available disk" in refusal(with_disk("p", False), snapshot)
+
+
+def test_a_node_is_compared_with_its_own_capacities_only(monkeypatch: pytest.MonkeyPatch) -> None:
+    def room(name: str, size: str, **topology: Any) -> Any:
+        said = {"storageClassName": "c", "capacity": size, "nodeTopology": topology or None}
+        return project_capacity({"metadata": {"namespace": "d", "name": name}, **said})
+
+    names = [f"n{number}" for number in range(50)]
+    snapshot = cluster(*(node(name, labels={ZONE: "a"}) for name in names))
+    storage = snapshot.storage
+    add_class(snapshot, "c", "driver", volumeBindingMode="WaitForFirstConsumer")
+    add_claim(snapshot, "data", storageClassName="c")
+    storage.measuring.add("driver")
+    claim = storage.claims["default", "data"]
+    own = [room(name, "1Gi", matchLabels={ZONE: "a", HOSTNAME: name}) for name in names]
+    for each in own:
+        storage.set_capacity(None, each)
+    compared, matches = [], LabelSelector.matches
+    monkeypatch.setattr(LabelSelector, "matches", lambda *a: compared.append(a) or matches(*a))
+
+    def roomy() -> list[str]:
+        return [name for name in names if storage.has_room(claim, snapshot.nodes[name].info.labels)]
+
+    assert roomy() == names
+    assert len(compared) == len(names)
+    for each in own:
+        storage.set_capacity(each, None)
+    two = [{"key": HOSTNAME, "operator": "In", "values": ["n1", "n2"]}]
+    storage.set_capacity(None, room("two", "1Gi", matchExpressions=two))
+    storage.set_capacity(None, room("small", "1Mi", matchLabels={ZONE: "a"}))
+    storage.set_capacity(None, room("nowhere", "1Gi"))
+    assert roomy() == ["n1", "n2"]

@@ -9,11 +9,12 @@ from collections.abc import Iterator, Mapping
 from attrs import frozen
 
 from kube_actors.api import Object
-from kube_actors.api.selectors import LabelSelector, from_label_selector
+from kube_actors.api.selectors import NOTHING, LabelSelector, from_label_selector
 from kube_actors.api.storage import Claim, StorageClass, Volume, size_of
 from kube_actors.scheduler.pods import PodInfo
 
 Key = tuple[str, str]
+Texts = tuple[str, ...]
 
 
 def project_limits(csi_node: Object) -> tuple[str, dict[str, int]]:
@@ -31,8 +32,15 @@ class Capacity:
 
     key: Key
     storage_class: str
-    nodes: LabelSelector | None
+    nodes: LabelSelector
     size: int
+
+    @property
+    def place(self) -> tuple[tuple[str, Texts], Texts]:
+        """Its class with the labels of which it allows one value only, and these values."""
+        fixed = [each for each in self.nodes.demands if len(each.values) == 1]
+        values = tuple(value for each in fixed for value in each.values)
+        return (self.storage_class, tuple(each.key for each in fixed)), values
 
 
 def project_capacity(obj: Object) -> Capacity:
@@ -42,7 +50,7 @@ def project_capacity(obj: Object) -> Capacity:
     return Capacity(
         (metadata["namespace"], metadata["name"]),
         obj["storageClassName"],
-        None if topology is None else from_label_selector(topology),
+        NOTHING if topology is None else from_label_selector(topology),
         size_of({"storage": largest}),
     )
 
@@ -56,7 +64,7 @@ class Storage:
     """``users`` counts the pods on nodes that mount each claim.
 
     ``promised`` are volumes that a pod being bound gets for a claim, until the API says so.
-    ``measuring`` are the drivers that say in ``capacities`` where they have room.
+    ``measuring`` are the drivers that say where they have room.
     """
 
     def __init__(self) -> None:
@@ -66,9 +74,23 @@ class Storage:
         self.classes: dict[str, StorageClass] = {}
         self.limits: dict[str, dict[str, int]] = {}
         self.measuring: set[str] = set()
-        self.capacities: dict[Key, Capacity] = {}
         self.users: dict[Key, int] = {}
         self._kept: dict[str, dict[str, Volume]] = {}
+        # By class and the labels that a node must have, and then by the values of these.
+        self._room: dict[tuple[str, Texts], dict[Texts, dict[Key, Capacity]]] = {}
+
+    def set_capacity(self, old: Capacity | None, new: Capacity | None) -> None:
+        """Learn of a capacity (old is None), of its change, or (new is None) of its end."""
+        if old is not None:
+            kind, values = old.place
+            del self._room[kind][values][old.key]
+            if not self._room[kind][values]:
+                del self._room[kind][values]
+            if not self._room[kind]:
+                del self._room[kind]
+        if new is not None:
+            kind, values = new.place
+            self._room.setdefault(kind, {}).setdefault(values, {})[new.key] = new
 
     def set_volume(self, name: str, new: Volume | None) -> None:
         """Learn of a volume, of its change, or (None) of its end."""
@@ -96,11 +118,10 @@ class Storage:
         if self.classes[claim.storage_class].provisioner not in self.measuring:
             return True
         return any(
-            each.storage_class == claim.storage_class
-            and each.size >= claim.size
-            and each.nodes is not None
-            and each.nodes.matches(labels)
-            for each in self.capacities.values()
+            each.size >= claim.size and each.nodes.matches(labels)
+            for (storage_class, keys), places in self._room.items()
+            if storage_class == claim.storage_class
+            for each in places.get(tuple(labels.get(key, "") for key in keys), {}).values()
         )
 
     def volume_of(self, claim: Claim) -> Volume | None:
