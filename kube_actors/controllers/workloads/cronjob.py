@@ -2,8 +2,9 @@
 
 A Job is named after the minute it was due, so a due time is served once whatever happens. Of times
 missed while nobody looked only the latest is served, and only within ``startingDeadlineSeconds``.
-``Forbid`` skips a time while a Job is running, ``Replace`` ends the running ones. Finished Jobs
-beyond the history limits are deleted, oldest first.
+``Forbid`` skips a time while a Job is running, ``Replace`` ends the running ones; a Job that was
+made by hand (``kubectl create job --from``) is not among these. Finished Jobs beyond the history
+limits are deleted, oldest first.
 """
 
 from collections.abc import Sequence
@@ -51,12 +52,13 @@ MISSED_MAX = 100
 
 @frozen
 class CronChild(Record):
-    """A Job of a CronJob; ``ended`` is "", Complete or Failed."""
+    """A Job of a CronJob; ``ended`` is "", Complete or Failed; ``scheduled``: for a due time."""
 
     owner_uid: str
     ended: str
     created_s: float
     ended_at: str
+    scheduled: bool
 
     @property
     def reference(self) -> dict[str, str]:
@@ -101,6 +103,7 @@ def cron_child(obj: Object) -> CronChild:
         ended=ended,
         created_s=seconds(obj["metadata"].get("creationTimestamp")) or 0.0,
         ended_at=status.get("completionTime", "") if ended == "Complete" else "",
+        scheduled=SCHEDULED in (obj["metadata"].get("annotations") or {}),
     )
 
 
@@ -109,7 +112,8 @@ def reconcile(state: CronState, round_: Round) -> tuple[Effect, ...]:
     cronjob = state.cronjob
     meta, spec = cronjob["metadata"], cronjob["spec"]
     owner = reference_to(cronjob)
-    active = [job for job in state.jobs if not job.ended]
+    known = _known(cronjob)
+    active = [job for job in state.jobs if not job.ended and (job.scheduled or job.uid in known)]
     effects = [*_news(state, owner), *_tidy(state, owner)]
     status = dict(cronjob.get("status") or {})
     later: list[Effect] = []
@@ -160,15 +164,23 @@ def _refusal(spec: Object, error: BadSchedule) -> tuple[str, str]:
     return "UnparseableSchedule", f'unparseable schedule: "{spec["schedule"]}" : {error}'
 
 
+def _known(cronjob: Object) -> dict[str, str]:
+    return {one["uid"]: one["name"] for one in (cronjob.get("status") or {}).get("active", ())}
+
+
 def _news(state: CronState, owner: Reference) -> list[Effect]:
-    """Tell what became of the Jobs that the status says are active."""
-    known = {
-        one["uid"]: one["name"] for one in (state.cronjob.get("status") or {}).get("active", ())
-    }
+    """Tell what became of the Jobs that the status says are active, and of others that are."""
+    known = _known(state.cronjob)
     events: list[Effect] = [
         Emit(owner, "SawCompletedJob", f"Saw completed job: {job.name}, condition: {job.ended}")
         for job in state.jobs
         if job.uid in known and job.ended
+    ]
+    stray = "Saw a job that the controller did not create or forgot"
+    events += [
+        Emit(owner, "UnexpectedJob", f"{stray}: {job.name}", "Warning")
+        for job in state.jobs
+        if not (job.ended or job.scheduled or job.uid in known)
     ]
     there = {job.uid for job in state.jobs}
     return events + [

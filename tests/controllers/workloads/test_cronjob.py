@@ -106,3 +106,24 @@ def test_more_than_a_hundred_missed_times_are_told_of_and_the_last_is_served(mis
     world.settle(CRONJOB)
     assert len(jobs(world)) == 1
     assert any("TooManyMissedTimes" in each for each in world.events) is told
+
+
+@pytest.mark.parametrize("policy", ["Forbid", "Replace"])
+def test_a_job_made_by_hand_neither_holds_a_time_back_nor_is_replaced(policy):
+    world = World(cronjob(concurrencyPolicy=policy))
+    made = world.get("cj", "tick")
+    owner = {"apiVersion": "batch/v1", "kind": "CronJob", "name": "tick", "controller": True}
+    owners = [{**owner, "uid": made["metadata"]["uid"]}]
+    metadata = {"name": "by-hand", "namespace": "default", "ownerReferences": owners}
+    world.create(
+        {
+            "apiVersion": "batch/v1",
+            "kind": "Job",
+            "metadata": metadata,
+            **made["spec"]["jobTemplate"],
+        }
+    )
+    world.now_s += 601
+    world.settle(CRONJOB)
+    (active,) = world.get("cj", "tick")["status"]["active"]
+    assert sorted(jobs(world)) == ["by-hand", active["name"]]
