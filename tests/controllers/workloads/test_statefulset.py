@@ -215,3 +215,14 @@ def test_claims_go_with_whom_the_policy_says(deleted, scaled, of_0, of_2):
     world.delete("pvc", "data-db-2")
     settle(world)
     assert "db-2" in names(world)
+
+
+def test_a_pod_that_lost_the_label_of_its_name_gets_it_again():
+    world = World(statefulset())
+    settle(world)
+    before = world.get("pods", "db-1")["metadata"]["labels"]
+    world.edit(
+        "Pod", "db-1", {"metadata": {"labels": {"statefulset.kubernetes.io/pod-name": None}}}
+    )
+    settle(world)
+    assert world.get("pods", "db-1")["metadata"]["labels"] == before

@@ -3,11 +3,11 @@
 from collections.abc import Mapping
 from typing import Any
 
-from kube_actors.controllers.loop import Announce, Create, Delete, Effect
+from kube_actors.controllers.loop import Announce, Create, Delete, Effect, Patch
 from kube_actors.controllers.objects import PodRecord, pod_from
 from kube_actors.controllers.workloads.controller_revisions import HASH_LABEL
 from kube_actors.controllers.workloads.statefulset.claims import claim_names, missing_claims
-from kube_actors.controllers.workloads.statefulset.plan import Plan, StatefulState
+from kube_actors.controllers.workloads.statefulset.plan import Plan, StatefulState, ordinal_of
 
 POD_NAME = "statefulset.kubernetes.io/pod-name"
 POD_INDEX = "apps.kubernetes.io/pod-index"
@@ -18,6 +18,15 @@ def deletion(plan: Plan, pod: PodRecord) -> Delete:
     text = f"delete Pod {pod.name} in StatefulSet {plan.owner.name} successful"
     announce = Announce(plan.owner, "SuccessfulDelete", text)
     return Delete("Pod", pod.namespace, pod.name, pod.uid, announce=announce)
+
+
+def named(pod: PodRecord) -> list[Effect]:
+    """Give a pod its name as a label again, by which a Service may select it alone."""
+    if pod.labels.get(POD_NAME) == pod.name or pod.deleting:
+        return []
+    labels = {POD_NAME: pod.name, POD_INDEX: str(ordinal_of(pod.name))}
+    body = {"metadata": {"uid": pod.uid, "labels": labels}}
+    return [Patch("Pod", pod.namespace, pod.name, body, gone_ok=True)]
 
 
 def creation(state: StatefulState, plan: Plan, ordinal: int) -> list[Effect]:

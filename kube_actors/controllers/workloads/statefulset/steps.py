@@ -17,7 +17,7 @@ from kube_actors.controllers.workloads.statefulset.plan import (
     ordinal_of,
     revision_of,
 )
-from kube_actors.controllers.workloads.statefulset.pods import creation, deletion
+from kube_actors.controllers.workloads.statefulset.pods import creation, deletion, named
 
 
 def next_steps(state: StatefulState, plan: Plan) -> list[Effect]:
@@ -46,7 +46,8 @@ def _fill(state: StatefulState, plan: Plan, ordinal: int, pod: PodRecord | None)
         return [] if must_wait(state, plan, name) else creation(state, plan, ordinal)
     if pod.finished:
         return [] if pod.deleting else [deletion(plan, pod)]
-    return missing_claims(state, plan, pod.name) if pod.phase == "Pending" else []
+    claims = missing_claims(state, plan, pod.name) if pod.phase == "Pending" else []
+    return [*claims, *named(pod)]
 
 
 def _remove_last(plan: Plan, condemned: list[PodRecord]) -> list[Effect]:
