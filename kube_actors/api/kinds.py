@@ -214,10 +214,14 @@ class Group:
 
 
 class Kinds:
-    """An immutable registry of kinds, in order of preference."""
+    """An immutable registry of kinds, in order of preference.
 
-    def __init__(self, kinds: Iterable[Kind]) -> None:
+    ``served`` are groups and versions that discovery lists even if they have no kind.
+    """
+
+    def __init__(self, kinds: Iterable[Kind], served: Iterable[tuple[str, str]] = ()) -> None:
         self._kinds = tuple(kinds)
+        self._served = tuple(served)
 
     @cached_property
     def _resources(self) -> dict[tuple[str, str, str], Kind]:
@@ -325,8 +329,8 @@ class Kinds:
     @cached_property
     def _groups(self) -> tuple[Group, ...]:
         versions: dict[str, dict[str, None]] = {}
-        for kind in self._kinds:
-            versions.setdefault(kind.group, {})[kind.version] = None
+        for group, version in (*((k.group, k.version) for k in self._kinds), *self._served):
+            versions.setdefault(group, {})[version] = None
         return tuple(Group(name, tuple(found)) for name, found in versions.items())
 
     def groups(self) -> tuple[Group, ...]:

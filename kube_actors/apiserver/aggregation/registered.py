@@ -112,7 +112,9 @@ class ApiServices:
         if self._known is None or self._known[0] is not local:
             own = (k for k in local.all() if (k.group, k.version) not in self._remotes)
             others = (kind for each in self.remotes for kind in self._listed.get(each, ()))
-            self._known = (local, Kinds((*own, *others)))
+            # An adapter of custom metrics has subresources alone, or nothing yet.
+            served = (at for at, each in self._remotes.items() if each in self._listed)
+            self._known = (local, Kinds((*own, *others), served))
         return self._known[1]
 
 

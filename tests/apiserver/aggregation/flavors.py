@@ -69,6 +69,7 @@ class Flavors:
 
     port: int = 0
     swagger: Any = SWAGGER
+    resource: Any = RESOURCE
     asked: list[tuple[str, dict[str, list[str]]]] = attrs.field(factory=list)
     proxies: set[str] = attrs.field(factory=set)
     more: anyio.Event = attrs.field(factory=anyio.Event)
@@ -90,7 +91,7 @@ class Flavors:
         await self._answer(scope["path"], endless, send)
 
     async def _answer(self, path: str, watching: bool, send: Any) -> None:
-        status, body = 200, {"kind": "APIResourceList", "resources": [RESOURCE]}
+        status, body = 200, {"kind": "APIResourceList", "resources": [self.resource]}
         if path.endswith("/flavors"):
             body = {**flavor(""), "kind": "FlavorList", "metadata": {}, "items": [flavor("mint")]}
         elif path.endswith("/salt"):

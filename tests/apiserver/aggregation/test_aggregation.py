@@ -35,7 +35,7 @@ SERVICE = f"{SERVICES}/{NAME}"
 
 
 @asynccontextmanager
-async def flavors(s: Site) -> AsyncIterator[Flavors]:
+async def flavors(s: Site, **how: Any) -> AsyncIterator[Flavors]:
     """Serve them to the front proxy that the cluster says it is, and register them."""
     trust = await s.world.ok(
         "GET", "/api/v1/namespaces/kube-system/configmaps/extension-apiserver-authentication"
@@ -46,7 +46,7 @@ async def flavors(s: Site) -> AsyncIterator[Flavors]:
     authority = create_authority("flavors", now_s=now_s, entropy=entropy)
     host = "flavors.default.svc"
     pair = issue_server(authority, "flavors", [host], now_s=now_s, entropy=entropy)
-    here = Flavors()
+    here = Flavors(**how)
     async with served(here, tls=server_context(pair, proxies)) as here.port:
         spec = {"type": "ExternalName", "externalName": "localhost"}
         service = {"metadata": {"name": "flavors"}, "spec": spec}
@@ -105,6 +105,14 @@ async def test_another_api_server_is_part_of_the_api(tmp_path: Path) -> None:
         assert headers["x-remote-group"] == ["system:masters", "system:authenticated"]
         assert "authorization" not in headers
         assert other.proxies == {"front-proxy-client"}
+
+
+async def test_a_group_of_subresources_alone_is_discovered(tmp_path: Path) -> None:
+    metric = {"name": "pods/rps", "namespaced": True, "kind": "MetricValueList", "verbs": ["get"]}
+    async with site(tmp_path, **options()) as s, flavors(s, resource=metric):
+        assert "flavors.example.com/v1" in await s.kubectl("api-versions")
+        group = await s.world.ok("GET", "/apis/flavors.example.com")
+        assert group["preferredVersion"]["version"] == "v1"
 
 
 @pytest.mark.parametrize("path", ["flavors?watch=1", "namespaces/default/flavors/mint/log"])
