@@ -31,7 +31,7 @@ class Announce:
     """Events about ``regarding`` for each effect's outcome.
 
     ``{name}`` in ``done_message`` is the name of the object written, ``{error}`` in
-    ``failed_message`` the server's message. An empty reason says nothing.
+    ``failed_message`` the server's message; other braces are text. An empty reason says nothing.
     """
 
     regarding: Reference

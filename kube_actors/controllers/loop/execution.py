@@ -7,6 +7,7 @@ backoff. What was written is reported so that the loop can wait until its view s
 """
 
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from typing import Any, Literal, Protocol
 
 import anyio
@@ -196,7 +197,11 @@ class Executor:
             return await self._api.discover()
         if isinstance(question, Fetch):
             response = await self._api.raw(ApiRequest("GET", question.path, question.query))
-            return status_of(response) if response.status >= 400 else orjson.loads(response.body)
+            if response.status < 400:
+                # Another server may stand behind the path, and answer anything.
+                with suppress(orjson.JSONDecodeError):
+                    return orjson.loads(response.body)
+            return status_of(response)
         if isinstance(question, Survey):
             found = await self._api.list(question.kind, question.namespace)
             return tuple(found.get("items") or ())
@@ -226,7 +231,8 @@ class Executor:
             if _is_settled(effect, error):
                 return
             if announce is not None and announce.failed_reason:
-                text = announce.failed_message.format(error=_text(error), name=name)
+                text = announce.failed_message.replace("{name}", name)
+                text = text.replace("{error}", _text(error))
                 self._record(announce.regarding, "Warning", announce.failed_reason, text)
             self._failed(outcome, verb, kind, name, error)
             return
@@ -239,7 +245,7 @@ class Executor:
 
     def _announce_done(self, announce: Announce | None, name: str) -> None:
         if announce is not None and announce.done_reason:
-            text = announce.done_message.format(name=name)
+            text = announce.done_message.replace("{name}", name)
             self._record(announce.regarding, "Normal", announce.done_reason, text)
 
     async def _write(self, effect: Write) -> Written | None:
