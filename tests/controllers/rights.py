@@ -61,6 +61,8 @@ def _asked(controller: Controller[Any], effects: Iterable[Effect]) -> Iterator[d
             yield from _asked(controller, effect.effects)
         elif isinstance(effect, Emit):
             yield {"apiGroups": [""], "resources": ["events"], "verbs": ["create", "patch"]}
+        elif isinstance(effect, Fetch) and effect.path.count("/") == 2:
+            continue  # Everybody may read of a group which versions it has.
         elif isinstance(effect, Fetch | Put):
             yield _at(effect.path, "update" if isinstance(effect, Put) else "")
         elif not isinstance(effect, RequeueAfter | Remember | Discover):

@@ -6,18 +6,16 @@ decides; one that cannot be read stops it from shrinking. Reasons and messages a
 """
 
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from typing import Any
 
 import orjson
 from attrs import frozen
 
 from kube_actors.api import (
-    BUILTIN,
     Kind,
-    Kinds,
     Object,
     StatusError,
-    UnknownKind,
     parse_quantity,
 )
 from kube_actors.api.manifest import kept_json
@@ -26,15 +24,15 @@ from kube_actors.controllers.autoscaling.metrics import (
     NoProposal,
     Proposal,
     Scale,
+    kind_of,
     propose,
     questions,
 )
 from kube_actors.controllers.autoscaling.pace import Moment, Past, limit, longest_s, stabilize
-from kube_actors.controllers.autoscaling.replicas import Tolerance
+from kube_actors.controllers.autoscaling.replicas import NoReading, Tolerance
 from kube_actors.controllers.loop import (
     Announce,
     Controller,
-    Discover,
     Effect,
     Emit,
     Fetch,
@@ -96,7 +94,6 @@ class _Judgement:
         if self.refusal:
             # What was remembered as a change has not come about.
             self.past = Past(self.past.recommended, self.past.changed[:-1])
-        self.kinds: Kinds = BUILTIN
 
     def say(self, type_: str, status: str, reason: str, message: str) -> None:
         """Set a condition."""
@@ -111,17 +108,10 @@ class _Judgement:
 
     def target(self) -> Kind:
         """Find the kind of the workload; raises Stopped."""
-        named = self.spec["scaleTargetRef"]
-        about = {"apiVersion": named.get("apiVersion") or "v1", "kind": named["kind"]}
         try:
-            return self.kinds.of(about)
-        except UnknownKind:
-            (self.kinds,) = self.round.need(Discover())
-        try:
-            return self.kinds.of(about)
-        except UnknownKind:
-            text = f'no matches for kind "{about["kind"]}" in version "{about["apiVersion"]}"'
-            raise self._no_scale(text) from None
+            return kind_of(self.spec["scaleTargetRef"], self.round)
+        except NoReading as error:
+            raise self._no_scale(str(error)) from None
 
     def _no_scale(self, text: str) -> Stopped:
         said = f"the HPA controller was unable to get the target's current scale: {text}"
@@ -192,14 +182,12 @@ class _Judgement:
         tolerance = self.tolerance()
         wanted: list[Question] = []
         for metric in metrics:
-            try:
-                wanted += questions(metric, scale, self.kinds)
-            except NoProposal:
-                continue
+            with suppress(NoReading):
+                wanted += questions(metric, scale, self.round)
         self.round.need(*wanted)
         for metric in metrics:
             try:
-                judged.append(propose(metric, scale, self.kinds, tolerance, self.round))
+                judged.append(propose(metric, scale, tolerance, self.round))
             except NoProposal as failure:
                 judged.append(failure)
         return judged

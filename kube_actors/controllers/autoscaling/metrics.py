@@ -10,10 +10,11 @@ from typing import Any
 
 from attrs import frozen
 
-from kube_actors.api import Kinds, Object, StatusError, UnknownKind, parse_quantity
+from kube_actors.api import BUILTIN, Kind, Object, StatusError, parse_quantity
 from kube_actors.api.schedules import duration_s
 from kube_actors.api.selectors import from_label_selector
 from kube_actors.controllers.autoscaling.replicas import (
+    NO_PODS,
     NoReading,
     Reading,
     Target,
@@ -25,7 +26,7 @@ from kube_actors.controllers.autoscaling.replicas import (
     sort_pods,
     wanted_replicas,
 )
-from kube_actors.controllers.loop import Fetch, Round, seconds
+from kube_actors.controllers.loop import Discover, Fetch, Round, seconds
 
 SOURCES = {
     "ContainerResource": "containerResource",
@@ -42,6 +43,7 @@ _FAILED = {
     "Resource": "FailedGetResourceMetric",
 }
 _WINDOW_S = 60.0
+_CUSTOM = "custom.metrics.k8s.io"
 
 
 class NoProposal(ValueError):
@@ -74,70 +76,139 @@ class Proposal:
     status: Mapping[str, Any]
 
 
-def questions(metric: Mapping[str, Any], scale: Scale, kinds: Kinds) -> tuple[Fetch, ...]:
-    """Give what must be read to judge a metric: the pods first, then the measurements."""
+def questions(metric: Mapping[str, Any], scale: Scale, round_: Round) -> tuple[Fetch, Fetch]:
+    """Give what must be read to judge a metric: the pods first, then the measurements.
+
+    Raises NoReading, and Unanswered until it is known where that is.
+    """
     within, pods = f"namespaces/{scale.namespace}", ("labelSelector", scale.selector)
     listed = Fetch(f"/api/v1/{within}/pods", (pods,))
     type_, source = metric["type"], metric[SOURCES[metric["type"]]]
     if type_ in ("Resource", "ContainerResource"):
         return listed, Fetch(f"/apis/metrics.k8s.io/v1beta1/{within}/pods", (pods,))
     name = source["metric"]["name"]
-    selector = str(from_label_selector(source["metric"].get("selector") or {}))
+    try:
+        selector = str(from_label_selector(source["metric"].get("selector") or {}))
+    except StatusError as error:
+        raise NoReading(error.message) from None
     if type_ == "External":
         where = f"/apis/external.metrics.k8s.io/v1beta1/{within}/{name}"
         return listed, Fetch(where, (("labelSelector", selector),) if selector else ())
     chosen = (("metricLabelSelector", selector),) if selector else ()
-    about = f"/apis/custom.metrics.k8s.io/v1beta2/{within}"
+    about = f"/apis/{_CUSTOM}/{_custom_version(round_)}/{within}"
     if type_ == "Pods":
         return listed, Fetch(f"{about}/pods/*/{name}", (pods, *chosen))
     described = source["describedObject"]
-    try:
-        kind = kinds.of({"apiVersion": described.get("apiVersion", "v1"), **described})
-    except UnknownKind as error:
-        raise NoProposal(_FAILED[type_], f'no matches for kind "{error}"') from None
-    return listed, Fetch(f"{about}/{kind.group_resource}/{described['name']}/{name}", chosen)
+    kind = kind_of(described, round_)
+    # Whatever its name: nobody is told of another namespace.
+    own = kind.group_resource == "namespaces"
+    place = "metrics" if own else f"{kind.group_resource}/{described['name']}"
+    return listed, Fetch(f"{about}/{place}/{name}", chosen)
+
+
+def kind_of(named: Mapping[str, Any], round_: Round) -> Kind:
+    """Find the kind of a CrossVersionObjectReference; raises NoReading and Unanswered."""
+    version, kind = named.get("apiVersion") or "v1", named["kind"]
+    found = BUILTIN.by_kind(version, kind) or round_.need(Discover())[0].by_kind(version, kind)
+    if found is None:
+        raise NoReading(f'no matches for kind "{kind}" in version "{version}"')
+    return found
+
+
+def _custom_version(round_: Round) -> str:
+    """Adapters serve one of two, whose values are read alike."""
+    (group,) = round_.need(Fetch(f"/apis/{_CUSTOM}"))
+    served = [] if isinstance(group, StatusError) else [v["version"] for v in group["versions"]]
+    for version in ("v1beta2", "v1beta1"):
+        if version in served:
+            return version
+    raise NoReading(f"no custom metrics API ({_CUSTOM}) registered")
 
 
 def propose(
-    metric: Mapping[str, Any], scale: Scale, kinds: Kinds, tolerance: Tolerance, round_: Round
+    metric: Mapping[str, Any], scale: Scale, tolerance: Tolerance, round_: Round
 ) -> Proposal:
-    """Judge a metric whose questions are answered; raises NoProposal."""
-    type_ = metric["type"]
-    listed, measured = (round_.answers[each] for each in questions(metric, scale, kinds))
+    """Judge a metric; raises NoProposal, and Unanswered until all is read."""
+    type_, source = metric["type"], metric[SOURCES[metric["type"]]]
+    api = {"External": "external", "Object": "custom", "Pods": "custom"}.get(type_, "resource")
+    unread = f"{_unread(metric, scale)}unable to fetch metrics from {api} metrics API"
     try:
-        pods, items = _items(listed, "pods"), _items(measured, "metrics")
-        if type_ in ("Resource", "ContainerResource", "Pods"):
-            return _of_pods(metric, scale, pods, items, tolerance, round_.now_s)
-        return _of_total(metric, scale, pods, items, tolerance)
+        try:
+            listed, measured = round_.need(*questions(metric, scale, round_))
+            items = _items(measured)
+        except NoReading as error:
+            raise NoReading(f"{unread}: {error}") from None
+        if not items:
+            raise NoReading(f"{_unread(metric, scale)}no metrics returned from {api} metrics API")
+        if type_ in ("Object", "External"):
+            return _of_total(metric, scale, _items(listed), items, tolerance)
+        return _of_pods(metric, scale, _items(listed), items, tolerance, round_.now_s)
     except NoReading as error:
-        text = f"failed to get {_described(metric)}: {error}"
-        raise NoProposal(_FAILED[type_], text, _within(metric)) from None
+        text = str(error)
+    except (ArithmeticError, AttributeError, LookupError, TypeError, ValueError) as error:
+        # The answer is anybody's: what it makes fail is no other autoscaler's end.
+        text = f"{unread}: {error if isinstance(error, ValueError) else repr(error)}"
+    if api == "resource":
+        share = "utilization" if _percent(source) else "usage"
+        text = f"failed to get {source['name']} {share}: {text}"
+    raise NoProposal(_FAILED[type_], text, _within(metric))
+
+
+def _unread(metric: Mapping[str, Any], scale: Scale) -> str:
+    type_, source = metric["type"], metric[SOURCES[metric["type"]]]
+    if "metric" not in source:
+        return f"unable to get metrics for resource {source['name']}: "
+    name = source["metric"]["name"]
+    if type_ == "External":
+        return f"unable to get external metric {scale.namespace}/{name}/{_in_go(source)}: "
+    about = source.get("describedObject")
+    whose = f"{about['kind']} on {scale.namespace} {about['name']}/" if about else ""
+    return f"unable to get metric {name}: {whose}"
 
 
 def _within(metric: Mapping[str, Any]) -> str:
-    sort = {"Resource": "resource", "ContainerResource": "container"}.get(metric["type"])
-    name = metric[SOURCES[metric["type"]]].get("name")
-    return f"failed to get {name} {sort} metric value: " if sort else ""
-
-
-def _described(metric: Mapping[str, Any]) -> str:
     type_, source = metric["type"], metric[SOURCES[metric["type"]]]
-    if type_ in ("Resource", "ContainerResource"):
-        return f"{source['name']} {'utilization' if _percent(source) else 'usage'}"
-    return f"{type_.lower()} metric value"
+    name = source.get("container") or source.get("metric", source)["name"]
+    sort = "container" if type_ == "ContainerResource" else type_.lower()
+    whose = sort if type_ in ("Pods", "Object") else f"{name} {sort}"
+    text = f"failed to get {whose} metric value: "
+    if type_ in ("Object", "External") and _shared(metric):
+        return f"{text}failed to get {name} {sort} metric: "
+    return f"{text}failed to get external metric {name}: " if type_ == "External" else text
+
+
+def _in_go(source: Mapping[str, Any]) -> str:
+    """Print a metric's selector as Kubernetes' messages have it."""
+    selector = source["metric"].get("selector")
+    if selector is None:
+        return "nil"
+    labels = "".join(f"{k}: {v}," for k, v in sorted((selector.get("matchLabels") or {}).items()))
+    terms = "".join(
+        f"LabelSelectorRequirement{{Key:{each['key']},Operator:{each['operator']},"
+        f"Values:[{' '.join(each.get('values') or ())}],}},"
+        for each in selector.get("matchExpressions") or ()
+    )
+    return (
+        f"&LabelSelector{{MatchLabels:map[string]string{{{labels}}},"
+        f"MatchExpressions:[]LabelSelectorRequirement{{{terms}}},}}"
+    )
+
+
+def _shared(metric: Mapping[str, Any]) -> bool:
+    """Tell whether a total is divided among the pods; an Object's target may have both values."""
+    target = metric[SOURCES[metric["type"]]]["target"]
+    whole = metric["type"] == "Object" and target["type"] == "Value" and "value" in target
+    return _AVERAGE in target and not whole
 
 
 def _percent(source: Mapping[str, Any]) -> int:
     return int((source.get("target") or {}).get("averageUtilization") or 0)
 
 
-def _items(answer: Any, what: str) -> Sequence[Object]:
+def _items(answer: Any) -> Sequence[Object]:
     if isinstance(answer, StatusError):
-        raise NoReading(f"unable to get {what}: {answer.message}")
-    items: Sequence[Object] = answer.get("items") or ()
-    if not items:
-        raise NoReading(f"no {what} returned")
-    return items
+        raise NoReading(answer.message)
+    return answer.get("items") or ()
 
 
 def _amount(target: Mapping[str, Any], member: str) -> int:
@@ -155,6 +226,8 @@ def _of_pods(
     tolerance: Tolerance,
     now_s: float,
 ) -> Proposal:
+    if not pods:
+        raise NoReading(NO_PODS)
     type_, source = metric["type"], metric[SOURCES[metric["type"]]]
     percent, container = _percent(source), source.get("container", "")
     resource = "" if type_ == "Pods" else source["name"]
@@ -224,7 +297,7 @@ def _of_total(
     type_, source = metric["type"], metric[SOURCES[metric["type"]]]
     target, name = source["target"], source["metric"]["name"]
     total = sum(parse_quantity(item["value"]).milli() for item in items)
-    if target.get(_AVERAGE):
+    if _shared(metric):
         share = _amount(target, _AVERAGE)
         replicas = for_shares(scale.present, total, share, tolerance)
         current = {_AVERAGE: _quantity(-(-total // max(1, scale.present)))}
@@ -233,7 +306,7 @@ def _of_total(
         replicas = for_total(scale.wanted, count_ready(pods), ratio, tolerance)
         current = {"value": _quantity(total)}
     if type_ == "External":
-        said = f"external metric {name}({source['metric'].get('selector')})"
+        said = f"external metric {name}({_in_go(source)})"
         return Proposal(replicas, said, _status(metric, current, metric=source["metric"]))
     described = source["describedObject"]
     more = {"metric": source["metric"], "describedObject": described}

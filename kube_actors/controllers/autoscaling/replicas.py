@@ -18,6 +18,7 @@ from kube_actors.controllers.objects import find_condition
 
 CPU_INITIALIZATION_S = 300.0
 FIRST_READINESS_S = 30.0
+NO_PODS = "no pods returned by selector while calculating replica count"
 
 
 class NoReading(ValueError):
@@ -192,7 +193,7 @@ def for_shares(present: int, total: int, share: int, tolerance: Tolerance) -> in
 def count_ready(pods: Sequence[Object]) -> int:
     """Count the running pods that are ready; raises NoReading without pods."""
     if not pods:
-        raise NoReading("no pods returned by selector while calculating replica count")
+        raise NoReading(NO_PODS)
     running = (pod.get("status") or {} for pod in pods)
     found = [
         find_condition(status.get("conditions"), "Ready") or {}

@@ -1,16 +1,27 @@
 """Rounds of an autoscaler about a Deployment, with the answers that the API would give."""
 
 import pytest
-from attrs import define, field
+from attrs import define, evolve, field
 
-from kube_actors.api import errors
+from kube_actors.api import BUILTIN, errors
 from kube_actors.controllers.autoscaling import AUTOSCALER
 from kube_actors.controllers.autoscaling.autoscaler import Scaling
-from kube_actors.controllers.loop import Emit, Failure, Fetch, Patch, Put, Question, Remember, Round
+from kube_actors.controllers.loop import (
+    Discover,
+    Emit,
+    Failure,
+    Patch,
+    Put,
+    Question,
+    Remember,
+    Round,
+)
 from tests.controllers.rights import check_rights
 from tests.controllers.world import START_S, timestamp
 
 SCALE = "/apis/apps/v1/namespaces/default/deployments/web/scale"
+CUSTOM = "/apis/custom.metrics.k8s.io"
+QUEUE = evolve(BUILTIN.find("jobs"), group="a.io", kind="Queue", plural="queues")
 
 
 def autoscaler(**spec):
@@ -41,8 +52,11 @@ class Rounds:
     now_s: float = START_S
     failure: Failure | None = None
     rivals: tuple[str, ...] = ()
+    versions: tuple[str, ...] = ("v1beta1",)
 
     def answer(self, question):
+        if isinstance(question, Discover):
+            return BUILTIN.with_kind(QUEUE)
         path = question.path
         for part, answer in self.broken.items():
             if part in path:
@@ -50,6 +64,8 @@ class Rounds:
         for part, answer in self.more.items():
             if part in path:
                 return {"items": answer}
+        if path == CUSTOM:
+            return {"versions": [{"version": each} for each in self.versions]}
         if path == SCALE:
             status = {"replicas": self.replicas, "selector": "app=web"}
             return {"kind": "Scale", "metadata": {"name": "web"}, "status": status} | {
@@ -81,7 +97,7 @@ class Rounds:
             asked = [one for one in effects if isinstance(one, Question) and one not in answers]
             if not asked:
                 break
-            answers |= {one: self.answer(one) for one in asked if isinstance(one, Fetch)}
+            answers |= {one: self.answer(one) for one in asked}
         for effect in effects:
             if isinstance(effect, Remember):
                 self.memory = effect.value
@@ -173,3 +189,66 @@ def test_a_size_that_cannot_be_set_is_told_in_the_status_before_it_is_tried_agai
     effects = rounds.decide(obj)
     assert [type(one) for one in effects[:2]] == [Patch, Put]
     assert conditions(effects)["AbleToScale"] == ("False", "FailedUpdateScale")
+
+
+def of_object(kind, api_version="v1", **target):
+    about = {"apiVersion": api_version, "kind": kind, "name": "main"}
+    target = {"type": "Value", "value": "10", **target}
+    source = {"metric": {"name": "rps"}, "describedObject": about, "target": target}
+    return {"type": "Object", "object": source}
+
+
+def of_each(type_, **metric):
+    target = {"type": "AverageValue", "averageValue": "10"}
+    return {"type": type_, type_.lower(): {"metric": {"name": "rps", **metric}, "target": target}}
+
+
+@pytest.mark.parametrize("versions", [("v1beta1",), ("v1beta2",), ("v1beta1", "v1beta2")])
+@pytest.mark.parametrize(
+    ("metric", "place"),
+    [
+        (of_each("Pods"), "pods/*"),
+        (of_object("Service", averageValue="1"), "services/main"),
+        (of_object("Namespace"), "metrics"),
+        (of_object("Queue", "a.io/v1"), "queues.a.io/main"),
+    ],
+)
+def test_a_custom_metric_is_read_where_its_adapter_has_it(versions, metric, place):
+    path = f"{CUSTOM}/{versions[-1]}/namespaces/default/{place}/rps"
+    told = [{"describedObject": {"name": "web-0"}, "value": "30"}]
+    rounds = Rounds(replicas=1, versions=versions, more={path: told})
+    rounds.decide(autoscaler(metrics=[metric]))
+    assert rounds.replicas == 3
+
+
+@pytest.mark.parametrize(
+    "answer", [{"items": [{"value": "lots"}]}, {"items": [{}]}, {"items": [7]}, {"items": 7}, []]
+)
+@pytest.mark.parametrize("metric", [of_each("Pods"), of_each("External"), of_object("Service")])
+def test_an_answer_that_makes_no_sense_is_a_metric_that_failed(metric, answer):
+    effects = Rounds(broken={"/rps": answer}).decide(autoscaler(metrics=[metric]))
+    assert conditions(effects)["ScalingActive"] == ("False", f"FailedGet{metric['type']}Metric")
+
+
+@pytest.mark.parametrize(
+    ("metric", "said"),
+    [
+        (
+            of_each("External", selector={"matchLabels": {"a": "b"}}),
+            "failed to get rps external metric value: failed to get rps external metric: unable to"
+            " get external metric default/rps/&LabelSelector{MatchLabels:map[string]string{a: b,},"
+            "MatchExpressions:[]LabelSelectorRequirement{},}: no metrics returned from external"
+            " metrics API",
+        ),
+        (
+            of_object("Service"),
+            "failed to get object metric value: unable to get metric rps: Service on default main/"
+            "unable to fetch metrics from custom metrics API: no custom metrics API"
+            " (custom.metrics.k8s.io) registered",
+        ),
+    ],
+)
+def test_a_metric_that_fails_is_named_in_kubernetes_words(metric, said):
+    effects = Rounds(versions=(), more={"/rps": []}).decide(autoscaler(metrics=[metric]))
+    last = [one for one in effects if isinstance(one, Emit)][-1]
+    assert last.message == f"invalid metrics (1 invalid out of 1), first error is: {said}"
