@@ -249,6 +249,11 @@ class ClusterConfig:
             raise InvalidConfig("IPv6 takes the pod network namespaces, or simulated nodes")
         if self.masters not in MASTER_COUNTS:
             raise InvalidConfig(masters_refused(self.masters))
+        if self.masters > 1 and not self.scheduler.election.held:
+            raise InvalidConfig(
+                "each master has a scheduler, and they would give the same room twice: "
+                "leave out leaderElection.leaderElect: false, or have one master"
+            )
         if self.listen is not None:
             _, colon, port = self.listen.rpartition(":")
             if not colon or not port.isdecimal() or int(port) > 65535:

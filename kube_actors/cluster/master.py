@@ -11,6 +11,7 @@ import attrs
 from kube_actors.actor import Actor, ActorSystem, Address, Child, Restart, Supervisor
 from kube_actors.apiserver import ApiServerConfig, Server, StaticToken, create_app, run_apiserver
 from kube_actors.apiserver.who import KeyPair, Signer, load_key, sign_request, sign_secret_token
+from kube_actors.client import ElectionTimes
 from kube_actors.cluster.addresses import Wiring
 from kube_actors.cluster.config import QUOTA_BYTES, ClusterConfig, Timings
 from kube_actors.cluster.faults import Machine
@@ -192,13 +193,17 @@ def _children(plan: MasterPlan, machine: Machine, door: FrontDoor) -> list[Child
         await run_controllers(actor, config)
 
     async def scheduler(actor: Actor) -> None:
+        asked = plan.scheduler.election
+        times = ElectionTimes(*asked.times_s) if asked.times_s else timings.election
         config = SchedulerConfig(
             identity=f"master-{number}",
             apiservers=plan.apiservers,
             profiles=plan.scheduler.profiles,
             queue_times=plan.scheduler.queue_times,
             extenders=plan.scheduler.extenders,
-            election=timings.election,
+            election=times if asked.held else None,
+            lease=asked.lease,
+            rate=plan.scheduler.rate,
         )
         await run_scheduler(actor, config)
 

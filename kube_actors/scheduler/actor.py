@@ -14,16 +14,19 @@ from anyio.streams.memory import MemoryObjectReceiveStream, MemoryObjectSendStre
 
 from kube_actors.actor import Actor, Address, Metrics, tell_metrics
 from kube_actors.client import Client, ElectionTimes, EventRecorder, LeaderElector
+from kube_actors.scheduler.configuration import Rate
 from kube_actors.scheduler.cycle import (
     Placement,
     Unschedulable,
-    count_reasons,
+    hindrance,
+    refused_by,
     schedule,
     still_fits,
 )
 from kube_actors.scheduler.device_writer import DeviceWriter
 from kube_actors.scheduler.extenders import ExtenderFailed, Extenders, open_extenders
 from kube_actors.scheduler.metrics import MEANINGS, Attempts, Result
+from kube_actors.scheduler.pacing import paced
 from kube_actors.scheduler.picture import Misfit, Snapshot
 from kube_actors.scheduler.plugins import (
     DEFAULT_PROFILE,
@@ -35,7 +38,7 @@ from kube_actors.scheduler.plugins import (
     choose_devices,
     choose_volumes,
 )
-from kube_actors.scheduler.pod_writer import Binding, PodWriter
+from kube_actors.scheduler.pod_writer import FAILED, Binding, PodWriter
 from kube_actors.scheduler.pods import PodInfo
 from kube_actors.scheduler.preemption import NoPreemption, Preemption, best_of, preempt
 from kube_actors.scheduler.queue import QueueTimes, Refusal, SchedulingQueue
@@ -54,43 +57,45 @@ Attempt = tuple[str, float, Writing]
 
 @attrs.frozen
 class SchedulerConfig:
-    """``identity`` names this scheduler in the Lease; pods choose a profile by its name."""
+    """``identity`` names this scheduler in the Lease; pods choose a profile by its name.
+
+    Without an ``election`` it takes itself for the only one. ``lease`` "" is named after the first
+    profile. ``rate`` bounds its requests, and apart from these its events.
+    """
 
     identity: str
     apiservers: tuple[Address, ...]
     profiles: tuple[Profile, ...] = (DEFAULT_PROFILE,)
     binders: int = 64
     queue_times: QueueTimes = attrs.field(factory=QueueTimes)
-    election: ElectionTimes = attrs.field(factory=ElectionTimes)
+    election: ElectionTimes | None = attrs.field(factory=ElectionTimes)
     extenders: tuple[Extender, ...] = ()
+    lease: str = ""
+    rate: Rate | None = None
 
     @property
     def lease_name(self) -> str:
         """Schedulers of different names lead side by side, each over its own pods."""
         name = self.profiles[0].name
-        return "kube-scheduler" if name == DEFAULT_PROFILE.name else name
+        return self.lease or ("kube-scheduler" if name == DEFAULT_PROFILE.name else name)
 
 
 async def run_scheduler(actor: Actor, config: SchedulerConfig) -> None:
     """Stand for election and schedule while elected; never returns."""
     metrics = Metrics(MEANINGS)
     client = Client(actor, config.apiservers, user=USER, groups=GROUPS, metrics=metrics)
-    elector = LeaderElector(
-        client,
-        "kube-system",
-        config.lease_name,
-        config.identity,
-        actor.clock,
-        times=config.election,
-    )
-
     actor.spawn(tell_metrics, actor, metrics, name="metrics")
 
     async def lead() -> None:
         async with open_extenders(config.extenders) as extenders:
             await _Scheduling(actor, client, config, metrics, extenders).run()
 
-    await elector.run(lead)
+    if config.election is None:
+        await lead()
+    else:
+        lease = ("kube-system", config.lease_name)
+        elector = LeaderElector(client, *lease, config.identity, actor.clock, times=config.election)
+        await elector.run(lead)
 
 
 class _Scheduling:
@@ -112,7 +117,8 @@ class _Scheduling:
         self._attempts = Attempts(metrics, actor.clock, self._queue)
         self._profiles = {profile.name: profile for profile in config.profiles}
         name = config.profiles[0].name
-        self._events = EventRecorder(client, name, actor.clock)
+        self._events = EventRecorder(paced(client, config.rate, metrics), name, actor.clock)
+        client = paced(client, config.rate, metrics)
         self._writer = PodWriter(actor, client, self._events, name)
         self._watching = Watching(
             client,
@@ -191,22 +197,20 @@ class _Scheduling:
             )
         except ExtenderFailed as error:
             return partial(self._postpone, pod, str(error))
-        if not scores:
-            reasons = ((text,) for text in refused.values())
-            return partial(self._postpone, pod, count_reasons(reasons, len(self._snapshot.nodes)))
-        best = max(scores, key=lambda name: (scores[name], name == decision.node_name))
+        if not scores and pod.uid in self._queue and not hindrance(pod, self._snapshot):
+            return await self._refuse(pod, refused_by(pod, self._snapshot, refused), asked=True)
+        best = max(scores, key=lambda name: (scores[name], name == decision.node_name), default="")
         if pod.uid not in self._queue or not still_fits(pod, self._snapshot, best):
             return partial(self._postpone, pod, "")
         return self._place(pod, best)
 
-    async def _postpone(self, pod: PodInfo, message: str) -> Result:
-        """Try a pod again after its backoff: no news tells when an extender changes its mind."""
-        if message:
-            self._writer.tell(pod, "Warning", "FailedScheduling", message)
-            await self._writer.mark_unschedulable(pod, message, self._snapshot.nomination(pod.uid))
+    async def _postpone(self, pod: PodInfo, failure: str) -> Result:
+        """Try a pod again after its backoff."""
+        if failure:
+            await self._writer.say_why(pod, failure, self._snapshot.nomination(pod.uid), FAILED)
         self._queue.failed(pod.uid, self._actor.clock.monotonic())
         self._watching.wake()
-        return "unschedulable"
+        return "error"
 
     def _place(self, pod: PodInfo, node_name: str) -> Writing:
         node = self._snapshot.nodes[node_name]
@@ -235,17 +239,18 @@ class _Scheduling:
 
         return write
 
-    async def _refuse(self, pod: PodInfo, decision: Unschedulable) -> Writing:
+    async def _refuse(
+        self, pod: PodInfo, decision: Unschedulable, *, asked: bool = False
+    ) -> Writing:
+        """Make room if that helps; ``asked`` says that an extender had a part in the refusal."""
         message, alike = decision.message, decision.alike
         victims: tuple[PodInfo, ...] = ()
-        if decision.misfits and self._profiles[pod.scheduler_name].preempts:
-            preemption = preempt(pod, self._snapshot, decision, start=self._start)
+        profile = self._profiles[pod.scheduler_name]
+        if decision.misfits and profile.preempts:
+            preemption = preempt(pod, self._snapshot, decision, start=self._start, profile=profile)
             if self._extenders and isinstance(preemption, Preemption):
                 preemption = await self._extend_preemption(self._extenders, pod, preemption)
-                if isinstance(preemption, NoPreemption):
-                    return partial(
-                        self._postpone, pod, f"{message} preemption: {preemption.message}"
-                    )
+                asked = asked or isinstance(preemption, NoPreemption)
             if isinstance(preemption, Preemption):
                 # Before anyone leaves: from here on the room is kept, and for this pod alone.
                 self._snapshot.nominate(pod, preemption.node_name)
@@ -254,8 +259,9 @@ class _Scheduling:
                 message += f" preemption: {preemption.message}"
                 if not preemption.keep:
                     self._snapshot.nominate(pod, "")
-        refusal = Refusal(pod, alike, decision.plugins)
-        return partial(self._say, refusal, message, victims)
+        # No news tells when an extender changes its mind.
+        refusal = None if asked else Refusal(pod, alike, decision.plugins)
+        return partial(self._say, pod, refusal, message, victims)
 
     async def _extend_preemption(
         self, extenders: Extenders, pod: PodInfo, found: Preemption
@@ -265,19 +271,18 @@ class _Scheduling:
             if sent := whole(pod):
                 left = await extenders.preempt(sent, left, self._snapshot, whole)
         except ExtenderFailed as error:
-            return NoPreemption(str(error))
+            return NoPreemption(str(error), keep=True)
         # Nobody leaves for a pod that went while they were asked.
         wanted = left and pod.uid in self._queue
         return best_of(left) if wanted else NoPreemption("no candidate node for preemption")
 
-    async def _say(self, refusal: Refusal, message: str, victims: tuple[PodInfo, ...]) -> Result:
+    async def _say(
+        self, pod: PodInfo, refusal: Refusal | None, message: str, victims: tuple[PodInfo, ...]
+    ) -> Result:
         """Write why a pod has no node; until that is done it is not tried again."""
-        pod = refusal.pod
         await self._writer.evict(pod, victims)
         await self._devices.release(pod)
-        self._writer.tell(pod, "Warning", "FailedScheduling", message)
-        nominated = self._snapshot.nomination(pod.uid)
-        written = await self._writer.mark_unschedulable(pod, message, nominated)
+        written = await self._writer.say_why(pod, message, self._snapshot.nomination(pod.uid))
         # Until it is known why the pod waits, it does not wait for news.
         now_s = self._actor.clock.monotonic()
         self._queue.failed(pod.uid, now_s, refusal if written else None)
@@ -309,7 +314,10 @@ class _Scheduling:
             try:
                 await extenders.bind(by, whole, node_name)
             except ExtenderFailed as error:
-                self._writer.tell(pod, "Warning", "FailedScheduling", f"Binding rejected: {error}")
+                if await self._writer.outcome(pod, node_name) is Binding.DONE:
+                    return Binding.DONE
+                await self._writer.say_why(pod, str(error), pod.nominated_node, FAILED)
+                return Binding.REFUSED
             return await self._writer.outcome(pod, node_name)
         return await self._writer.bind(pod, node_name)
 

@@ -32,6 +32,7 @@ from kube_actors.scheduler.pods import NO_VOLUMES, PodInfo
 
 MIN_FEASIBLE_NODES = 100
 NO_NODES = "no nodes"
+UNSAID = Misfit("Extender", ())
 NOT_THIS = Misfit("NodeName", ("node(s) didn't match the requested node name",))
 
 
@@ -86,7 +87,7 @@ def schedule(
     if not snapshot.order:
         return Unschedulable("no nodes available to schedule pods", {}, NO_NODES)
     needs = pod.needs
-    nowhere = _hindrance(pod, snapshot)
+    nowhere = hindrance(pod, snapshot)
     if nowhere is not None:
         return _nowhere(pod, snapshot, nowhere)
     rules = _rules(pod, snapshot)
@@ -136,14 +137,15 @@ def schedule(
     return Placement(_node(snapshot, chosen).info.name, evaluated, len(fitting), fitting, totals)
 
 
-def _hindrance(pod: PodInfo, snapshot: Snapshot) -> Misfit | None:
+def hindrance(pod: PodInfo, snapshot: Snapshot) -> Misfit | None:
+    """Say what keeps a pod from every node."""
     return unclaimed(pod, snapshot) or (obstacle(pod, snapshot) if pod.volumes.claims else None)
 
 
 def still_fits(pod: PodInfo, snapshot: Snapshot, node_name: str) -> bool:
     """Ask about a node that was chosen before the snapshot changed."""
     node = snapshot.nodes.get(node_name)
-    return node is not None and not (_hindrance(pod, snapshot) or misfit_of(pod, snapshot, node))
+    return node is not None and not (hindrance(pod, snapshot) or misfit_of(pod, snapshot, node))
 
 
 def _likeness(pod: PodInfo, snapshot: Snapshot, with_company: bool) -> Hashable:
@@ -285,6 +287,16 @@ def _refusal(
     return Unschedulable(count_reasons(reasons, len(misfits)), misfits, alike)
 
 
+def refused_by(pod: PodInfo, snapshot: Snapshot, others: Mapping[str, Misfit]) -> Unschedulable:
+    """Collect what every node says, of a pod without ``hindrance`` that ``others`` have refused."""
+    misfits = {
+        name: others.get(name) or misfit_of(pod, snapshot, node) or UNSAID
+        for name, node in snapshot.nodes.items()
+    }
+    message = count_reasons((misfit.reasons for misfit in misfits.values()), len(misfits))
+    return Unschedulable(message, misfits, (pod.uid, *others.items()))
+
+
 def count_reasons(refusals: Iterable[tuple[str, ...]], nodes: int) -> str:
     """Lay out what each node refused with, as kube-scheduler does: sorted as text."""
     counts: Counter[str] = Counter()
@@ -292,4 +304,4 @@ def count_reasons(refusals: Iterable[tuple[str, ...]], nodes: int) -> str:
         for reason in reasons:
             counts[reason] += times
     parts = sorted(f"{count} {reason}" for reason, count in counts.items())
-    return f"0/{nodes} nodes are available: {', '.join(parts)}."
+    return f"0/{nodes} nodes are available:" + (f" {', '.join(parts)}." if parts else "")

@@ -13,7 +13,7 @@ import anyio
 import orjson
 
 from kube_actors.api import Object
-from kube_actors.scheduler.picture import Snapshot
+from kube_actors.scheduler.picture import Misfit, Snapshot
 from kube_actors.scheduler.plugins import Extender
 from kube_actors.scheduler.pods import PodInfo
 from kube_actors.scheduler.preemption import Candidate
@@ -38,9 +38,9 @@ class Extenders:
 
     async def judge(
         self, pod: Object, scores: dict[str, int], node: Callable[[str], Object | None]
-    ) -> dict[str, str]:
-        """Change ``scores`` by node, and return why each was taken out. Raises ExtenderFailed."""
-        refused: dict[str, str] = {}
+    ) -> dict[str, Misfit]:
+        """Change ``scores`` by node; return the reasons that they give. Raises ExtenderFailed."""
+        refused: dict[str, Misfit] = {}
         asked = [each for each in self._clients if each.cares_for(pod)]
         for extender in (each for each in asked if each.filter_verb and scores):
             question = _question(extender, pod, scores, node)
@@ -51,8 +51,9 @@ class Extenders:
                     continue
                 raise
             for name in [name for name in scores if name not in kept]:
-                refused[name] = str(why.get(name, "node(s) were filtered out by an extender"))
                 del scores[name]
+                if name in why:
+                    refused[name] = why[name]
         for extender in (each for each in asked if each.prioritize_verb and len(scores) > 1):
             question = _question(extender, pod, scores, node)
             # As in kube-scheduler: any node that is left will do.
@@ -163,10 +164,14 @@ def _fields(answer: Any) -> Object:
     return fields
 
 
-def _filtered(answer: Any) -> tuple[set[str], Object]:
+def _filtered(answer: Any) -> tuple[set[str], dict[str, Misfit]]:
     fields = _fields(answer)
     whole = (each["metadata"]["name"] for each in fields.get("nodes", {}).get("items") or ())
-    why = {**fields.get("failednodes", {}), **fields.get("failedandunresolvablenodes", {})}
+    why = {
+        name: Misfit("Extender", (str(text),), resolvable=field == "failednodes")
+        for field in ("failednodes", "failedandunresolvablenodes")
+        for name, text in fields.get(field, {}).items()
+    }
     return set(fields.get("nodenames", whole)), why
 
 
@@ -175,12 +180,12 @@ def _scored(answer: Any) -> dict[str, int]:
 
 
 def _victims(snapshot: Snapshot, answer: Any) -> list[Candidate]:
-    """Raises KeyError for a node without victims, and for one of them that is not there."""
+    """Raises ExtenderFailed for a node without victims, KeyError for one that is not there."""
     found = []
     for name, told in _fields(answer).get("nodenametometavictims", {}).items():
         there, fields = snapshot.nodes[name].pods, _fields(told)
-        victims = tuple(there[_fields(each)["uid"]] for each in fields["pods"])
+        victims = tuple(there[_fields(each)["uid"]] for each in fields.get("pods", ()))
         if not victims:
-            raise KeyError(f"a victim on {name}")
+            raise ExtenderFailed(f'expected at least one victim pod on node "{name}"')
         found.append(Candidate(name, victims, int(fields.get("numpdbviolations", 0))))
     return found

@@ -80,7 +80,7 @@ class News:
         if not AROUND.isdisjoint(refusal.plugins):
             about, means = pod.company, self._snapshot.means
             for other in self._companies:
-                if any(means((scope,), other) for scope in _scopes(about)):
+                if any(means((scope,), other) for scope in _scopes(about, self._snapshot)):
                     return True
                 if any(means((term.scope,), about) for term in other.anti_affinity):
                     return True
@@ -89,8 +89,8 @@ class News:
         return any(name in nodes and refuse(needs, nodes[name]) is None for name in names)
 
 
-def _scopes(company: Company) -> Iterator[Scope]:
+def _scopes(company: Company, snapshot: Snapshot) -> Iterator[Scope]:
     """Name everybody that a pod's hard rules are about."""
     yield from (term.scope for term in company.affinity)
     yield from (term.scope for term in company.anti_affinity)
-    yield from (constraint.scope for constraint in company.spread if constraint.hard)
+    yield from (each.scope for each in snapshot.services.spread(company) if each.hard)

@@ -16,6 +16,8 @@ from kube_actors.client import Client, EventRecorder
 from kube_actors.scheduler.pods import PodInfo
 
 UNKNOWN_RETRY_S = 0.5
+UNSCHEDULABLE, FAILED = "Unschedulable", "SchedulerError"
+"""Why a pod waits: there is no node for it, which has autoscalers add one, or something failed."""
 
 
 class Binding(Enum):
@@ -52,13 +54,17 @@ class PodWriter:
         self._events.record(reference, type, reason, message)
 
     async def bind(self, pod: PodInfo, node_name: str) -> Binding:
-        """Bind, and say whether the pod is on the node for sure."""
+        """Bind, and say whether the pod is on the node for sure; it is told of a refusal."""
         try:
             await self._client.bind(pod.namespace, pod.name, node_name, uid=pod.uid)
         except StatusError as error:
             if error.code == 404:
                 return Binding.GONE
             if error.code < 500:
+                # After a conflict it has a node, or is another pod.
+                if error.code != 409:
+                    text = f'running Bind plugin "DefaultBinder": {error.message}'
+                    await self.say_why(pod, text, pod.nominated_node, FAILED)
                 return Binding.REFUSED
         except ActorError:
             pass
@@ -105,11 +111,14 @@ class PodWriter:
             text = f"Preempted by pod {pod.uid} on node {victim.node_name}"
             self.tell(victim, "Normal", "Preempted", text)
 
-    async def mark_unschedulable(self, pod: PodInfo, message: str, nominated: str) -> bool:
-        """Write the PodScheduled condition, unless it says so already; False if that failed.
+    async def say_why(
+        self, pod: PodInfo, message: str, nominated: str, reason: str = UNSCHEDULABLE
+    ) -> bool:
+        """Tell it in an event, and in the PodScheduled condition unless that says so already.
 
-        ``nominated`` is the node where room is being made, "" for none.
+        ``nominated`` is the node where room is being made, "" for none. False if writing failed.
         """
+        self.tell(pod, "Warning", "FailedScheduling", message)
         known = self._said.get(pod.uid)
         if known == (message, nominated):
             return True
@@ -117,7 +126,7 @@ class PodWriter:
             "type": "PodScheduled",
             "status": "False",
             "observedGeneration": pod.generation,
-            "reason": "Unschedulable",
+            "reason": reason,
             "message": message,
         }
         if known is None:

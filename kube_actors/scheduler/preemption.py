@@ -13,14 +13,13 @@ import attrs
 
 from kube_actors.scheduler.cycle import Unschedulable, count_reasons, misfit_of
 from kube_actors.scheduler.picture import Misfit, NodeState, Snapshot
+from kube_actors.scheduler.plugins import DEFAULT_PROFILE, Profile
 from kube_actors.scheduler.pods import PodInfo
 
 NOT_HELPFUL = "Preemption is not helpful for scheduling"
 NO_VICTIMS = "No preemption victims found for incoming pod"
 NEVER = "not eligible due to preemptionPolicy=Never."
 UNDER_WAY = "not eligible due to a terminating pod on the nominated node."
-CANDIDATES_MIN = 100
-CANDIDATES_PERCENT = 10
 PODS_MAX = 2000
 """After so many pods were looked at, one candidate is enough: others want their turn."""
 
@@ -72,12 +71,16 @@ class Candidate:
 
 
 def preempt(
-    pod: PodInfo, snapshot: Snapshot, refused: Unschedulable, *, start: int = 0
+    pod: PodInfo,
+    snapshot: Snapshot,
+    refused: Unschedulable,
+    *,
+    start: int = 0,
+    profile: Profile = DEFAULT_PROFILE,
 ) -> Preemption | NoPreemption:
     """Choose a node and its victims; ``start`` rotates where the search begins.
 
-    Of a large cluster only a share is searched: ten in a hundred nodes, but at least 100, and fewer
-    when they are full of pods.
+    Of a large cluster only the profile's share is searched, and less when nodes are full of pods.
     """
     misfits = refused.misfits
     refusal = _not_eligible(pod, snapshot, misfits)
@@ -93,7 +96,7 @@ def preempt(
     if least is None or least >= pod.priority:
         reasons += [(NO_VICTIMS,)] * len(names)
         names = []
-    wanted = max(CANDIDATES_MIN, len(misfits) * CANDIDATES_PERCENT // 100)
+    wanted = max(profile.candidates_min, len(misfits) * profile.candidates_percent // 100)
     candidates: list[Candidate] = []
     harmless = pods = 0
     start %= max(1, len(names))
@@ -141,6 +144,9 @@ def _candidate(pod: PodInfo, snapshot: Snapshot, node: NodeState) -> Candidate |
             if misfit_of(pod, snapshot, node) is not None:
                 change(other, -1)
                 victims.append(other)
+    if not victims:
+        # An extender has refused the node, for nothing that the pods there take.
+        return (NO_VICTIMS,)
     violations = sum(1 for victim in victims if victim.uid in protected)
     return Candidate(node.info.name, tuple(sorted(victims, key=_importance)), violations)
 

@@ -14,7 +14,7 @@ import attrs
 from anyio.abc import TaskGroup
 
 from kube_actors.actor import Clock
-from kube_actors.api import Object, containers_of
+from kube_actors.api import Object
 from kube_actors.client import Client, Informer
 from kube_actors.scheduler.devices import DeviceClaim, project_claim, project_slice
 from kube_actors.scheduler.news import News
@@ -61,13 +61,11 @@ class Watching:
         self._forget = forget
         self._news = News(snapshot)
         self._changed = anyio.Event()
-        uncounted = [name for each in extenders for name in sorted(each.counts_alone)]
-        added = {name: each.added_affinity for name, each in mine.items() if each.added_affinity}
-        configured = partial(_as_configured, uncounted, added)
+        uncounted = frozenset(name for each in extenders for name in each.counts_alone)
         self._pods = Informer(
             client,
             "pods",
-            project=configured if uncounted or added else project_pod,
+            project=partial(_as_configured, mine, uncounted),
             keep_stored=bool(extenders),
             field_selector="status.phase!=Succeeded,status.phase!=Failed",
         )
@@ -81,6 +79,8 @@ class Watching:
         self._budgets.subscribe(snapshot.set_budget)
         self._services = Informer(client, "services", project=project_service)
         self._services.subscribe(snapshot.services.change)
+        if any(each.default_spread for each in mine.values()):
+            self._services.subscribe(self._on_service)
         classes: Informer[Object] = Informer(client, "deviceclasses", project=dict)
         slices = Informer(client, "resourceslices", project=project_slice)
         claims = Informer(client, "resourceclaims", project=project_claim)
@@ -158,6 +158,11 @@ class Watching:
     def _on_devices(self, *_: object) -> None:
         self._snapshot.changed()
         self.news.plugins(DEVICE_PLUGIN)
+
+    def _on_service(self, old: object, new: object) -> None:
+        if old != new:
+            self._snapshot.changed()
+            self.news.plugins("PodTopologySpread")
 
     def _on_node(self, old: NodeInfo | None, new: NodeInfo | None) -> None:
         if new is None:
@@ -237,18 +242,16 @@ def _named_labels(namespace: Object) -> tuple[str, Labels]:
     return metadata["name"], metadata.get("labels") or {}
 
 
-def _as_configured(
-    uncounted: list[str], added: Mapping[str, Mapping[str, Any]], pod: Object
-) -> PodInfo:
-    """Read a pod without what extenders count, and with the affinity that its profile adds."""
+def _as_configured(mine: Mapping[str, Profile], uncounted: frozenset[str], pod: Object) -> PodInfo:
+    """Read a pod with what its profile adds; ``uncounted`` is what extenders count."""
     spec = pod["spec"]
-    for container in containers_of(spec):
-        for name in uncounted:
-            container["resources"].get("requests", {}).pop(name, None)
-    if more := added.get(spec["schedulerName"]):
+    profile = mine.get(spec.get("schedulerName", ""))
+    if profile is None:
+        return project_pod(pod)
+    if profile.added_affinity:
         affinity = spec.setdefault("affinity", {})
-        affinity["nodeAffinity"] = _both(affinity.get("nodeAffinity") or {}, more)
-    return project_pod(pod)
+        affinity["nodeAffinity"] = _both(affinity.get("nodeAffinity") or {}, profile.added_affinity)
+    return project_pod(pod, profile.ignored | uncounted, profile.default_spread or ())
 
 
 def _both(own: Mapping[str, Any], added: Mapping[str, Any]) -> Object:

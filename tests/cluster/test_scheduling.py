@@ -5,9 +5,11 @@ from typing import Any
 import anyio
 import pytest
 
-from kube_actors import Cluster, NodeSpec
+from kube_actors import Cluster, InvalidConfig, NodeSpec
 from kube_actors.cli.status import render_pods
 from kube_actors.scheduler import read_scheduler
+from tests.node import whole
+from tests.scheduler.test_configuration import BY_RACK, HEAD, configured
 
 pytestmark = pytest.mark.anyio
 NODES = [NodeSpec(name=name, runtime="simulated", labels={"rack": name}) for name in "abc"]
@@ -78,3 +80,90 @@ async def test_a_volume_is_asked_for_where_its_driver_says_that_there_is_room() 
         await anyio.sleep(20)
         claim = await cluster.client.get("pvc", "data", "default")
         assert claim["metadata"]["annotations"]["volume.kubernetes.io/selected-node"] == "c"
+
+
+def told(text: bytes, masters: int = 1) -> Cluster:
+    return Cluster(masters, NODES, listen=None, scheduler=read_scheduler(HEAD + text))
+
+
+async def why_not(cluster: Cluster, name: str) -> str:
+    found = await cluster.wait_for(f"pod/{name}", "PodScheduled=False")
+    return str(whole.condition(found, "PodScheduled")["message"])
+
+
+async def test_hard_default_constraints_hold_among_the_pods_of_a_service() -> None:
+    def member(name: str, **spec: Any) -> dict[str, Any]:
+        made = whole.pod(name, **spec)
+        made["metadata"]["labels"] = {"app": "web"}
+        return made
+
+    args = f"defaultingType: List, defaultConstraints: [{BY_RACK}]"
+    service = """{apiVersion: v1, kind: Service, metadata: {name: web},
+        spec: {selector: {app: web}, ports: [{port: 80}]}}"""
+    async with told(configured("PodTopologySpread", args)) as cluster:
+        await cluster.client.apply(service)
+        for rack in "bc":
+            await cluster.client.patch("nodes", rack, {"spec": {"unschedulable": True}})
+        for made in (member("first"), whole.pod("stranger")):
+            await whole.run(cluster, made)
+        await cluster.client.create(member("second"))
+        assert "1 node(s) didn't match pod topology spread" in await why_not(cluster, "second")
+        await cluster.client.delete("pods", "first", "default", grace_period_s=0)
+        await cluster.wait_for("pod/second", "Ready", timeout_s=15)
+        await cluster.client.create(member("third"))
+        await why_not(cluster, "third")
+        await cluster.client.delete("services", "web", "default")
+        await cluster.wait_for("pod/third", "Ready", timeout_s=15)
+
+
+async def test_nodes_need_not_have_the_extended_resources_that_are_ignored() -> None:
+    args = "ignoredResources: [a.io/x, cpu], ignoredResourceGroups: [b.io]"
+    async with told(configured("NodeResourcesFit", args)) as cluster:
+        for name, more in (("fits", {}), ("waits", {"a.io/y": "1", "cpu": "999"})):
+            limits = {"a.io/x": "1", "b.io/z": "1", **more}
+            await cluster.client.create(
+                whole.pod(name, whole.container(resources={"limits": limits}))
+            )
+        await cluster.wait_for("pod/fits", "Ready")
+        said = await why_not(cluster, "waits")
+        assert "available: 3 Insufficient a.io/y, 3 Insufficient cpu." in said
+
+
+async def test_the_lease_and_the_rate_of_requests_are_the_files() -> None:
+    text = b"leaderElection: {resourceName: mine, leaseDuration: 1m}\n"
+    async with told(text + b"clientConnection: {qps: 1, burst: 2}") as cluster:
+        await whole.run(cluster, whole.pod("first"))
+        lease = await cluster.client.get("leases", "mine", "kube-system")
+        assert lease["spec"]["leaseDurationSeconds"] == 60
+        await anyio.sleep(5)
+        for name in "abcdefgh":
+            await cluster.client.create(whole.pod(name))
+        await anyio.sleep(3.5)
+        pods = (await cluster.client.list("pods", "default"))["items"]
+        assert sum("nodeName" in each["spec"] for each in pods) == 1 + 2 + 3
+
+
+async def test_the_scheduler_of_an_only_master_needs_no_election() -> None:
+    text = b"leaderElection: {leaderElect: false}"
+    with pytest.raises(InvalidConfig, match="have one master"):
+        told(text, masters=3)
+    async with told(text) as cluster:
+        await whole.run(cluster, whole.pod("a"))
+        assert "kube-scheduler" not in str(await cluster.client.list("leases", "kube-system"))
+
+
+async def test_a_pod_whose_binding_is_denied_is_told_so() -> None:
+    policy = """
+{apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingAdmissionPolicy, metadata: {name: p},
+ spec: {validations: [{expression: "false", message: not today}], matchConstraints: {resourceRules:
+  [{apiGroups: [""], apiVersions: [v1], operations: [CREATE], resources: [pods/binding]}]}}}
+---
+{apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingAdmissionPolicyBinding,
+ metadata: {name: p}, spec: {policyName: p, validationActions: [Deny]}}
+"""
+    async with told(b"") as cluster:
+        await cluster.client.apply(policy)
+        await cluster.client.create(whole.pod("a"))
+        said = await why_not(cluster, "a")
+        assert said.startswith('running Bind plugin "DefaultBinder": ')
+        assert said.endswith("not today")

@@ -63,23 +63,22 @@ async def test_the_best_of_the_nodes_that_it_leaves_is_taken() -> None:
 
 
 @pytest.mark.parametrize(
-    ("answer", "said"),
+    ("answer", "reason", "said"),
     [
-        ({"NodeNames": [], "FailedNodes": {"node-1": "too warm"}}, "1 too warm"),
-        ({"Error": "my database is away"}, "my database is away"),
-        ([1], "makes no sense"),
+        ({"NodeNames": [], "FailedNodes": {"node-1": "too warm"}}, "Unschedulable", "1 too warm"),
+        ({"Error": "my database is away"}, "SchedulerError", "my database is away"),
+        ([1], "SchedulerError", "makes no sense"),
     ],
 )
-async def test_a_pod_is_told_why_not_and_is_asked_about_again(answer: Any, said: str) -> None:
+async def test_a_pod_is_told_why_not_and_is_asked_about_again(
+    answer: Any, reason: str, said: str
+) -> None:
     verbs = {"filter": lambda _: answer}
     async with extended(verbs, nodeCacheCapable=True) as cluster:
         await cluster.client.create(pod("a"))
-        assert (
-            said
-            in condition(await cluster.wait_for("pod/a", "PodScheduled=False"), "PodScheduled")[
-                "message"
-            ]
-        )
+        told = condition(await cluster.wait_for("pod/a", "PodScheduled=False"), "PodScheduled")
+        assert told["reason"] == reason
+        assert said in told["message"]
         verbs["filter"] = lambda asked: {"NodeNames": asked["NodeNames"]}
         await cluster.wait_for("pod/a", "Ready")
 
@@ -122,3 +121,33 @@ async def test_it_says_on_which_node_room_may_be_made(spared: bool) -> None:
             assert "no candidate node" in condition(waiting, "PodScheduled")["message"]
         else:
             await cluster.wait_for("pod/e", "jsonpath={.spec.nodeName}=node-3")
+
+
+async def test_a_binding_that_fails_is_the_schedulers_error_in_the_extenders_words() -> None:
+    async with extended({"bind": lambda _: {"Error": "not today"}}) as cluster:
+        await cluster.client.create(pod("a"))
+        told = condition(await cluster.wait_for("pod/a", "PodScheduled=False"), "PodScheduled")
+        assert (told["reason"], told["message"]) == ("SchedulerError", "not today")
+
+
+async def test_room_is_made_on_a_full_node_when_it_refuses_the_free_ones() -> None:
+    def keep(asked: Any) -> Any:
+        return {
+            "NodeNames": [name for name in asked["NodeNames"] if name == "node-1"],
+            "FailedNodes": {"node-2": "too warm"},
+            "FailedAndUnresolvableNodes": {"node-3": "too cold"},
+        }
+
+    taking = container(ports=[{"containerPort": 80, "hostPort": 80}])
+    async with extended({"filter": keep}, nodeCacheCapable=True) as cluster:
+        await run(cluster, pod("low", taking))
+        await run(cluster, pod("harmless", nodeName="node-2"))
+        await cluster.client.create(pod("equal", taking))
+        told = condition(await cluster.wait_for("pod/equal", "PodScheduled=False"), "PodScheduled")
+        assert told["message"] == (
+            "0/4 nodes are available: 1 node(s) didn't have free ports for the requested pod ports,"
+            " 1 too cold, 1 too warm. preemption: 0/4 nodes are available: 2 No preemption victims"
+            " found for incoming pod, 2 Preemption is not helpful for scheduling."
+        )
+        await cluster.client.create(pod("high", taking, priorityClassName="system-node-critical"))
+        await cluster.wait_for("pod/high", "jsonpath={.spec.nodeName}=node-1")

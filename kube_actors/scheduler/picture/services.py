@@ -4,7 +4,7 @@ import attrs
 
 from kube_actors.api import Object
 from kube_actors.api.selectors import from_labels
-from kube_actors.scheduler.pods import Company, Scope
+from kube_actors.scheduler.pods import Company, Scope, SpreadConstraint
 
 
 @attrs.frozen
@@ -38,8 +38,17 @@ class Services:
         if new is not None and new.selector:
             self._asking.setdefault((new.namespace, *new.selector[0]), {})[new.name] = new
 
+    def spread(self, pod: Company) -> tuple[SpreadConstraint, ...]:
+        """Return a pod's constraints; those of its profile hold if it has siblings."""
+        if not pod.by_default:
+            return pod.spread
+        siblings = self.siblings(pod)
+        return tuple(attrs.evolve(each, scope=siblings) for each in pod.spread) if siblings else ()
+
     def siblings(self, pod: Company) -> Scope | None:
-        """Return who is in all the Services of a pod; None if it is in none."""
+        """Return who has the owner of a pod, or else is in all its Services; None without any."""
+        if pod.siblings:
+            return pod.siblings
         labels, shared = pod.labels.items(), dict[str, str]()
         for label in labels:
             for service in self._asking.get((pod.namespace, *label), {}).values():

@@ -58,19 +58,26 @@ class Profile:
     """``name`` is the ``schedulerName`` of its pods.
 
     ``weights`` replaces those of single plugins; 0 leaves a plugin out of scoring.
-    ``default_spread`` is asked, softly, for pods without constraints of their own: topology keys
-    and the skew that each allows. ``percentage_of_nodes_to_score`` 0 adapts to the cluster's size.
-    ``added_affinity`` is a NodeAffinity that holds for all its pods, beside their own.
+    ``default_spread`` are the TopologySpreadConstraints of pods that have none, among their
+    siblings; None is a little by host and zone. ``percentage_of_nodes_to_score`` 0 adapts to the
+    cluster's size. ``added_affinity`` is a NodeAffinity that holds for all its pods, beside their
+    own. Nodes need not have extended resources that are ``ignored``, by name or by what is before
+    the slash. Without ``heeds_others`` what placed pods prefer counts only for a pod that prefers
+    something itself. Preemption looks for ``candidates_percent`` of the nodes, or the ``_min``.
     """
 
     name: str = "default-scheduler"
     weights: Mapping[str, int] = attrs.field(factory=dict)
     scoring: Scoring = attrs.field(factory=Scoring)
-    default_spread: tuple[tuple[str, int], ...] = ((HOSTNAME, 3), (ZONE, 5))
+    default_spread: tuple[Mapping[str, Any], ...] | None = None
     hard_pod_affinity_weight: int = 1
     percentage_of_nodes_to_score: int = 0
     preempts: bool = True
     added_affinity: Mapping[str, Any] = attrs.field(factory=dict)
+    ignored: frozenset[str] = frozenset()
+    heeds_others: bool = True
+    candidates_min: int = 100
+    candidates_percent: int = 10
 
     def __attrs_post_init__(self) -> None:
         for plugin, weight in self.weights.items():

@@ -6,7 +6,7 @@ that ``matchLabelKeys`` and ``mismatchLabelKeys`` take from the pod itself.
 """
 
 import sys
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 import attrs
@@ -82,7 +82,8 @@ class Company:
     """``owner`` is the uid of who keeps this pod and others like it running, "" for nobody.
 
     ``preferred`` holds affinity and, with negative weights, anti-affinity. ``siblings`` are the
-    pods of its owner, None without one.
+    pods of its owner, None without one. A ``spread`` that is ``by_default`` does not say yet whom
+    it means.
     """
 
     said: bytes = attrs.field(repr=False)
@@ -94,9 +95,10 @@ class Company:
     preferred: tuple[PodTerm, ...] = attrs.field(eq=False, repr=False)
     spread: tuple[SpreadConstraint, ...] = attrs.field(eq=False, repr=False)
     siblings: Scope | None = attrs.field(eq=False, repr=False)
+    by_default: bool = attrs.field(eq=False, repr=False)
 
 
-def company_of(pod: Object) -> Company:
+def company_of(pod: Object, default_spread: Sequence[Mapping[str, Any]] = ()) -> Company:
     """Read a core/v1 Pod; what was read before comes back as the same object."""
     metadata, spec = pod["metadata"], pod.get("spec") or {}
     affinity = spec.get("affinity") or {}
@@ -112,13 +114,14 @@ def company_of(pod: Object) -> Company:
         affinity.get("podAffinity") or {},
         affinity.get("podAntiAffinity") or {},
         spec.get("topologySpreadConstraints") or (),
+        default_spread,
     )
     return _company(kept_json(said))
 
 
 @remembered(8192)
 def _company(said: bytes) -> Company:
-    namespace, labels, owner, near, far, spread = orjson.loads(said)
+    namespace, labels, owner, near, far, spread, default_spread = orjson.loads(said)
     liked = [_pod_term(t, namespace, labels) for t in near.get(SOFT) or ()]
     disliked = [_pod_term(t, namespace, labels) for t in far.get(SOFT) or ()]
     return Company(
@@ -139,9 +142,10 @@ def _company(said: bytes) -> Company:
                 c.get("nodeAffinityPolicy", "Honor") == "Honor",
                 c.get("nodeTaintsPolicy", "Ignore") == "Honor",
             )
-            for c in spread
+            for c in spread or default_spread
         ),
         siblings=Scope(EVERYTHING, (namespace,), owner=owner) if owner else None,
+        by_default=bool(default_spread and not spread),
     )
 
 

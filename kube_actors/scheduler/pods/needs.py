@@ -5,6 +5,8 @@ one of them it need not be asked for the next. They are told apart by ``asked``,
 everything that was read.
 """
 
+from collections.abc import Set
+
 import attrs
 import orjson
 
@@ -29,11 +31,13 @@ _ASSUMED = {"cpu": "100m", "memory": "200Mi"}
 class Needs:
     """``cpu`` and ``memory`` are what scoring counts: a little for each silent container.
 
+    ``checked`` are the ``requests`` for which a node must have room.
     ``names`` are the only nodes that the required terms allow, None when they name none.
     """
 
     asked: bytes = attrs.field(repr=False)
     requests: Amounts = attrs.field(eq=False)
+    checked: Amounts = attrs.field(eq=False, repr=False)
     cpu: int = attrs.field(eq=False, repr=False)
     memory: int = attrs.field(eq=False, repr=False)
     host_ports: tuple[HostPort, ...] = attrs.field(eq=False, repr=False)
@@ -45,8 +49,11 @@ class Needs:
     images: tuple[str, ...] = attrs.field(eq=False, repr=False)
 
 
-def needs_of(spec: Object) -> Needs:
-    """Read a pod's spec; what was read before comes back as the same object."""
+def needs_of(spec: Object, ignored: Set[str] = frozenset()) -> Needs:
+    """Read a pod's spec; what was read before comes back as the same object.
+
+    ``ignored`` are extended resources, or groups of them, that are not checked.
+    """
     affinity = (spec.get("affinity") or {}).get("nodeAffinity")
     asked = {
         "containers": [_container(c) for c in spec.get("containers") or ()],
@@ -56,6 +63,7 @@ def needs_of(spec: Object) -> Needs:
         "nodeSelector": spec.get("nodeSelector"),
         "overhead": spec.get("overhead"),
         "resources": spec.get("resources"),
+        "ignored": sorted(ignored),
     }
     return _needs(kept_json(asked))
 
@@ -83,10 +91,12 @@ def _needs(asked: bytes) -> Needs:
     preferred = ((spec["affinity"] or {}).get("nodeAffinity") or {}).get(
         "preferredDuringSchedulingIgnoredDuringExecution"
     )
-    required = required_terms(spec)
+    required, ignored = required_terms(spec), set(spec["ignored"])
+    checked = {name: value for name, value in requests.items() if not _is_among(name, ignored)}
     return Needs(
         asked,
         requests,
+        checked if ignored else requests,
         cpu=scored.get("cpu", 0),
         memory=scored.get("memory", 0),
         host_ports=host_ports_of(spec),
@@ -97,6 +107,12 @@ def _needs(asked: bytes) -> Needs:
         names=_named(required),
         images=tuple(c["image"] or "" for c in (*spec["initContainers"], *spec["containers"])),
     )
+
+
+def _is_among(resource: str, ignored: Set[str]) -> bool:
+    group, slash, _ = resource.partition("/")
+    extended = bool(slash) and not group.endswith("kubernetes.io")
+    return extended and (resource in ignored or group in ignored)
 
 
 def _named(terms: tuple[NodeTerm, ...] | None) -> tuple[str, ...] | None:

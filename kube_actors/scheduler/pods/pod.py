@@ -4,6 +4,8 @@ What pods of one template have in common is shared between them: ``needs`` and `
 """
 
 import sys
+from collections.abc import Mapping, Sequence, Set
+from typing import Any
 
 from kube_actors.api import Object, allocated_spec, device_claims_of, readonly
 from kube_actors.scheduler.pods.company import Company, company_of
@@ -69,8 +71,10 @@ def _never_resized(status: Object) -> bool:
     return any(c.get("reason") == "Infeasible" for c in status.get("conditions") or ())
 
 
-def project_pod(pod: Object) -> PodInfo:
-    """Keep of a core/v1 Pod what scheduling needs."""
+def project_pod(
+    pod: Object, ignored: Set[str] = frozenset(), default_spread: Sequence[Mapping[str, Any]] = ()
+) -> PodInfo:
+    """Keep of a core/v1 Pod what scheduling needs; the rest is what its ``Profile`` says."""
     metadata, spec, status = pod["metadata"], pod.get("spec") or {}, pod.get("status") or {}
     return PodInfo(
         name=sys.intern(metadata["name"]),
@@ -78,8 +82,8 @@ def project_pod(pod: Object) -> PodInfo:
         node_name=sys.intern(spec.get("nodeName") or ""),
         scheduler_name=sys.intern(spec.get("schedulerName") or "default-scheduler"),
         priority=spec.get("priority") or 0,
-        needs=needs_of(allocated_spec(pod) if _never_resized(status) else spec),
-        company=company_of(pod),
+        needs=needs_of(allocated_spec(pod) if _never_resized(status) else spec, ignored),
+        company=company_of(pod, default_spread),
         gates=tuple(g["name"] for g in spec.get("schedulingGates") or ()),
         phase=sys.intern(status.get("phase") or "Pending"),
         deleting="deletionTimestamp" in metadata,

@@ -90,6 +90,8 @@ def scores(
 
     None when nobody has a wish.
     """
+    if not (profile.heeds_others or pod.company.preferred):
+        return None
     wishes = [
         (snapshot.census.tally(Question((term.scope,), Span(term.topology_key))), term.weight)
         for term in pod.company.preferred

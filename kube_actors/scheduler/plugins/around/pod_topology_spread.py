@@ -2,7 +2,7 @@
 
 Hard constraints refuse nodes, soft ones weigh them (KEP-895, with KEP-3022's least number of
 domains and KEP-3094's choice of the nodes that count). A pod without constraints is spread by the
-profile's default ones, softly, among its siblings.
+profile's default ones among its siblings.
 """
 
 import math
@@ -12,11 +12,12 @@ from operator import add
 import attrs
 
 from kube_actors.scheduler.picture import Misfit, Question, Snapshot, Span, Tally
-from kube_actors.scheduler.plugins.profile import HOSTNAME, Profile
+from kube_actors.scheduler.plugins.profile import HOSTNAME, ZONE, Profile
 from kube_actors.scheduler.pods import PodInfo, Scope, SpreadConstraint
 
 _UNMATCHED = "node(s) didn't match pod topology spread constraints"
 SKEWED = Misfit("PodTopologySpread", (_UNMATCHED,), resolvable=True)
+SYSTEM_SKEWS = {HOSTNAME: 3, ZONE: 5}
 COUNT_BITS = 32
 COUNT_MAX = (1 << COUNT_BITS) - 1
 UNLABELLED = Misfit("PodTopologySpread", (f"{_UNMATCHED} (missing required label)",))
@@ -72,7 +73,7 @@ def _tallies(
 
 def rules(pod: PodInfo, snapshot: Snapshot) -> list[Spread]:
     """Make the pod's hard constraints ready for this moment."""
-    hard = [c for c in pod.company.spread if c.hard]
+    hard = [c for c in snapshot.services.spread(pod.company) if c.hard]
     found = []
     for constraint, tally in zip(hard, _tallies(pod, hard, snapshot), strict=True):
         least = tally.least if len(tally.region) >= constraint.min_domains else 0
@@ -90,13 +91,14 @@ def scores(
     A missing label is worst. None when there is nothing to spread by.
     """
     company = pod.company
-    if company.spread:
-        soft = [c for c in company.spread if not c.hard]
+    listed = bool(company.spread) or profile.default_spread is not None
+    if listed:
+        soft = [c for c in snapshot.services.spread(company) if not c.hard]
         tallies = _tallies(pod, soft, snapshot)
         crowds = list(zip(tallies, [c.max_skew for c in soft], strict=True))
     else:
-        siblings = company.siblings or snapshot.services.siblings(company)
-        crowds = _by_default(siblings, snapshot, profile) if siblings else []
+        siblings = snapshot.services.siblings(company)
+        crowds = _by_default(siblings, snapshot) if siblings else []
     if not crowds:
         return None
     # Many nodes are alike: the counts of a node are put together into one number, and what that is
@@ -110,7 +112,7 @@ def scores(
         # The more domains, the less a single pod is worth.
         many = len(here) if tally.region.span.key == HOSTNAME else len(set(here))
         weights.append((math.log(many + 2), skew - 1))
-        if company.spread and 0 in here:
+        if listed and 0 in here:
             outside = [out or not domain for out, domain in zip(outside, here, strict=True)]
     worth = {kind: _worth(kind, weights) for kind in set(kinds)}
     everybody = not any(outside)
@@ -136,8 +138,8 @@ def _worth(kind: int, weights: list[tuple[float, int]]) -> int:
     return round(total)
 
 
-def _by_default(siblings: Scope, snapshot: Snapshot, profile: Profile) -> list[tuple[Tally, int]]:
+def _by_default(siblings: Scope, snapshot: Snapshot) -> list[tuple[Tally, int]]:
     return [
         (snapshot.census.tally(Question((siblings,), Span(key), leaving=False)), skew)
-        for key, skew in profile.default_spread
+        for key, skew in SYSTEM_SKEWS.items()
     ]

@@ -19,12 +19,12 @@ def refuse(needs: Needs, node: NodeState) -> Misfit | None:
     short = []
     if len(node.pods) + 1 > allocatable.get("pods", 0):
         short.append(TOO_MANY_PODS)
-    for name, value in needs.requests.items():
+    for name, value in needs.checked.items():
         if value and value > allocatable.get(name, 0) - requested.get(name, 0):
             short.append(f"Insufficient {name}")
     if not short:
         return None
-    hopeless = any(v > allocatable.get(n, 0) for n, v in needs.requests.items())
+    hopeless = any(v > allocatable.get(n, 0) for n, v in needs.checked.items())
     return Misfit("NodeResourcesFit", tuple(short), resolvable=not hopeless)
 
 

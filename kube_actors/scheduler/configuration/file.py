@@ -1,0 +1,130 @@
+"""The file as a whole, and its profiles."""
+
+from pathlib import Path
+from typing import Any, Literal
+
+import attrs
+
+from kube_actors.api.manifest import load_configuration, read_configuration
+from kube_actors.boundary import Boundary, Malformed
+from kube_actors.scheduler.configuration.arguments import Arguments, settings_of
+from kube_actors.scheduler.configuration.extenders import GivenExtender, extender_of
+from kube_actors.scheduler.configuration.points import (
+    PREEMPTION,
+    Plugins,
+    check_plugins,
+    weights_of,
+)
+from kube_actors.scheduler.configuration.process import (
+    Election,
+    GivenConnection,
+    GivenElection,
+    Rate,
+    election_of,
+    rate_of,
+)
+from kube_actors.scheduler.plugins import DEFAULT_PROFILE, Extender, Profile
+from kube_actors.scheduler.queue import QueueTimes
+
+_BOUNDARY = Boundary(camel=True)
+
+
+@attrs.frozen
+class SchedulerConfiguration:
+    """What a file says: a profile for each ``schedulerName``, and how long pods wait.
+
+    ``rate`` bounds the scheduler's requests; None does not.
+    """
+
+    profiles: tuple[Profile, ...] = (DEFAULT_PROFILE,)
+    queue_times: QueueTimes = attrs.field(factory=QueueTimes)
+    extenders: tuple[Extender, ...] = ()
+    election: Election = attrs.field(factory=Election)
+    rate: Rate | None = None
+
+
+@attrs.frozen
+class _Profile:
+    scheduler_name: str = "default-scheduler"
+    percentage_of_nodes_to_score: int | None = None
+    plugins: Plugins = attrs.field(factory=Plugins)
+    plugin_config: tuple[Arguments, ...] = ()
+
+
+@attrs.frozen(kw_only=True)
+class _File:
+    """``parallelism`` is a most, and one task decides. Both values of the last three hold: one is
+    the default, the other is what is done here: no pages of Go's profiler, no view before leading.
+    """
+
+    api_version: Literal["kubescheduler.config.k8s.io/v1"]
+    kind: Literal["KubeSchedulerConfiguration"]
+    percentage_of_nodes_to_score: int = 0
+    pod_initial_backoff_seconds: int = 1
+    pod_max_backoff_seconds: int = 10
+    profiles: tuple[_Profile, ...] = (_Profile(),)
+    extenders: tuple[GivenExtender, ...] = ()
+    leader_election: GivenElection = attrs.field(factory=GivenElection)
+    client_connection: GivenConnection = attrs.field(factory=GivenConnection)
+    parallelism: int = 16
+    enable_profiling: bool = True
+    enable_contention_profiling: bool = True
+    delay_cache_until_active: bool = False
+
+
+def load_scheduler(path: Path) -> SchedulerConfiguration:
+    """Read a file; raises InvalidConfiguration naming the file and the place in it."""
+    return load_configuration(path, _configuration)
+
+
+def read_scheduler(text: bytes) -> SchedulerConfiguration:
+    """Read a configuration from YAML or JSON; raises InvalidConfiguration."""
+    return read_configuration(text, _configuration)
+
+
+def _configuration(value: Any) -> SchedulerConfiguration:
+    file = _BOUNDARY.read(_File, value)
+    names = [profile.scheduler_name for profile in file.profiles]
+    if not names or len(set(names)) != len(names):
+        raise Malformed("profiles", "there must be one or more, each for a schedulerName alone")
+    profiles = tuple(
+        _profile(profile, file, f"profiles[{number}]")
+        for number, profile in enumerate(file.profiles)
+    )
+    first_s, most_s = file.pod_initial_backoff_seconds, file.pod_max_backoff_seconds
+    if not 0 < first_s <= most_s:
+        text = "must not be less than podInitialBackoffSeconds, nor that 0"
+        raise Malformed("podMaxBackoffSeconds", text)
+    extenders = tuple(extender_of(each, f"extenders[{n}]") for n, each in enumerate(file.extenders))
+    if sum(bool(each.bind_verb) for each in extenders) > 1:
+        raise Malformed("extenders", "only one extender can implement bind")
+    if file.parallelism < 1:
+        raise Malformed("parallelism", "must be greater than 0")
+    return SchedulerConfiguration(
+        profiles,
+        QueueTimes(float(first_s), float(most_s)),
+        extenders,
+        election_of(file.leader_election),
+        rate_of(file.client_connection),
+    )
+
+
+def _profile(profile: _Profile, file: _File, path: str) -> Profile:
+    percentage = profile.percentage_of_nodes_to_score
+    check_plugins(profile.plugins, f"{path}.plugins")
+    if len({each.name for each in profile.plugin_config}) < len(profile.plugin_config):
+        raise Malformed(f"{path}.pluginConfig", "a plugin may be named once")
+    settings: dict[str, Any] = {
+        "name": profile.scheduler_name,
+        "weights": weights_of(profile.plugins, f"{path}.plugins"),
+        "preempts": profile.plugins.has(PREEMPTION, "postFilter"),
+        "percentage_of_nodes_to_score": file.percentage_of_nodes_to_score
+        if percentage is None
+        else percentage,
+    }
+    for number, each in enumerate(profile.plugin_config):
+        settings |= settings_of(each, f"{path}.pluginConfig[{number}]")
+    try:
+        return Profile(**settings)
+    except ValueError as error:
+        raise Malformed(path, str(error)) from None

@@ -1,0 +1,118 @@
+"""Which plugins a profile has at each extension point.
+
+Scores and preemption may be chosen. Who filters, sorts or binds is always there, in
+kube-scheduler's order: a file may name these, and must not leave one out.
+"""
+
+import attrs
+
+from kube_actors.boundary import Malformed, shown
+from kube_actors.scheduler.plugins import VOLUME_PLUGINS, WEIGHTS
+
+PREEMPTION = "DefaultPreemption"
+_RESERVING = ("VolumeBinding", "DynamicResources")
+_PREPARING = (
+    *("NodeAffinity", "NodePorts", "NodeResourcesFit", *VOLUME_PLUGINS),
+    *("PodTopologySpread", "InterPodAffinity", "DynamicResources"),
+)
+_FIXED: dict[str, tuple[str, ...]] = {
+    "preEnqueue": ("SchedulingGates",),
+    "queueSort": ("PrioritySort",),
+    "preFilter": _PREPARING,
+    "filter": ("NodeUnschedulable", "NodeName", "TaintToleration", *_PREPARING),
+    "reserve": _RESERVING,
+    "permit": (),
+    "preBind": _RESERVING,
+    "bind": ("DefaultBinder",),
+    "postBind": (),
+}
+_KNOWN = frozenset((*WEIGHTS, PREEMPTION, *(name for some in _FIXED.values() for name in some)))
+
+
+@attrs.frozen
+class _Named:
+    name: str
+    weight: int = 0
+
+
+@attrs.frozen
+class _PluginSet:
+    enabled: tuple[_Named, ...] = ()
+    disabled: tuple[_Named, ...] = ()
+
+    def has(self, name: str, *, otherwise: bool = True) -> bool:
+        if any(each.name == name for each in self.enabled):
+            return True
+        return otherwise and not any(each.name in (name, "*") for each in self.disabled)
+
+
+@attrs.frozen
+class Plugins:
+    """``plugins``; what is said for a point goes before ``multiPoint``."""
+
+    multi_point: _PluginSet = _PluginSet()
+    pre_enqueue: _PluginSet = _PluginSet()
+    queue_sort: _PluginSet = _PluginSet()
+    pre_filter: _PluginSet = _PluginSet()
+    filter: _PluginSet = _PluginSet()
+    post_filter: _PluginSet = _PluginSet()
+    pre_score: _PluginSet = _PluginSet()
+    score: _PluginSet = _PluginSet()
+    reserve: _PluginSet = _PluginSet()
+    permit: _PluginSet = _PluginSet()
+    pre_bind: _PluginSet = _PluginSet()
+    bind: _PluginSet = _PluginSet()
+    post_bind: _PluginSet = _PluginSet()
+
+    def at(self, point: str) -> _PluginSet:
+        """Return what is said for a point, by its name in the file."""
+        found: _PluginSet = getattr(
+            self, "".join(c if c.islower() else f"_{c.lower()}" for c in point)
+        )
+        return found
+
+    def has(self, name: str, point: str) -> bool:
+        """Say whether a default plugin is left at a point."""
+        return self.at(point).has(name, otherwise=self.multi_point.has(name))
+
+
+def check_plugins(plugins: Plugins, path: str) -> None:
+    """Raise Malformed for a plugin that is not here, and for one that cannot be left out."""
+    offered = {
+        "multiPoint": _KNOWN,
+        **_FIXED,
+        "preEnqueue": (*_FIXED["preEnqueue"], "DynamicResources", PREEMPTION),
+        "postFilter": (PREEMPTION, "DynamicResources"),
+        "preScore": WEIGHTS,
+        "score": WEIGHTS,
+    }
+    for point, names in offered.items():
+        for each in plugins.at(point).enabled:
+            if each.name not in names:
+                there = ", ".join(sorted(names)) or "none"
+                text = f"there is no plugin {shown(each.name)} for this point; there are: {there}"
+                raise Malformed(f"{path}.{point}", text)
+        for each in plugins.at(point).disabled:
+            if each.name not in (*_KNOWN, "*"):
+                text = f"there is no plugin {shown(each.name)} to disable: leave this out"
+                raise Malformed(f"{path}.{point}", text)
+    for point, names in _FIXED.items():
+        for name in names:
+            if not plugins.has(name, point):
+                where = point if plugins.multi_point.has(name) else "multiPoint"
+                text = f"{name} cannot be left out: only scores and {PREEMPTION} can be disabled"
+                raise Malformed(f"{path}.{where}", text)
+
+
+def weights_of(plugins: Plugins, path: str) -> dict[str, int]:
+    """Return how much each score counts; raises Malformed."""
+    # Named without a weight a plugin counts once, whatever it counts by default.
+    named = {e.name: e.weight or 1 for e in (*plugins.multi_point.enabled, *plugins.score.enabled)}
+    weights = {
+        name: named.get(name, usual) if plugins.has(name, "score") else 0
+        for name, usual in WEIGHTS.items()
+    }
+    for name, weight in weights.items():
+        if weight and not plugins.pre_score.has(name):
+            raise Malformed(f"{path}.preScore", f"{name} still scores: disable its score too")
+    return weights

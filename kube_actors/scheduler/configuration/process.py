@@ -1,0 +1,101 @@
+"""What the file says of kube-scheduler as a process: its election, and its way to the API."""
+
+from typing import Literal
+
+import attrs
+
+from kube_actors.api.names import dns1123_subdomain
+from kube_actors.api.schedules import duration_s
+from kube_actors.boundary import Malformed
+
+_TIMES_S = {"leaseDuration": 15.0, "renewDeadline": 10.0, "retryPeriod": 2.0}
+_JITTER = 1.2
+Encoding = Literal["", "application/json", "application/vnd.kubernetes.protobuf"]
+
+
+@attrs.frozen
+class GivenElection:
+    """``leaderElection``."""
+
+    leader_elect: bool = True
+    lease_duration: str = "0s"
+    renew_deadline: str = "0s"
+    retry_period: str = "0s"
+    resource_lock: Literal["", "leases"] = ""
+    resource_name: str = ""
+    resource_namespace: str = ""
+
+
+@attrs.frozen
+class GivenConnection:
+    """``clientConnection``; a content type changes nothing of what is asked or answered."""
+
+    kubeconfig: str = ""
+    content_type: Encoding = ""
+    accept_content_types: str = ""
+    qps: float = 0.0
+    burst: int = 0
+
+
+@attrs.frozen
+class Election:
+    """Whether one is ``held``, and the name of its Lease, "" for the usual one.
+
+    ``times_s`` are the Lease's duration, the deadline of renewing and the period of trying; None
+    for those of the cluster.
+    """
+
+    held: bool = True
+    lease: str = ""
+    times_s: tuple[float, ...] | None = None
+
+
+@attrs.frozen
+class Rate:
+    """``burst`` requests at once, and ``per_s`` more for each second that passes."""
+
+    per_s: float
+    burst: int
+
+
+def seconds(text: str, path: str) -> float:
+    """Read a duration of Go's; raises Malformed."""
+    try:
+        found = duration_s(text)
+    except ValueError:
+        found = -1.0
+    if found < 0:
+        raise Malformed(path, "must be a time such as 500ms, 5s or 1m")
+    return found
+
+
+def election_of(given: GivenElection) -> Election:
+    """Raises Malformed."""
+    if not given.leader_elect:
+        return Election(held=False)
+    if given.resource_namespace not in ("", "kube-system"):
+        text = "the scheduler may hold a Lease in kube-system only: leave this out"
+        raise Malformed("leaderElection.resourceNamespace", text)
+    for fault in dns1123_subdomain(given.resource_name) if given.resource_name else ():
+        raise Malformed("leaderElection.resourceName", fault)
+    texts = zip(
+        _TIMES_S, (given.lease_duration, given.renew_deadline, given.retry_period), strict=True
+    )
+    said_s = {name: seconds(text, f"leaderElection.{name}") for name, text in texts}
+    times_s = lease_s, renew_s, retry_s = tuple(said_s[name] or s for name, s in _TIMES_S.items())
+    if not lease_s > renew_s > _JITTER * retry_s or lease_s < 1:
+        text = "leaseDuration must be at least 1s and above renewDeadline, that above 1.2 periods"
+        raise Malformed("leaderElection", text)
+    return Election(True, given.resource_name, times_s if any(said_s.values()) else None)
+
+
+def rate_of(given: GivenConnection) -> Rate | None:
+    """Return None for no bound; raises Malformed."""
+    if given.kubeconfig:
+        text = "the scheduler is part of its master, and asks that as itself: leave this out"
+        raise Malformed("clientConnection.kubeconfig", text)
+    if given.burst < 0:
+        raise Malformed("clientConnection.burst", "must not be negative")
+    if given.qps < 0 or not (given.qps or given.burst):
+        return None
+    return Rate(given.qps or 50.0, given.burst or 100)

@@ -1,0 +1,30 @@
+"""A client that asks no more often than it may: client-go's token bucket. Watches are free."""
+
+import math
+
+import anyio
+
+from kube_actors.actor import Metrics
+from kube_actors.client import ApiRequest, ApiResponse, Client, Door
+from kube_actors.scheduler.configuration import Rate
+
+
+class _PacedDoor(Door):
+    def __init__(self, door: Door, rate: Rate, metrics: Metrics) -> None:
+        super().__init__(door.actor, door.apiservers, door.user, door.groups, metrics=metrics)
+        self._rate = rate
+        self._full_s = -math.inf
+
+    async def request(self, request: ApiRequest) -> ApiResponse:
+        now_s, interval_s = self.actor.clock.monotonic(), 1 / self._rate.per_s
+        self._full_s = max(self._full_s, now_s) + interval_s
+        await anyio.sleep(max(0.0, self._full_s - self._rate.burst * interval_s - now_s))
+        return await super().request(request)
+
+
+def paced(client: Client, rate: Rate | None, metrics: Metrics) -> Client:
+    """Return a client of the same user with a bucket of its own; without a rate, the same one."""
+    if rate is None:
+        return client
+    door = _PacedDoor(client.door, rate, metrics)
+    return Client(client.actor, door.apiservers, door=door)
