@@ -4,7 +4,7 @@ from typing import Literal
 
 import attrs
 
-from kube_actors.api.names import dns1123_subdomain
+from kube_actors.api import names
 from kube_actors.api.schedules import duration_s
 from kube_actors.boundary import Malformed
 
@@ -76,7 +76,7 @@ def election_of(given: GivenElection) -> Election:
     if given.resource_namespace not in ("", "kube-system"):
         text = "the scheduler may hold a Lease in kube-system only: leave this out"
         raise Malformed("leaderElection.resourceNamespace", text)
-    for fault in dns1123_subdomain(given.resource_name) if given.resource_name else ():
+    for fault in names.dns1123_subdomain(given.resource_name) if given.resource_name else ():
         raise Malformed("leaderElection.resourceName", fault)
     texts = zip(
         _TIMES_S, (given.lease_duration, given.renew_deadline, given.retry_period), strict=True
