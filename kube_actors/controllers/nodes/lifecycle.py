@@ -66,6 +66,8 @@ def reconcile(state: NodeState, round_: Round) -> tuple[Effect, ...]:
     if node.ready in ("False", "Unknown"):
         effects += _mark_pods(state, round_)
         effects.append(RequeueAfter(state.grace.monitor_s))
+    if node.ready == "Unknown" and (left_s := node.ready_changed_s + 1 - round_.now_s) > 0:
+        effects.append(RequeueAfter(left_s))
     return tuple(effects)
 
 
