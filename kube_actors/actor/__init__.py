@@ -38,7 +38,16 @@ from kube_actors.actor.loop import Clock
 from kube_actors.actor.memory_network import MemoryNetwork
 from kube_actors.actor.message import Blob, message, register
 from kube_actors.actor.metrics import Histogram, Metrics, MetricsText, ReadMetrics, read_meanings
-from kube_actors.actor.talk import Delivery, Frame, Network, Overflow, StreamWriter, decode, encode
+from kube_actors.actor.talk import (
+    Delivery,
+    Frame,
+    Network,
+    Overflow,
+    StreamReader,
+    StreamWriter,
+    decode,
+    encode,
+)
 from kube_actors.actor.tcp import TcpConfig, TcpNetwork, Tls, mutual_tls
 
 ONE_FOR_ONE = Strategy.ONE_FOR_ONE
@@ -79,6 +88,7 @@ __all__ = [
     "Restart",
     "State",
     "Strategy",
+    "StreamReader",
     "StreamWriter",
     "Supervisor",
     "SupervisorStatistics",

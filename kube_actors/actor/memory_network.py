@@ -51,6 +51,10 @@ class _Link:
         self.free_s = 0.0
         self.queue: deque[Envelope] = deque()
 
+    @property
+    def loses(self) -> bool:
+        return bool(self.cut or self.fault.drop or self.fault.corrupt)
+
 
 class MemoryNetwork:
     """The network of one process; groups in its verbs are a prefix or several."""
@@ -64,15 +68,17 @@ class MemoryNetwork:
         self._faults: Rules[Fault] = Rules(NO_FAULT)
         self._under_way = 0
         self._calm = True
-        self._lossy = False
+        # True from the first fault on: what it took is missing also when it is healed.
+        self.lossy = False
         self._counts = NetworkStatistics()
 
     # What ports ask of it.
 
-    @property
-    def lossy(self) -> bool:
-        """True from the first fault on: what it took is missing also when it is healed."""
-        return self._lossy
+    def loses(self, one: Address, other: Address) -> bool:
+        """Say whether one of the two links is cut, drops or damages."""
+        if self._calm:
+            return False
+        return self._link(one, other).loses or self._link(other, one).loses
 
     def attach(self, address: Address, deliver: Callable[[Envelope], None], timers: Timers) -> None:
         """Give an address to a port, whose timers bring what is delayed; ValueError when taken."""
@@ -178,7 +184,7 @@ class MemoryNetwork:
     def _changed(self) -> None:
         """Bring the known links up to date with the rules."""
         ruled = bool(len(self._cuts) or len(self._holds) or len(self._faults))
-        self._lossy = self._lossy or ruled
+        self.lossy = self.lossy or ruled
         for ends, link in list(self._links.items()):
             self._apply(ends, link)
         for link in list(self._links.values()):

@@ -128,7 +128,6 @@ def build_server(actor: Actor, config: ApiServerConfig, store: Store | None) -> 
         forwarder=Forwarder(cache, actor.random, partial(_introduce, config, actor.clock)),
         open_stream=actor.stream,
         ask=actor.call,
-        tell=actor.tell,
         webhooks=WebhookClient(cache, actor.clock, actor.random),
         audit=audit,
     )

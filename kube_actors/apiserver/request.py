@@ -240,7 +240,7 @@ class Talk(Protocol):
     async def end_input(self) -> None:
         """Say that nothing more will come."""
 
-    def resize(self, columns: int, rows: int) -> None:
+    async def resize(self, columns: int, rows: int) -> None:
         """Tell the program's terminal its size."""
 
 

@@ -1,13 +1,12 @@
 """Everything the pipeline's steps reach for, gathered once per apiserver."""
 
-from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import AbstractAsyncContextManager
+from collections.abc import Awaitable, Callable
 from random import Random
 from typing import Any, Protocol
 
 import attrs
 
-from kube_actors.actor import Clock, Metrics
+from kube_actors.actor import Clock, Metrics, StreamReader
 from kube_actors.api import Kind, Kinds
 from kube_actors.apiserver.admission import Turns
 from kube_actors.apiserver.admission.policies import Policies
@@ -24,7 +23,7 @@ from kube_actors.apiserver.webhooks import WebhookClient
 from kube_actors.apiserver.who import NodeAuthorizer, Tokens
 from kube_actors.store import Store
 
-OpenStream = Callable[[str, Any], AbstractAsyncContextManager[AsyncIterator[Any]]]
+OpenStream = Callable[[str, Any], StreamReader]
 
 
 class Ask(Protocol):
@@ -63,7 +62,6 @@ class Server:
     forwarder: Forwarder
     open_stream: OpenStream
     ask: Ask
-    tell: Callable[[str, Any], None]
     webhooks: WebhookClient
     side_thread: SideThread = attrs.field(factory=SideThread)
     policies: Policies = attrs.field(factory=Policies)

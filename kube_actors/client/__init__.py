@@ -34,7 +34,6 @@ from kube_actors.client.messages import (
     WatchEvent,
 )
 from kube_actors.client.talks import (
-    InputTaken,
     OpenSession,
     PodStream,
     SessionEnded,
@@ -42,6 +41,7 @@ from kube_actors.client.talks import (
     SessionOpened,
     SessionOutput,
     SessionSize,
+    say,
 )
 from kube_actors.client.waiting import wait_for
 from kube_actors.client.watch import INITIAL_EVENTS_END, Watch
@@ -61,7 +61,7 @@ __all__ = [
     "EventRecorder",
     "INITIAL_EVENTS_END",
     "Informer",
-    "InputTaken",
+    "say",
     "KubeletRefused",
     "LeaderElector",
     "LogChunk",

@@ -246,7 +246,7 @@ async def run_numbers(actor: Actor) -> None:
 
 
 @pytest.mark.parametrize("seed", range(5))
-async def test_a_stream_over_a_faulty_link_is_exact_or_breaks(seed: int) -> None:
+async def test_a_stream_over_a_faulty_link_is_exact(seed: int) -> None:
     async with world(seed) as one:
         one.supervisor.start(Child("numbers", run_numbers))
         one.network.set_fault("numbers", duplicate=0.2, reorder=0.2, delay_s=(0.0, 0.3))
@@ -254,15 +254,14 @@ async def test_a_stream_over_a_faulty_link_is_exact_or_breaks(seed: int) -> None
             assert [item.number async for item in items] == list(range(100))
         one.network.set_fault("numbers", drop=0.05, reorder=0.1)
         read: list[int] = []
-        with pytest.raises(ActorCrashed):
-            await read_into(read, one.actor)
-        assert read == list(range(len(read)))
+        await read_into(read, one.actor)
+        assert read == list(range(1000))
 
 
 async def read_into(read: list[int], actor: Actor) -> None:
     async with actor.stream("numbers", Items(1000), credit=8) as items:
-        while True:
-            read.append((await anext(items)).number)
+        while item := await anext(items, None):
+            read.append(item.number)
 
 
 async def read_all(items: AsyncIterator[Item]) -> list[Item]:
@@ -290,7 +289,7 @@ async def test_a_stream_across_a_partition_breaks_on_both_sides() -> None:
         assert all(child.open_requests == 0 for child in children)
 
 
-async def test_a_stream_survives_a_short_partition_or_breaks_but_never_skips() -> None:
+async def test_a_stream_survives_a_short_partition() -> None:
     async with world() as one:
         one.supervisor.start(Child("numbers", run_numbers))
         read: list[int] = []
@@ -303,10 +302,8 @@ async def test_a_stream_survives_a_short_partition_or_breaks_but_never_skips() -
                 one.network.heal()
 
             tasks.start_soon(cut_for_a_while)
-            with pytest.raises(ActorCrashed):
-                await read_into(read, one.actor)
-        assert read == list(range(len(read)))
-        assert len(read) < 20
+            await read_into(read, one.actor)
+        assert read == list(range(1000))
 
 
 async def test_quiet_streams_on_a_lossy_network_stay_open() -> None:

@@ -1,9 +1,12 @@
 """``Client.exec``: commands in real containers and in simulated ones, without any socket."""
 
+import random
+
 import anyio
 import pytest
 
 from kube_actors import Cluster
+from kube_actors.actor import MemoryNetwork
 from kube_actors.api import StatusError
 from tests.node.whole import cluster_of, container, pod, run
 
@@ -29,6 +32,21 @@ async def test_a_command_reads_writes_and_ends_by_itself_or_with_its_caller() ->
             assert await shell("cat $HOME/begun") == (0, b"\n", b"")
             tasks.cancel_scope.cancel()
         assert await shell("flock -w 60 $HOME/held true") == (0, b"", b"")
+
+
+@pytest.mark.real_time
+async def test_input_and_output_are_whole_over_links_that_lose_repeat_and_swap() -> None:
+    network = MemoryNetwork(1)
+    async with Cluster(masters=1, nodes=1, listen=None, network=network) as cluster:
+        await run(cluster, pod("a", container(command=["sleep", "1000"])))
+        for ends in (("kubelet", "apiserver"), ("client", "apiserver")):
+            for source, target in (ends, ends[::-1]):
+                network.set_fault(source, target, drop=0.2, duplicate=0.2, reorder=0.2)
+        much = random.Random(1).randbytes(2 << 20)
+        with anyio.fail_after(120):
+            done = await cluster.client.exec("default", "a", ["cat"], stdin=much)
+        assert (done.returncode, done.stdout == much) == (0, True)
+        assert network.statistics().dropped
 
 
 async def test_a_simulated_pod_answers_by_its_script_and_refusals_are_the_apis() -> None:

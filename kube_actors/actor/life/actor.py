@@ -6,8 +6,7 @@ mailbox, but a receive loop that awaits them stops receiving meanwhile: spawn a 
 """
 
 import random
-from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
-from contextlib import AbstractAsyncContextManager
+from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any, Protocol
 
 import anyio
@@ -89,9 +88,7 @@ class Actor:
         """
         return await self._port.call(Address(to), message, timeout_s)
 
-    def stream(
-        self, to: str, message: Any, *, credit: int = 64
-    ) -> AbstractAsyncContextManager[AsyncIterator[Any]]:
+    def stream(self, to: str, message: Any, *, credit: int = 64) -> StreamReader:
         """Open a stream of replies of which at most ``credit`` wait here.
 
         ``async with actor.stream(…) as items: async for item in items: …``. Entry or iteration

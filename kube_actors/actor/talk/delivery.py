@@ -19,6 +19,7 @@ from kube_actors.actor.talk.envelope import (
     END,
     FAIL,
     ITEM,
+    KEEPALIVE,
     REPLY,
     STREAM,
     TELL,
@@ -26,6 +27,7 @@ from kube_actors.actor.talk.envelope import (
 )
 from kube_actors.actor.talk.frame import Frame
 from kube_actors.actor.talk.speaker import Speaker
+from kube_actors.actor.talk.window import AGAIN_S, AGAIN_S_MAX, Outflow
 from kube_actors.actor.talk.wire import decode, encode
 
 _EXPECTS: tuple[Literal["nothing", "reply", "stream"], ...] = ("nothing", "reply", "stream")
@@ -161,38 +163,49 @@ class Delivery:
                 self._port.stream_opened()
         return self.writer
 
-    def open_allowance(self, limit: int) -> None:
-        """The reader gives credit, or says that it is still there."""
-        if self.writer is not None:
-            self.writer.allow(limit)
-
     def _close(self) -> None:
         self.closed = True
         self._port.forget(self)
 
 
 class StreamWriter:
-    """The sending end of a stream; the reader's credit bounds what is under way."""
+    """The sending end of a stream; the reader's credit bounds what is under way and what is kept.
 
-    __slots__ = ("_delivery", "_limit", "_open", "_parking", "_port", "heard_s", "sent")
+    It says how far it is with every keepalive, and over a link that loses until it is answered;
+    the reader says how far that is, and what lies between is sent again. So is the end.
+    """
+
+    __slots__ = (
+        "_again_s",
+        "_delivery",
+        "_end",
+        "_flow",
+        "_open",
+        "_parking",
+        "_port",
+        "_unsure",
+        "heard_s",
+    )
 
     def __init__(self, port: Receiver, delivery: Delivery, limit: int) -> None:
         self._port = port
         self._delivery = delivery
-        self._limit = limit
+        self._flow: Outflow[Frame] = Outflow(limit)
         self._open = True
+        self._end: Frame | None = None
+        self._unsure = False
+        self._again_s = 0.0
         self._parking: Parking | None = None
-        self.sent = 0
         self.heard_s = port.time()
 
     @property
     def credit(self) -> int:
         """Items that can be sent now without waiting."""
-        return self._limit - self.sent if self._open else 0
+        return self._flow.limit - self._flow.sent if self._open else 0
 
     async def send(self, message: Any) -> None:
         """Send one item, waiting for credit; BrokenResourceError when the reader is gone."""
-        while self._open and self.sent >= self._limit:
+        while self._open and self._flow.sent >= self._flow.limit:
             if self._parking is None:
                 self._parking = self._port.library.parking()
             await self._parking.wait()
@@ -203,32 +216,75 @@ class StreamWriter:
         """Send one item now; WouldBlock without credit, BrokenResourceError without a reader."""
         if not self._open:
             raise anyio.BrokenResourceError
-        if self.sent >= self._limit:
+        flow, port = self._flow, self._port
+        if flow.sent >= flow.limit:
             raise anyio.WouldBlock
         frame = encode(message)
-        self.sent += 1
-        self._delivery.answer(ITEM, frame, self.sent)
+        if may_be_lost := port.network.lossy or port.paused:
+            self._insist()
+        self._delivery.answer(ITEM, frame, flow.add(frame, may_be_lost))
 
     def close(self, error: ActorError | None = None) -> None:
         """End the stream after what was sent, or fail it; no-op when it has ended."""
         if self._open:
             self._open = False
+            self._end = EMPTY if error is None else encode(error)
             self._delivery.closed = True
             self._port.forget(self._delivery)
-            self._delivery.answer(END, EMPTY if error is None else encode(error), self.sent)
+            self.keep_alive()
             self._wake()
+
+    def keep_alive(self) -> None:
+        """Say how far the stream is, or where it has ended."""
+        self._insist()
+        if self._end is not None:
+            self._delivery.answer(END, self._end, self._flow.sent)
+        elif self._open:
+            self._delivery.answer(KEEPALIVE, EMPTY, self._flow.sent)
 
     def allow(self, limit: int) -> None:
         """Raise how many items may have been sent in all."""
         self.heard_s = self._port.time()
-        if limit > self._limit:
-            self._limit = limit
+        if self._flow.allow(limit):
+            self._again_s = min(self._again_s, AGAIN_S / 2)
             self._wake()
+
+    def acknowledged(self, received: int) -> None:
+        """Hear up to which place the reader has all, and send the rest again."""
+        self.heard_s, before = self._port.time(), len(self._flow.kept)
+        missing = self._flow.confirm(received)
+        if len(missing) < before:
+            self._again_s = min(self._again_s, AGAIN_S / 2)
+        # Without credit, or at the end, the reader has more to say.
+        self._unsure = bool(missing) or not self.credit
+        for place, frame in missing:
+            self._delivery.answer(ITEM, frame, place)
 
     def gone(self) -> None:
         """The reader is gone: wake whoever waits to send."""
-        self._open = False
+        self._open = self._unsure = False
+        self._end = None
+        self._flow.kept.clear()
         self._wake()
+
+    def _insist(self) -> None:
+        """Ask soon whether it has come, if the link loses; ``_again_s`` is 0 without a timer."""
+        port = self._port
+        if port.network.loses(port.address, self._delivery.source):
+            self._unsure = True
+            if not self._again_s:
+                self._again_s = AGAIN_S
+                port.timers.after(AGAIN_S, self._ask_again)
+
+    def _ask_again(self) -> None:
+        port = self._port
+        asks = self._unsure and not port.paused and (self._open or self._end is not None)
+        self._unsure = False
+        if asks:
+            self.keep_alive()
+        self._again_s = min(self._again_s * 2, AGAIN_S_MAX) * self._unsure
+        if self._again_s:
+            port.timers.after(self._again_s, self._ask_again)
 
     def _wake(self) -> None:
         if self._parking is not None:

@@ -2,7 +2,8 @@
 
 ``number`` names the conversation (a call or a stream) at the side that opened it. ``amount`` is
 the conversation's own measure: seconds left for CALL, items allowed so far for STREAM and CREDIT,
-the place of an ITEM in its stream (from 1), the last place for END and KEEPALIVE.
+the place of an ITEM in its stream (from 1), the last place for END and KEEPALIVE, the place
+up to which all has come for ACK, and for DOUBT the seconds since a STREAM that is not answered.
 """
 
 from typing import Final, NamedTuple
@@ -20,6 +21,8 @@ END: Final = 6
 CREDIT: Final = 7
 CANCEL: Final = 8
 KEEPALIVE: Final = 9
+ACK: Final = 10
+DOUBT: Final = 11
 
 KINDS: Final = (
     "tell",
@@ -32,10 +35,13 @@ KINDS: Final = (
     "credit",
     "cancel",
     "keepalive",
+    "ack",
+    "doubt",
 )
 
 UNKNOWN: Final = -1.0
-"""As the amount of END: whoever has this address holds no such stream."""
+"""As the amount of END: whoever has this address holds no such stream. Of KEEPALIVE: it never
+came here, and may be opened again."""
 
 EMPTY: Final = Frame(b"", ())
 
@@ -54,3 +60,8 @@ class Envelope(NamedTuple):
 def unknown_stream(envelope: Envelope) -> Envelope:
     """Answer credit for a stream that nobody holds here."""
     return Envelope(END, envelope.target, envelope.source, envelope.number, EMPTY, UNKNOWN)
+
+
+def unheard_stream(envelope: Envelope) -> Envelope:
+    """Answer doubt about a stream whose start was lost."""
+    return Envelope(KEEPALIVE, envelope.target, envelope.source, envelope.number, EMPTY, UNKNOWN)

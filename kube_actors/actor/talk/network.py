@@ -20,6 +20,12 @@ class Network(Protocol):
     def lossy(self) -> bool:
         """Whether envelopes may be lost, so that silence must be told from absence."""
 
+    def loses(self, one: Address, other: Address) -> bool:
+        """Say whether losses between two are to be expected now, either way.
+
+        The ends of a stream then ask each other soon what has come, not with the next keepalive.
+        """
+
     def attach(self, address: Address, deliver: Callable[[Envelope], None], timers: Timers) -> None:
         """Give an address to a port; ValueError when it is taken."""
 

@@ -27,18 +27,17 @@ from kube_actors.actor.talk.delivery import Delivery
 from kube_actors.actor.talk.envelope import (
     CALL,
     CANCEL,
-    CREDIT,
-    EMPTY,
     END,
     FAIL,
     ITEM,
     KEEPALIVE,
     STREAM,
+    UNKNOWN,
     Envelope,
-    unknown_stream,
 )
 from kube_actors.actor.talk.mailbox import Mailbox
 from kube_actors.actor.talk.network import Network
+from kube_actors.actor.talk.requests import Requests
 from kube_actors.actor.talk.stream import StreamReader
 from kube_actors.actor.talk.undeliverable import lost_in_pause
 from kube_actors.actor.talk.wire import decode, encode
@@ -48,10 +47,6 @@ OPERATIONS_AT_ONCE = 64
 
 HELD_MAX = 65_536
 """Envelopes a paused port holds in each direction; more are lost, as in a full socket."""
-
-
-DONE_MAX = 4096
-"""Conversations that have ended and are remembered, should a lossy network repeat their start."""
 
 
 class Host(Protocol):
@@ -75,21 +70,20 @@ class Port:
         self.library = host.library
         self.timers = host.timers
         self.time = host.library.time
-        self.closed = False
+        self.closed = self.paused = False
         self.malformed = 0
         self.readers: dict[int, StreamReader] = {}
         self.on_arrival: Callable[[], None] | None = None
-        self._network = host.network
+        self.network = host.network
         self._host = host
         self._numbers = host.numbers
         self._parking = host.library.parking()
         self._calls: dict[int, Call] = {}
-        self._requests: dict[tuple[Address, int], Delivery] = {}
-        self._done: dict[tuple[Address, int], None] = {}
+        self._requests = Requests(self)
         self._operations_left = OPERATIONS_AT_ONCE
         self._held_in: list[Envelope] | None = None
         self._held_out: list[Envelope] = []
-        self._network.attach(address, self.deliver, host.timers)
+        self.network.attach(address, self.deliver, host.timers)
 
     # What the actor does.
 
@@ -99,11 +93,11 @@ class Port:
             if len(self._held_out) < HELD_MAX:
                 self._held_out.append(envelope)
         elif not self.closed:
-            self._network.send(envelope)
+            self.network.send(envelope)
 
     def flush(self) -> None:
         """Let what was sent leave now, where the network gathers it for a turn of the loop."""
-        self._network.flush()
+        self.network.flush()
 
     async def call(self, target: Address, message: Any, timeout_s: float) -> Any:
         """Send a message and wait for its answer, at most ``timeout_s`` (``math.inf``: for ever).
@@ -197,16 +191,8 @@ class Port:
         self._host.stream_opened()
 
     def forget(self, delivery: Delivery) -> None:
-        """End a conversation that was begun by the other side.
-
-        A lossy network may repeat its start: the last ``DONE_MAX`` are remembered to refuse that.
-        """
-        if self._requests.get(delivery.key) is delivery:
-            del self._requests[delivery.key]
-            if self._network.lossy:
-                self._done[delivery.key] = None
-                if len(self._done) > DONE_MAX:
-                    del self._done[next(iter(self._done))]
+        """End a conversation that was begun by the other side."""
+        self._requests.forget(delivery)
 
     # What the network does.
 
@@ -221,17 +207,17 @@ class Port:
             self._admit(envelope)
         elif kind <= FAIL:
             self._answered(envelope)
-        elif kind in (CREDIT, CANCEL):
-            self._control(envelope)
-        else:
+        elif kind == ITEM and (reader := self.readers.get(envelope.number)):
+            reader.accept(int(envelope.amount), envelope.frame)
+        elif kind in (ITEM, END, KEEPALIVE):
             self._streamed(envelope)
+        else:
+            self._requests.hear(envelope)
 
     def _admit(self, envelope: Envelope) -> None:
         delivery = Delivery(self, envelope)
-        if envelope.kind:
-            if delivery.key in self._requests or delivery.key in self._done:
-                return
-            self._requests[delivery.key] = delivery
+        if envelope.kind and not self._requests.admit(delivery):
+            return
         given_up = self.mailbox.put(delivery)
         if given_up is not delivery:
             (self.on_arrival or self._parking.wake)()
@@ -249,25 +235,11 @@ class Port:
             if reader is not None:
                 reader.end(envelope)
 
-    def _control(self, envelope: Envelope) -> None:
-        delivery = self._requests.get((envelope.source, envelope.number))
-        if envelope.kind == CANCEL:
-            if delivery is not None:
-                self.forget(delivery)
-                delivery.cancel()
-        elif delivery is not None:
-            delivery.open_allowance(int(envelope.amount))
-        else:
-            # Ended, and the end is under way; or held by a former incarnation.
-            self.send(unknown_stream(envelope))
-
     def _streamed(self, envelope: Envelope) -> None:
         reader = self.readers.get(envelope.number)
         if reader is None:
-            if envelope.kind != END:
+            if envelope.amount != UNKNOWN:
                 self.send(Envelope(CANCEL, self.address, envelope.source, envelope.number))
-        elif envelope.kind == ITEM:
-            reader.accept(int(envelope.amount), envelope.frame)
         elif envelope.kind == END:
             reader.end(envelope)
         else:
@@ -286,13 +258,13 @@ class Port:
     def pause(self) -> None:
         """Hold everything that comes and goes."""
         if self._held_in is None and not self.closed:
-            self._held_in = []
+            self._held_in, self.paused = [], True
 
     def resume(self) -> None:
         """Let what was held come and go, in its order."""
         if self._held_in is None:
             return
-        arrived, self._held_in = self._held_in, None
+        arrived, self._held_in, self.paused = self._held_in, None, False
         leaving, self._held_out = self._held_out, []
         for reader in self.readers.values():
             reader.wake()
@@ -302,11 +274,6 @@ class Port:
             self.send(envelope)
         if len(self.mailbox):
             (self.on_arrival or self._parking.wake_all)()
-
-    @property
-    def paused(self) -> bool:
-        """Whether what comes and goes is held."""
-        return self._held_in is not None
 
     def keep_alive(self, silent_since_s: float) -> bool:
         """Let the other ends of streams know that this one lives; give up the silent ones.
@@ -321,34 +288,18 @@ class Port:
                 reader.lose()
             else:
                 reader.keep_alive()
-        for delivery in list(self._requests.values()):
-            writer = delivery.writer
-            if writer is None:
-                if delivery.cancelled:
-                    self.forget(delivery)
-                continue
-            streams = True
-            if writer.heard_s < silent_since_s:
-                self.forget(delivery)
-                delivery.cancel()
-            else:
-                delivery.answer(KEEPALIVE, EMPTY, writer.sent)
-        return streams
+        return self._requests.keep_alive(silent_since_s) or streams
 
     def close(self) -> None:
         """End this incarnation: nothing comes or goes any more, and everybody concerned knows."""
         if self.closed:
             return
-        arrived, self._held_in = self._held_in or [], None
+        arrived, self._held_in, self.paused = self._held_in or [], None, False
         leaving, self._held_out = self._held_out, []
-        self._network.detach(self.address)
+        self.network.detach(self.address)
         for envelope in lost_in_pause(arrived, leaving):
             self.send(envelope)
-        crashed = ActorCrashed(str(self.address))
-        for delivery in list(self._requests.values()):
-            delivery.fail(crashed)
-            delivery.cancel()
-        self._requests.clear()
+        self._requests.close(ActorCrashed(str(self.address)))
         for call in self._calls.values():
             call.cancel()
             self.send(Envelope(CANCEL, self.address, call.target, call.number))
@@ -360,7 +311,7 @@ class Port:
     @property
     def has_streams(self) -> bool:
         """Whether a stream is open in either direction."""
-        return bool(self.readers) or any(one.writer for one in self._requests.values())
+        return bool(self.readers) or any(one.writer for one in self._requests.open.values())
 
     @property
     def open_calls(self) -> int:
@@ -370,4 +321,4 @@ class Port:
     @property
     def open_requests(self) -> int:
         """How many calls and streams of others wait here for theirs, received or not."""
-        return len(self._requests)
+        return len(self._requests.open)

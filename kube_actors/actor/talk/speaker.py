@@ -6,8 +6,9 @@
 from typing import Protocol
 
 from kube_actors.actor.address import Address
-from kube_actors.actor.loop import Library
+from kube_actors.actor.loop import Library, Timers
 from kube_actors.actor.talk.envelope import Envelope
+from kube_actors.actor.talk.network import Network
 
 
 class Speaker(Protocol):
@@ -15,6 +16,11 @@ class Speaker(Protocol):
 
     address: Address
     library: Library
+    network: Network
+    timers: Timers
+    closed: bool
+    paused: bool
+    """Whether what comes and goes is held: a paused reader reads not even what it has."""
 
     def time(self) -> float:
         """Read the event loop's clock, in seconds."""

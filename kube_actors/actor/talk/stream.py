@@ -2,17 +2,21 @@
 
 The writer may be ahead by ``credit`` items, so a slow reader holds at most that many and slows
 only its own stream. Items carry their place: what a network repeats or swaps is put right, and
-what it lost breaks the stream with ``ActorCrashed`` rather than being skipped in silence.
+what it lost is sent again (``window``). Only when nothing has come of the writer for some
+keepalives does the stream break, with ``ActorCrashed``; nothing is ever skipped in silence.
 """
 
+from functools import partial
 from types import TracebackType
 from typing import Any, Protocol
 
 from kube_actors.actor.address import Address
 from kube_actors.actor.errors import ActorCrashed, ActorEnded, ActorError
 from kube_actors.actor.talk.envelope import (
+    ACK,
     CANCEL,
     CREDIT,
+    DOUBT,
     EMPTY,
     END,
     STREAM,
@@ -21,17 +25,12 @@ from kube_actors.actor.talk.envelope import (
 )
 from kube_actors.actor.talk.frame import Frame
 from kube_actors.actor.talk.speaker import Speaker
+from kube_actors.actor.talk.window import AGAIN_S, AGAIN_S_MAX, Inflow
 from kube_actors.actor.talk.wire import decode, encode
 
 
 class Opener(Speaker, Protocol):
     """What a reader needs of the port that it reads through."""
-
-    closed: bool
-
-    @property
-    def paused(self) -> bool:
-        """Whether what comes is held: a paused reader reads nothing, not even what it has."""
 
     def open_stream(self, reader: "StreamReader") -> int:
         """Hand what comes for a new conversation to ``reader``; returns its number."""
@@ -50,30 +49,28 @@ class StreamReader:
         self._frame = encode(message)
         self._credit = credit
         self._parking = port.library.parking()
-        self._items: list[Frame] = []
-        self._early: dict[int, Frame] = {}
-        self._received = 0
-        self._consumed = 0
-        self._limit = credit
-        self._last: int | None = None
+        self._flow: Inflow[Frame] = Inflow(credit)
         self._error: ActorError | None = None
-        self._behind = False
+        self._last_word: ActorError | None = None
         self._unknown = False
         self._unknown_before = False
         self.target = target
         self.number = 0
-        self.heard_s = port.time()
+        self.heard_s = self._opened_s = port.time()
 
     async def __aenter__(self) -> "StreamReader":
         self.number = self._port.open_stream(self)
         if self._port.closed:
             self._error = ActorEnded(str(self._port.address))
-        frame, self._frame = self._frame, EMPTY
-        self._send(STREAM, self._credit, frame)
-        if self._error is not None:
+        self._send(STREAM, self._credit, self._frame)
+        if self._port.network.lossy:
+            self._doubt_later(AGAIN_S)
+        else:
+            self._frame = EMPTY
+        if self._ended and not self._flow.items and (error := self._error or self._last_word):
             await self._port.let_others_run(always=True)
             self._leave()
-            raise self._error
+            raise error
         return self
 
     async def __aexit__(
@@ -90,82 +87,103 @@ class StreamReader:
         return self
 
     async def __anext__(self) -> Any:
-        while not self._items or self._port.paused:
+        flow = self._flow
+        while not flow.items or self._port.paused:
             if self._port.paused:
                 await self._parking.wait()
                 continue
-            if self._error is not None:
-                await self._port.let_others_run(always=True)
-                raise self._error
             if self._ended:
                 await self._port.let_others_run(always=True)
-                raise StopAsyncIteration
+                raise self._error or self._last_word or StopAsyncIteration
             await self._parking.wait()
         await self._port.let_others_run()
-        frame = self._items.pop(0)
-        self._consumed += 1
-        if (self._limit - self._consumed) * 2 <= self._credit:
-            self.give_credit()
+        frame = flow.items.pop(0)
+        if flow.is_due():
+            self._give_credit()
         return decode(frame)
 
     @property
     def _ended(self) -> bool:
-        return self._error is not None or self._last == self._received
+        return self._error is not None or self._flow.last == self._flow.received
 
-    def give_credit(self) -> None:
+    def _give_credit(self) -> None:
         """Say how many items may have been sent in all; repeating it is harmless."""
-        if self._last is None and self._error is None:
-            self._limit = self._consumed + self._credit
-            self._send(CREDIT, self._limit)
+        if self._flow.last is None and self._error is None:
+            self._send(CREDIT, self._flow.move())
 
     def keep_alive(self) -> None:
         """Renew the credit; give up a stream that the other side twice did not know.
 
-        Once may be the end of the stream, still under way.
+        Once may be the end of the stream, still under way, or a start that was lost.
         """
         if self._unknown and self._unknown_before:
             self.lose()
         self._unknown_before = self._unknown
-        self.give_credit()
+        if self._unknown:
+            self._doubt(AGAIN_S_MAX)
+        self._give_credit()
 
     def accept(self, place: int, frame: Frame) -> None:
-        """Put an item where it belongs; ``place`` counts from 1, one beyond the credit is lost."""
-        self.heard_s = self._port.time()
-        if place == self._received + 1:
-            self._received = place
-            self._items.append(frame)
-            while self._early and self._received + 1 in self._early:
-                self._received += 1
-                self._items.append(self._early.pop(self._received))
-            self._parking.wake_all()
-        elif self._received < place <= self._limit:
-            self._early[place] = frame
+        """Take an item; ``place`` counts from 1."""
+        if self._error is None and self._flow.accept(place, frame):
+            self._heard()
 
     def end(self, envelope: Envelope) -> None:
         """Accept the end of the stream, or its failure."""
         if envelope.amount == UNKNOWN:
             self._unknown = True
-        elif envelope.frame.header:
-            self.break_off(_error_of(envelope))
+            return
+        error = _error_of(envelope) if envelope.frame.header else None
+        # Who has crashed sends nothing again.
+        if error is not None and (envelope.kind != END or isinstance(error, ActorCrashed)):
+            self.break_off(error)
         elif envelope.kind == END:
-            self._last = int(envelope.amount)
-            self.heard_s = self._port.time()
-            self._parking.wake_all()
+            self._flow.last, self._last_word = int(envelope.amount), error
+            self.accept_keepalive(self._flow.last)
 
     def break_off(self, error: ActorError) -> None:
         """Fail the iteration once what has arrived in order was read."""
         if not self._ended:
             self._error = error
-            self._early.clear()
             self._parking.wake_all()
 
     def accept_keepalive(self, place: int) -> None:
-        """Hear how far the writer is; what has not come by its next keepalive is lost."""
-        self.heard_s = self._port.time()
-        missing = place > self._received
-        if missing and self._behind:
-            self.lose()
-        self._behind = missing
+        """Hear how far the writer is, and say how far this end is if that may be news.
+
+        A writer whose items never come is as good as silent.
+        """
+        port, flow = self._port, self._flow
+        if self._error is not None:
+            self._send(CANCEL)
+        elif place == UNKNOWN:
+            if self._frame is not EMPTY:
+                self._send(STREAM, self._credit, self._frame)
+        elif place > flow.received:
+            self._frame, self._unknown = EMPTY, False
+            self._send(ACK, flow.received)
+        else:
+            self._heard()
+            if not self._ended and port.network.loses(port.address, self.target):
+                self._send(ACK, flow.received)
+                self._give_credit()
+
+    def _heard(self) -> None:
+        self.heard_s, self._frame, self._unknown = self._port.time(), EMPTY, False
+        self._parking.wake_all()
+        if self._flow.last == self._flow.received and self._port.network.lossy:
+            # The writer waits to hear that it may forget the stream.
+            self._send(CANCEL)
+
+    def _doubt(self, after_s: float) -> None:
+        """Ask whether the start has come, as long as nothing was heard."""
+        port = self._port
+        if self._frame is not EMPTY and not (self._ended or port.paused or port.closed):
+            self._send(DOUBT, port.time() - self._opened_s)
+            self._doubt_later(min(after_s * 2, AGAIN_S_MAX))
+
+    def _doubt_later(self, after_s: float) -> None:
+        if self._port.network.loses(self._port.address, self.target):
+            self._port.timers.after(after_s, partial(self._doubt, after_s))
 
     def wake(self) -> None:
         """Let the reading task look again."""
@@ -182,8 +200,7 @@ class StreamReader:
 
     def _leave(self) -> None:
         self._port.close_stream(self.number)
-        self._items.clear()
-        self._early.clear()
+        self._flow.items.clear()
         if not self._ended:
             self._error = ActorCrashed(str(self.target))
 

@@ -9,9 +9,11 @@ from collections.abc import Iterable, Iterator
 
 from kube_actors.actor.errors import ActorCrashed, ActorError, Unreachable
 from kube_actors.actor.talk.envelope import (
+    ACK,
     CALL,
     CANCEL,
     CREDIT,
+    DOUBT,
     END,
     FAIL,
     ITEM,
@@ -29,7 +31,9 @@ def undeliverable(envelope: Envelope) -> Envelope | None:
     kind, source, target, number = envelope[:4]
     if kind in (CALL, STREAM):
         return failure(envelope, Unreachable(str(target)))
-    if kind == CREDIT:
+    if kind == DOUBT:
+        return failure(envelope, ActorCrashed(str(target)))
+    if kind in (CREDIT, ACK):
         return unknown_stream(envelope)
     if kind in (ITEM, KEEPALIVE):
         return Envelope(CANCEL, target, source, number)

@@ -14,7 +14,7 @@ from typing import Final
 
 from kube_actors.actor.address import Address
 from kube_actors.actor.errors import MalformedMessage
-from kube_actors.actor.talk import CALL, KEEPALIVE, Envelope, Frame
+from kube_actors.actor.talk import CALL, KINDS, Envelope, Frame
 
 HELLO: Final = 64
 """Who speaks: JSON, see ``handshake``."""
@@ -27,7 +27,7 @@ PING: Final = 67
 REFUSED: Final = 68
 """Why the sender closes the connection, in UTF-8."""
 
-_KINDS = frozenset((*range(KEEPALIVE + 1), HELLO, HELD, GONE, PING, REFUSED))
+_KINDS = frozenset((*range(len(KINDS)), HELLO, HELD, GONE, PING, REFUSED))
 
 _LEAD = struct.Struct("<II")
 _HEAD = struct.Struct("<BBHHHIIQd")

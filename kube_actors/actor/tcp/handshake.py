@@ -14,7 +14,7 @@ from kube_actors.actor.errors import MalformedMessage
 from kube_actors.actor.tcp.schema import differences
 from kube_actors.boundary import Boundary, Malformed
 
-PROTOCOL = 1
+PROTOCOL = 2
 NAME_MAX = 253
 
 _HELLOS: Final = Boundary()

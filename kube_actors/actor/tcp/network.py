@@ -107,10 +107,12 @@ class TcpNetwork:
 
     # What ports ask of it.
 
-    @property
-    def lossy(self) -> bool:
-        """True: a connection that is lost loses what was on its way."""
-        return True
+    lossy = True
+    """A connection that is lost loses what was on its way."""
+
+    def loses(self, one: Address, other: Address) -> bool:
+        """No: a connection repeats by itself, and a queue that overflows is best left alone."""
+        return False
 
     def attach(self, address: Address, deliver: Callable[[Envelope], None], timers: Timers) -> None:
         """Give an address to a port and announce it; ValueError when it is taken here."""

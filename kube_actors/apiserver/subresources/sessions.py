@@ -8,7 +8,7 @@ from collections.abc import AsyncGenerator, AsyncIterator
 from contextlib import asynccontextmanager
 from functools import partial
 
-from kube_actors.actor import ActorError, Blob
+from kube_actors.actor import ActorError, Blob, StreamReader
 from kube_actors.api import Kind, Object, errors
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.request import Talk, TalkAnswer
@@ -22,7 +22,6 @@ from kube_actors.apiserver.subresources.kubelets import (
 from kube_actors.apiserver.verbs import connected
 from kube_actors.apiserver.who import Attributes
 from kube_actors.client import (
-    InputTaken,
     KubeletRefused,
     OpenSession,
     SessionEnded,
@@ -30,13 +29,12 @@ from kube_actors.client import (
     SessionOpened,
     SessionOutput,
     SessionSize,
+    say,
 )
 
 _STREAMS = ("stdin", "stdout", "stderr", "tty")
 _PORTS_MAX = 127
 """Each takes two channels, which one byte numbers."""
-_INPUT_S = 30.0
-"""A kubelet says much earlier how far a program has read."""
 
 
 def _kind(name: str, **properties: Object) -> Kind:
@@ -144,9 +142,10 @@ class KubeletTalk:
     """One session of a kubelet, as the client's door holds it."""
 
     def __init__(
-        self, server: Server, kubelet: str, stream: AsyncIterator[object], number: int, port: int
+        self, server: Server, kubelet: str, stream: StreamReader, number: int, port: int
     ) -> None:
-        self._server = server
+        self._open = partial(server.open_stream, kubelet)
+        self._over = False
         self._kubelet = kubelet
         self._stream = stream
         self._number = number
@@ -189,25 +188,19 @@ class KubeletTalk:
         }
 
     async def write(self, data: bytes) -> None:
-        """Say it again from where the program stopped reading, until it has read all."""
-        while data and (taken := await self._say(data)) >= 0:
-            data = data[taken:]
+        """Wait until the program has read all, or never will."""
+        if data:
+            await self._say(SessionInput(self._number, Blob(data)))
 
     async def end_input(self) -> None:
         """End the program's input."""
-        await self._say(b"", last=True)
+        await self._say(SessionInput(self._number, Blob(b""), last=True))
 
-    async def _say(self, data: bytes, *, last: bool = False) -> int:
-        """Return how much was taken, -1 when nobody reads any more."""
-        message = SessionInput(self._number, Blob(data), last)
-        try:
-            answer = await self._server.ask(self._kubelet, message, timeout_s=_INPUT_S)
-        except ActorError:
-            # Whether the session is over is for its output to say.
-            return -1
-        assert isinstance(answer, InputTaken)
-        return answer.count
-
-    def resize(self, columns: int, rows: int) -> None:
+    async def resize(self, columns: int, rows: int) -> None:
         """Tell the program's terminal its size."""
-        self._server.tell(self._kubelet, SessionSize(self._number, columns, rows))
+        await self._say(SessionSize(self._number, columns, rows))
+
+    async def _say(self, said: SessionInput | SessionSize) -> None:
+        # How the session has ended is for its output to say.
+        if not (self._over or await say(self._open, said, self._stream)):
+            self._over = True

@@ -2,18 +2,17 @@
 
 from kube_actors.client.talks import spdy
 from kube_actors.client.talks.sessions import (
-    InputTaken,
     OpenSession,
     SessionEnded,
     SessionInput,
     SessionOpened,
     SessionOutput,
     SessionSize,
+    say,
 )
 from kube_actors.client.talks.stream import PodStream, open_stream
 
 __all__ = [
-    "InputTaken",
     "OpenSession",
     "PodStream",
     "SessionEnded",
@@ -22,5 +21,6 @@ __all__ = [
     "SessionOutput",
     "SessionSize",
     "open_stream",
+    "say",
     "spdy",
 ]

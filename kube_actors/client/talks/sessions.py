@@ -1,10 +1,16 @@
 """What an apiserver and a kubelet say to each other while somebody talks to a program in a pod.
 
 The program's output is a stream, as fast as its reader takes it. What is typed goes the other way
-in calls, each answered once the program has taken it, or some of it: neither end runs ahead.
+piece by piece, each a stream without items that ends once the program has taken it: neither end
+runs ahead, and a piece comes once whatever the network loses, which a call does not promise.
 """
 
-from kube_actors.actor import Blob, message
+from collections.abc import AsyncIterator, Callable
+from contextlib import AbstractAsyncContextManager
+from typing import Any
+
+from kube_actors.actor import ActorError, Blob, StreamReader, message
+from kube_actors.client.messages import ApiRefused, KubeletRefused
 
 
 @message("kubelet.open_session")
@@ -56,24 +62,37 @@ class SessionEnded:
 
 @message("kubelet.session_input")
 class SessionInput:
-    """A call, answered by ``InputTaken``; ``last`` ends the input once ``data`` was taken."""
+    """Said with ``say``; ``last`` ends the input once ``data`` was taken."""
 
     session: int
     data: Blob
     last: bool = False
 
 
-@message("kubelet.input_taken")
-class InputTaken:
-    """How many bytes the program has taken by now; the rest is to be said again."""
-
-    count: int
-
-
 @message("kubelet.session_size")
 class SessionSize:
-    """Told, not called: the terminal has other measures now."""
+    """Said with ``say``: the terminal has other measures now."""
 
     session: int
     columns: int
     rows: int
+
+
+async def say(
+    open_stream: Callable[[Any], AbstractAsyncContextManager[AsyncIterator[Any]]],
+    said: SessionInput | SessionSize,
+    output: StreamReader,
+) -> bool:
+    """Wait until it is taken; False if the session is over.
+
+    When nobody knows whether it was taken, ``output`` breaks: no program goes on behind a gap.
+    """
+    try:
+        async with open_stream(said) as items:
+            await anext(items, None)
+    except (ApiRefused, KubeletRefused):
+        return False
+    except ActorError:
+        output.lose()
+        return False
+    return True

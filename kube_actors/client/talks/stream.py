@@ -1,7 +1,7 @@
 """A program or a port in a pod as a byte stream, through an API server and the pod's kubelet."""
 
-from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import asynccontextmanager, suppress
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from functools import partial
 from typing import Any
 
@@ -9,24 +9,22 @@ import anyio
 import orjson
 from anyio.abc import ByteStream
 
-from kube_actors.actor import ActorError, Blob
+from kube_actors.actor import Blob, StreamReader
 from kube_actors.api import errors, from_status
 from kube_actors.client.door import Door, status_of
 from kube_actors.client.messages import ApiRefused, ApiRequest, ApiResponse
-from kube_actors.client.talks.sessions import SessionInput, SessionOutput
+from kube_actors.client.talks.sessions import SessionInput, SessionOutput, say
 
 _PIECE_BYTES = 1 << 18
-_READ_S = 86400.0
-"""A program may leave its input alone for long."""
 
 
 class PodStream(ByteStream):
     """What was received last came from ``source``; ``exit_code`` is known at the end."""
 
-    def __init__(
-        self, items: AsyncIterator[Any], ask: Callable[[Any], Awaitable[Any]], number: int
-    ) -> None:
-        self._items, self._ask, self._number = items, ask, number
+    def __init__(self, items: StreamReader, door: Door, number: int) -> None:
+        self._items, self._number = items, number
+        self._open = partial(door.actor.stream, items.target)
+        self._over = False
         self._rest = b""
         self.source = ""
         self.exit_code: int | None = None
@@ -58,10 +56,10 @@ class PodStream(ByteStream):
         """End the input; all else ends with the block that opened it."""
         await self.send_eof()
 
-    async def _say(self, data: bytes, *, last: bool = False) -> int:
-        with suppress(ActorError):
-            return int((await self._ask(SessionInput(self._number, Blob(data), last))).count)
-        return 0
+    async def _say(self, data: bytes, *, last: bool = False) -> bool:
+        said = SessionInput(self._number, Blob(data), last)
+        self._over = self._over or not await say(self._open, said, self._items)
+        return not self._over
 
 
 def _exit_code(status: dict[str, Any]) -> int:
@@ -82,7 +80,6 @@ async def open_stream(door: Door, request: ApiRequest) -> AsyncIterator[PodStrea
     server = door.apiserver
     try:
         async with door.actor.stream(server, door.signed(request)) as items:
-            ask = partial(door.actor.call, server, timeout_s=_READ_S)
-            yield PodStream(items, ask, (await anext(items)).number)
+            yield PodStream(items, door, (await anext(items)).number)
     except ApiRefused as refusal:
         raise status_of(ApiResponse(refusal.status, refusal.body)) from None

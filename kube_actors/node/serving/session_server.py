@@ -13,7 +13,6 @@ from attrs import frozen
 
 from kube_actors.actor import Blob, Delivery, StreamWriter
 from kube_actors.client import (
-    InputTaken,
     KubeletRefused,
     OpenSession,
     SessionEnded,
@@ -26,8 +25,7 @@ from kube_actors.node.runtimes import ContainerRuntime, RuntimeRefused, Session,
 from kube_actors.node.serving.port_session import open_port
 
 SESSIONS_MAX = 256
-ANSWER_S = 5.0
-"""How long a program may leave its input alone before the writer is told how far it is."""
+_OVER = KubeletRefused("NotFound", "the session is over")
 
 
 @frozen(eq=False)
@@ -92,9 +90,10 @@ class SessionServer:
         assert isinstance(message, SessionInput | SessionSize)
         held = self._held.get((str(delivery.source), message.session))
         if held is None:
-            delivery.fail(KubeletRefused("NotFound", "the session is over"))
+            delivery.fail(_OVER)
         elif isinstance(message, SessionSize):
             held.session.resize(message.columns, message.rows)
+            delivery.open().close()
         else:
             held.tasks.start_soon(_write, held.session, delivery, message)
 
@@ -122,13 +121,15 @@ async def _tell(session: Session, writer: StreamWriter, request: OpenSession, nu
 
 
 async def _write(session: Session, delivery: Delivery, message: SessionInput) -> None:
-    taken, data = 0, message.data
-    with anyio.move_on_after(ANSWER_S):
+    taken, data, writer = 0, message.data, delivery.open()
+    try:
         while taken < len(data):
             taken += await session.write(data[taken:])
-    if message.last and taken == len(data):
-        session.end_input()
-    delivery.reply(InputTaken(taken))
+        if message.last:
+            session.end_input()
+        writer.close()
+    finally:
+        writer.close(_OVER)
 
 
 async def _stop_when_unread(delivery: Delivery, scope: anyio.CancelScope) -> None:

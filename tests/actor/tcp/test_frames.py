@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from kube_actors.actor import Address, Frame, MalformedMessage
-from kube_actors.actor.talk import CALL, KEEPALIVE, TELL, Envelope
+from kube_actors.actor.talk import CALL, KINDS, TELL, Envelope
 from kube_actors.actor.talk.envelope import CREDIT
 from kube_actors.actor.tcp.frames import HEAD_BYTES, LEAD_BYTES, FrameReader, size_of, to_bytes
 
@@ -18,7 +18,7 @@ MAX = 1 << 16
 addresses = st.text(max_size=40).filter(lambda text: text.isprintable()).map(Address)
 envelopes = st.builds(
     Envelope,
-    st.integers(TELL, KEEPALIVE),
+    st.integers(TELL, len(KINDS) - 1),
     addresses,
     addresses,
     st.integers(0, 2**64 - 1),

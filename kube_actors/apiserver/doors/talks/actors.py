@@ -8,7 +8,7 @@ import orjson
 from kube_actors.actor import Blob, Delivery
 from kube_actors.apiserver.doors.talks.commands import told
 from kube_actors.apiserver.request import Talk, TalkAnswer
-from kube_actors.client import ApiResponse, InputTaken, SessionOpened, SessionOutput
+from kube_actors.client import ApiRefused, ApiResponse, SessionOpened, SessionOutput
 
 
 class ChannelTalks:
@@ -41,10 +41,10 @@ class ChannelTalks:
                 del self._held[delivery.source, number]
 
     async def take(self, delivery: Delivery) -> None:
-        """Pass a ``SessionInput`` on; of one for a talk that is over, nothing is taken."""
-        said = delivery.message
+        """Pass a ``SessionInput`` on; one for a talk that is over is refused."""
+        said, writer = delivery.message, delivery.open()
         if talk := self._held.get((delivery.source, said.session)):
             await talk.write(said.data)
             if said.last:
                 await talk.end_input()
-        delivery.reply(InputTaken(len(said.data) if talk else 0))
+        writer.close(None if talk else ApiRefused(410, Blob(b"")))

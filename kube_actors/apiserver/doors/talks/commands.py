@@ -101,4 +101,4 @@ async def _resize(talk: Talk, lane: Lane) -> None:
         except (ValueError, KeyError, TypeError):
             continue
         if all(isinstance(each, int) and 0 <= each < 1 << 16 for each in found):
-            talk.resize(*found)
+            await talk.resize(*found)

@@ -1,0 +1,81 @@
+"""What the two ends of a stream know of its items, and what must be said again. Pure.
+
+Items have places, from 1. The reader allows places up to a limit and says up to which it has all;
+the writer keeps what may be lost until then, so never more than one window. Source: go-back-N with
+a receiver that keeps what comes early, as in RFC 9293, section 3.8.
+"""
+
+from typing import Generic, TypeVar
+
+T = TypeVar("T")
+
+AGAIN_S = 0.05
+AGAIN_S_MAX = 0.5
+"""After how long an end asks again over a link that loses; twice as long each time, up to this."""
+
+
+class Outflow(Generic[T]):
+    """The writer's end; the reader's first ``credit`` is the window for good."""
+
+    __slots__ = ("_window", "kept", "limit", "sent")
+
+    def __init__(self, credit: int) -> None:
+        self._window = self.limit = credit
+        self.sent = 0
+        self.kept: dict[int, T] = {}
+
+    def add(self, item: T, may_be_lost: bool) -> int:
+        """Return the place of one more; the caller has seen that it is within ``limit``."""
+        self.sent += 1
+        if may_be_lost:
+            self.kept[self.sent] = item
+        return self.sent
+
+    def allow(self, limit: int) -> bool:
+        """Hear a limit, which is one window beyond what was read; say whether it is news."""
+        if limit <= self.limit:
+            return False
+        self.limit = limit
+        if self.kept:
+            self.confirm(limit - self._window)
+        return True
+
+    def confirm(self, received: int) -> list[tuple[int, T]]:
+        """Forget all up to a place; return the others, with their places."""
+        self.kept = {place: item for place, item in self.kept.items() if place > received}
+        return list(self.kept.items())
+
+
+class Inflow(Generic[T]):
+    """The reader's end: ``items`` are in order and unread, ``last`` is known at the end."""
+
+    __slots__ = ("_early", "_window", "items", "last", "limit", "received")
+
+    def __init__(self, credit: int) -> None:
+        self._window = self.limit = credit
+        self._early: dict[int, T] = {}
+        self.items: list[T] = []
+        self.received = 0
+        self.last: int | None = None
+
+    def accept(self, place: int, item: T) -> bool:
+        """Put an item where it belongs, unless it is beyond the limit; say if more can be read."""
+        if place != self.received + 1:
+            if self.received < place <= self.limit:
+                self._early[place] = item
+            return False
+        self.received = place
+        self.items.append(item)
+        while self._early and self.received + 1 in self._early:
+            self.received += 1
+            self.items.append(self._early.pop(self.received))
+        return True
+
+    def is_due(self) -> bool:
+        """Say whether half of the window has been read since it was last moved."""
+        return (self.limit - self.received + len(self.items)) * 2 <= self._window
+
+    def move(self) -> int:
+        """Return the limit that is one window beyond what was read."""
+        self.limit = self.received - len(self.items) + self._window
+        return self.limit
