@@ -96,6 +96,11 @@ class ReadUsage:
     """A call to ``kubelet/<node>``, answered by ``NodeUsage``: what runs there uses how much."""
 
 
+@message("kubelet.read_pods")
+class ReadPods:
+    """A call to ``kubelet/<node>``, answered by an ``ApiResponse``: the PodList that it holds."""
+
+
 @message("kubelet.shut_down")
 class ShutDown:
     """A call to ``kubelet/<node>``: its machine goes off. It comes back when its pods ended."""

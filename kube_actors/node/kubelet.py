@@ -3,7 +3,7 @@
 It owns the node's pods in memory and nothing else: the runtime outlives it, so an actor that
 crashes and starts again finds its containers running and goes on. Its one task keeps the view of
 its pods; a message, a pod or a timer costs a task only while something is being done for it.
-Its mailbox answers ``ReadLog``, ``ReadUsage``, ``ReadMetrics`` and ``ShutDown``.
+Its mailbox answers ``ReadLog``, ``ReadPods``, ``ReadUsage``, ``ReadMetrics`` and ``ShutDown``.
 """
 
 from functools import partial

@@ -190,4 +190,10 @@ def test_http_goes_to_pods_services_and_nodes(kubectl: Kubectl, tmp_path: Path) 
 
     node = kubectl("get", "pod", "mirror", "-o", "jsonpath={.spec.nodeName}")
     assert kubectl("get", "--raw", f"/api/v1/nodes/{node}/proxy/healthz") == "ok"
+    told = json.loads(kubectl("get", "--raw", f"/api/v1/nodes/{node}/proxy/pods"))
+    assert (told["kind"], {each["spec"]["nodeName"] for each in told["items"]}) == (
+        "PodList",
+        {node},
+    )
+    assert "mirror" in [each["metadata"]["name"] for each in told["items"]]
     assert "kubelet_" in kubectl("get", "--raw", f"/api/v1/nodes/{node}:10250/proxy/metrics")

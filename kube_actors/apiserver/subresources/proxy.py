@@ -31,6 +31,7 @@ from kube_actors.apiserver.freshness import catch_up
 from kube_actors.apiserver.request import Answer, ProxyAnswer, Relayed
 from kube_actors.apiserver.verbs import connected
 from kube_actors.apiserver.webhooks import ServiceReference, endpoints, slices_of
+from kube_actors.client import ReadPods
 
 _PATH_SAFE = "/:@!$&'()*+,;=~-._"
 _SCHEMES = ("", "http", "https")
@@ -162,13 +163,17 @@ def _of_node(call: Call, node: Object, port: str) -> _Place:
 
 async def _ask_kubelet(call: Call, node: str, path: str) -> Answer:
     """Answer for a kubelet, which has no HTTP of its own."""
-    if path not in ("/healthz", "/metrics"):
+    lists = path in ("/pods", "/pods/")
+    if not lists and path not in ("/healthz", "/metrics"):
         raise errors.StatusError(404, "NotFound", f"a kubelet here does not serve {path}", None)
     try:
-        told = await call.server.ask(f"kubelet/{node}", ReadMetrics(), timeout_s=_ASK_S)
+        asked = ReadPods() if lists else ReadMetrics()
+        told = await call.server.ask(f"kubelet/{node}", asked, timeout_s=_ASK_S)
     except ActorError as error:
         text = f"error trying to reach service: {error!r}"
         raise errors.service_unavailable(text) from None
+    if lists:
+        return Answer(200, told.body)
     assert isinstance(told, MetricsText)
     return Answer(200, b"ok" if path == "/healthz" else told.text, "text/plain")
 

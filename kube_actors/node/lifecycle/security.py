@@ -4,9 +4,9 @@ from collections.abc import Container
 
 from attrs import evolve
 
-from kube_actors.api import Object, containers_of, in_units, read_amounts
+from kube_actors.api import Amounts, Object, containers_of, in_units, pod_requests, read_amounts
 from kube_actors.network import HostPort
-from kube_actors.node.runtimes import Limits, SandboxConfig, Security
+from kube_actors.node.runtimes import OF_USER_NAMESPACE, Limits, SandboxConfig, Security
 
 _SAID_PLAINLY = (
     *("appArmorProfile", "capabilities", "fsGroup", "hostPID", "localhostProfile", "privileged"),
@@ -50,13 +50,19 @@ def security_of(pod: Object, container: Object) -> Security:
 
 
 def limits_of(pod: Object, container: Object) -> Limits:
-    """Read what a container may use at most: never more than its whole pod."""
+    """Read what a container asks for and may use at most: never more than its whole pod."""
     own, whole = _limits(container), _limits(pod["spec"])
-    if whole == Limits():
+    whole = evolve(whole, request_m=_cpu_m(pod_requests(pod["spec"])))
+    if own == whole == Limits():
         return own
     pairs = ((own.cpu_m, whole.cpu_m), (own.memory_bytes, whole.memory_bytes))
     cpu_m, memory_bytes = (min(pair) or max(pair) for pair in pairs)
-    return Limits(cpu_m, memory_bytes, whole)
+    asked = read_amounts((container.get("resources") or {}).get("requests"))
+    return Limits(cpu_m, memory_bytes, whole, _cpu_m(asked))
+
+
+def _cpu_m(amounts: Amounts) -> int:
+    return in_units(amounts).get("cpu", 0)
 
 
 def _limits(holder: Object) -> Limits:
@@ -116,9 +122,15 @@ def unenforced(spec: Object, enforced: Container[str]) -> list[str]:
         "the machine's devices": any(each.get("privileged") for each in contexts),
         "hostPort": bool(_host_ports(spec)),
         "limits": any(_limits(each) != Limits() for each in every),
+        "requests.cpu": bool(_cpu_m(pod_requests(spec))),
+        "added capabilities": any(_reaches_out(spec, each) for each in every),
         "the pod's own limits": _limits(spec) != Limits(),
     }
     return [name for name, is_asked in asked.items() if is_asked and name not in enforced]
+
+
+def _reaches_out(spec: Object, container: Object) -> bool:
+    return not OF_USER_NAMESPACE.issuperset(security_of({"spec": spec}, container).add)
 
 
 def _traces_others(spec: Object, container: Object) -> bool:

@@ -21,7 +21,7 @@ from kube_actors.node.runtimes.protocol import (
     SandboxState,
     SandboxStatus,
 )
-from kube_actors.node.runtimes.security import Limits, Security
+from kube_actors.node.runtimes.security import OF_USER_NAMESPACE, Limits, Security
 from kube_actors.node.runtimes.session import PortForwarder, Session, SessionConfig
 from kube_actors.node.runtimes.simulated import Script, SimulatedRuntime, Stage, simulated_usage
 
@@ -36,6 +36,7 @@ __all__ = [
     "ImageStatus",
     "Limiting",
     "Limits",
+    "OF_USER_NAMESPACE",
     "LogQuery",
     "MemoryVolume",
     "Mount",

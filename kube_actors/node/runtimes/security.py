@@ -1,5 +1,7 @@
 """As whom a container runs, what it may do and how much it may use. Pure."""
 
+import math
+
 from attrs import frozen
 
 _NAMES = """
@@ -13,6 +15,8 @@ CAPABILITIES = tuple(_NAMES.split())
 """By their numbers in linux/capability.h."""
 # What container engines leave to root, but for making device nodes: those would open any disk.
 _USUAL = frozenset(CAPABILITIES[n] for n in (0, 1, 3, 4, 5, 6, 7, 8, 10, 13, 18, 29, 31))
+OF_USER_NAMESPACE = _USUAL - {"NET_RAW"} | {"DAC_READ_SEARCH", "SYS_ADMIN", "SYS_PTRACE"}
+"""What is of use to the root of a user namespace that does not own the pod's network."""
 _CALLS = """
 acct add_key bpf clock_settime delete_module finit_module init_module io_uring_setup kexec_file_load
 kexec_load keyctl open_by_handle_at perf_event_open pivot_root reboot request_key settimeofday
@@ -28,7 +32,11 @@ _ADMIN_CALLS = (
     "umount2",
     "unshare",
 )
-MASKED_PATHS = ("/proc/acpi", "/proc/kcore", "/proc/keys", "/proc/timer_list", "/sys/firmware")
+_MASKED = "acpi asound interrupts kcore keys latency_stats sched_debug scsi timer_list timer_stats"
+MASKED_PATHS = (
+    *(f"/proc/{name}" for name in _MASKED.split()),
+    *("/sys/devices/virtual/powercap", "/sys/firmware"),
+)
 READ_ONLY_PATHS = ("/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger")
 CPU_PERIOD_US = 100_000
 
@@ -78,11 +86,26 @@ class Security:
 
 @frozen
 class Limits:
-    """Millicores and bytes; 0 is no limit. ``pod`` is for all of a pod's containers together."""
+    """Millicores and bytes; 0 is no limit. ``pod`` is for all of a pod's containers together.
+
+    ``request_m`` is what counts when processors are short.
+    """
 
     cpu_m: int = 0
     memory_bytes: int = 0
     pod: "Limits | None" = None
+    request_m: int = 0
+
+    @property
+    def shares(self) -> int:
+        """The weight in cgroups of version 1, as a kubelet's ``MilliCPUToShares`` has it."""
+        return min(max(self.request_m * 1024 // 1000, 2), 1 << 18)
+
+    @property
+    def weight(self) -> int:
+        """That in version 2, by runc's curve: least, usual and most are the same in both."""
+        power = math.log2(self.shares)
+        return math.ceil(round(math.pow(10, (power * power + 125 * power) / 612 - 7 / 34), 6))
 
     @property
     def quota_us(self) -> int:

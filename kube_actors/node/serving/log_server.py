@@ -8,15 +8,18 @@ from contextlib import aclosing, suppress
 from typing import Any
 
 import anyio
+import orjson
 from anyio.abc import TaskGroup
 
 from kube_actors.actor import Actor, Blob, Delivery, MetricsText, ReadMetrics
 from kube_actors.api import container_statuses, containers_of
 from kube_actors.client import (
+    ApiResponse,
     KubeletRefused,
     LogChunk,
     OpenSession,
     ReadLog,
+    ReadPods,
     ReadUsage,
     SessionInput,
     SessionSize,
@@ -54,6 +57,10 @@ class LogServer:
         """Begin to answer; what a kubelet is not asked is refused as BadRequest."""
         if isinstance(delivery.message, ReadMetrics):
             delivery.reply(self._metrics())
+        elif isinstance(delivery.message, ReadPods):
+            items = [each.object() for each in self._pods.values() if not each.gone]
+            listed = {"kind": "PodList", "apiVersion": "v1", "metadata": {}, "items": items}
+            delivery.reply(ApiResponse(200, Blob(orjson.dumps(listed))))
         elif isinstance(delivery.message, ReadUsage):
             self._tasks.start_soon(self._tell_usage, delivery)
         elif isinstance(delivery.message, OpenSession):

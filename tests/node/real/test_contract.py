@@ -161,6 +161,13 @@ def test_root_is_refused_where_it_says_so_and_what_it_does_not_get_is_said(site:
     site.comes(lambda: site.events("NotEnforced"), ["this node does not enforce seLinuxOptions"])
 
 
+def test_a_capability_over_the_network_works_or_is_said_not_to(site: Site) -> None:
+    asked = "securityContext: {runAsUser: 0, capabilities: {add: [NET_ADMIN]}}"
+    # It changes nothing, but only who may change it is let to.
+    if site.says("ip link set lo up && echo may", asked) != "may":
+        site.comes(lambda: "added capabilities" in str(site.events("NotEnforced")), True)
+
+
 def test_it_is_killed_above_its_memory_unless_it_is_given_more(site: Site) -> None:
     site.needs_root()
     limit, greedy = (

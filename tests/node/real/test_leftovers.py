@@ -144,15 +144,19 @@ async def test_an_engine_that_hangs_or_talks_rubbish_is_an_error(
 def test_the_files_of_version_2_and_no_cgroups_at_all(tmp_path: Path) -> None:
     assert find_parents(tmp_path) == ()
     (tmp_path / "cgroup.controllers").write_text("cpu io memory\n")
-    (tmp_path / "kube-actors.0.killed/its").mkdir(parents=True)
-    Cgroup(find_parents(tmp_path), "p", "a").limit(Limits(cpu_m=250, pod=Limits(cpu_m=500)))
-    (pod,) = tmp_path.glob("kube-actors.*")
-    for above in (tmp_path, pod):
+    (tmp_path / "kube-actors.0.killed/pod/its").mkdir(parents=True)
+    Cgroup(find_parents(tmp_path), "p", "a").limit(
+        Limits(cpu_m=250, request_m=1000, pod=Limits(cpu_m=500))
+    )
+    (pod,) = tmp_path.glob("kube-actors.*/p")
+    assert list(tmp_path.glob("kube-actors.*")) == [pod.parent]
+    for above in (tmp_path, pod.parent, pod):
         assert (above / "cgroup.subtree_control").read_text() == "+memory +cpu"
     assert (pod / "cpu.max").read_text() == "50000 100000"
     written = {each.name: each.read_text() for each in (pod / "a").iterdir()}
     assert written == {
         "cpu.max": "25000 100000",
+        "cpu.weight": "100",
         "memory.max": "max",
         "memory.swap.max": "0",
         "memory.oom.group": "1",

@@ -25,7 +25,7 @@ def amounts(cpu_m: int, memory_mi: int = 64) -> str:
 
 def kernel(status: Object, whose: str = ".") -> tuple[int, int]:
     """Return millicores and mebibytes of a container's group, or with ".." of its pod's."""
-    name = f"kube-actors.{os.getpid()}.*/{status['containerID'].partition('//')[2][:16]}"
+    name = f"kube-actors.{os.getpid()}.*/*/{status['containerID'].partition('//')[2][:16]}"
     groups = [next(top.glob(name)) for top in find_parents()]
     assert all((each / "cgroup.procs").read_text() for each in groups)
     names = (
@@ -70,6 +70,23 @@ def test_a_resize_may_be_a_replacement_or_mean_nothing_to_the_kernel(site: Site)
     assert site.get("pods", "a", "resize") == site.get("pods", "a")
     [status] = resize(site, f"containers: [{{name: c, {amounts(5, 96)}}}]")
     assert (status["resources"], kernel(status)) == (parsed(amounts(5, 96))["resources"], (10, 96))
+
+
+def test_a_container_sees_its_limits_and_the_weight_of_its_request(site: Site) -> None:
+    site.running("a", IDLE, amounts(500), "", box("d", IDLE, "resources: {requests: {cpu: 500m}}"))
+    if len(find_parents()) == 1:
+        files, weights = "memory.max cpu.weight", (17, 59, 67, 35)
+    else:
+        files, weights = "memory/memory.limit_in_bytes cpu/cpu.shares", (102, 512, 614, 256)
+    script = f"cd /sys/fs/cgroup; cat {files}; for f in {files}; do echo 9 > $f; done 2>&-"
+    assert site.exec("a", script) == f"{64 << 20} {weights[0]}"
+    assert site.exec("a", script, "d").endswith(f" {weights[1]}")
+    weight = os.path.basename(files.split()[1])
+    [pod] = find_parents()[-1].glob(f"kube-actors.{os.getpid()}.*/*/{weight}")
+    assert int(pod.read_text()) == weights[2]
+    resize(site, f"containers: [{{name: c, {amounts(1250, 96)}}}]")
+    assert site.exec("a", script) == f"{96 << 20} {weights[3]}"
+    assert site.events("NotEnforced") == []
 
 
 def test_in_version_2_all_of_a_container_ends_when_one_process_is_too_large(site: Site) -> None:

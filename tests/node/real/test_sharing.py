@@ -1,6 +1,8 @@
 """Containers that see each other's processes: what they reach, and what is left of them."""
 
 import json
+import os
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
@@ -32,10 +34,47 @@ def test_no_process_that_a_tracer_sees_leads_to_the_machine(site: Site, tmp_path
         site.comes(lambda: sum("SYS_PTRACE" in each for each in site.events("NotEnforced")), 2)
 
 
+@pytest.mark.parametrize("user", [0, 1000])
+def test_what_is_written_to_the_first_processs_output_is_in_the_log(site: Site, user: int) -> None:
+    if user:
+        site.needs_root()
+    script = "(echo out > /proc/1/fd/1) > /dev/null; exec sleep 999"
+    site.running("a", script, f"securityContext: {{runAsUser: {user}}}")
+    site.comes(lambda: site.log("a"), "out")
+    assert site.exec("a", "echo beside > /proc/1/fd/2") == ""
+    site.comes(lambda: site.log("a"), "out beside")
+
+
+def test_what_the_kernel_tells_of_the_machine_is_masked_but_for_the_privileged(site: Site) -> None:
+    script = "cat /proc/interrupts /proc/keys /proc/timer_list 2>&- | wc -c; ls /sys/firmware"
+    assert site.says(f"{script}; grep -c ' /proc/sys [^ ]* ro' /proc/mounts") == "0 1"
+    if os.geteuid() == 0:
+        assert not site.says(script, "securityContext: {privileged: true}").startswith("0")
+
+
 def test_a_container_ends_with_its_program_and_takes_along_what_that_began(site: Site) -> None:
     site.pod("a", "setsid sleep 555 & exit 3", "", SHARES, box("other", "exec sleep 999"))
     site.wait("pod/a", lambda pod: "'exitCode': 3" in str(pod["status"]))
     site.comes(lambda: site.exec("a", "ps | grep -c '[5]55'", "other"), "0")
+
+
+@pytest.mark.parametrize("image", ["pause", "kube-actors/web:1"])
+def test_among_images_one_that_stands_in_has_the_machines_programs_and_nothing_else(
+    site: Site, image: str
+) -> None:
+    if site.mode.startswith("process"):
+        pytest.skip("there every container has all")
+    probe = "readinessProbe: {httpGet: {port: 8080}, periodSeconds: 1}" * (image != "pause")
+    site.running("a", "", f"image: '{image}', command: null, {probe}")
+    with ExitStack() as stack:
+        terminal = os.openpty()
+        for end in terminal:
+            stack.callback(os.close, end)
+        private = (
+            f"/etc/shadow /etc/passwd /var/log /usr/share {__file__} {os.ttyname(terminal[1])}"
+        )
+        script = f"for f in {private}; do ls -d $f /proc/*/root$f; done 2>&-; echo tried"
+        assert site.exec("a", script) == "tried"
 
 
 def test_a_command_is_not_run_on_the_machines_files_by_naming_an_image_that_stands_in(

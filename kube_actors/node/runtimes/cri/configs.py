@@ -21,6 +21,7 @@ ENFORCED = frozenset(
         *("seccompProfile", "supplementalGroups", "Bidirectional mountPropagation"),
         *("dnsConfig", "hostAliases", "mountPropagation out of the pod"),
         *("SYS_PTRACE among other containers", "the machine's devices"),
+        *("added capabilities", "requests.cpu"),
     )
 )
 _POD, _CONTAINER, _NODE, _TARGET = range(4)
@@ -120,6 +121,7 @@ def resources(limits: Limits) -> Any:
     return pb.Resources(
         cpu_period=CPU_PERIOD_US,
         cpu_quota=limits.quota_us,
+        cpu_shares=limits.shares,
         memory_limit_in_bytes=limits.memory_bytes,
     )
 

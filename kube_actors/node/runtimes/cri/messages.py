@@ -73,6 +73,7 @@ message Listed
 message Resources
   cpu_period 1 int64
   cpu_quota 2 int64
+  cpu_shares 3 int64
   memory_limit_in_bytes 4 int64
 message Capability
   add_capabilities 1 string repeated

@@ -1,23 +1,30 @@
 """Limits of memory and processor time, by control groups of either version; it takes root.
 
-Only a container with limits gets a group: to move a process into one waits for every processor.
-It lies in one of its pod, which has the limits of the whole.
+Only a container with limits, or of a pod that requests processor time, gets a group: to move a
+process into one waits for every processor. It lies in one of its pod, which has the limits of the
+whole; those lie in one that weighs as much as a process on each processor, so that a small request
+loses against larger ones, not against every process of the machine.
 Version 1 has those below this process's own, so that what limits that limits them too. Version 2
 allows no groups with limits below one that has processes: there they lie at the top.
 """
 
 import errno
 import os
+import threading
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from pathlib import Path
 
+from kube_actors.node.runtimes.protocol import Mount
 from kube_actors.node.runtimes.security import CPU_PERIOD_US, Limits
 
+_TOP = Path("/sys/fs/cgroup")
 _NEEDED = ("memory", "cpu")
+_SHARED = threading.Lock()
+"""The group of all pods goes with the last, but not while the next is made."""
 
 
-def find_parents(top: Path = Path("/sys/fs/cgroup")) -> tuple[Path, ...]:
+def find_parents(top: Path = _TOP) -> tuple[Path, ...]:
     """Return where groups can be made, for memory and for the processor; nothing if nowhere.
 
     Those of nodes that were killed are removed.
@@ -36,7 +43,7 @@ def find_parents(top: Path = Path("/sys/fs/cgroup")) -> tuple[Path, ...]:
     for left in (each for parent in parents for each in parent.glob("kube-actors.*.*")):
         if not Path("/proc", left.name.split(".")[1]).exists():
             with suppress(OSError):
-                for group in (*filter(Path.is_dir, left.iterdir()), left):
+                for group in (*filter(Path.is_dir, (*left.glob("*/*"), *left.iterdir())), left):
                     group.rmdir()
     return parents if all(os.access(each, os.W_OK) for each in parents) else ()
 
@@ -56,7 +63,7 @@ class Cgroup:
     """One container's; it is not there before it has ``limits``."""
 
     def __init__(self, parents: Iterable[Path], pod: str, name: str) -> None:
-        self._places = [each / f"kube-actors.{os.getpid()}.{pod}" / name for each in parents]
+        self._places = [each / f"kube-actors.{os.getpid()}.pods" / pod / name for each in parents]
         self._made: list[Path] = []
         self.limits = Limits()
 
@@ -65,12 +72,15 @@ class Cgroup:
         if limits == self.limits or not self._places:
             return
         self._made = self._places
-        for place in self._places:
-            place.mkdir(parents=True, exist_ok=True)
+        with _SHARED:
+            for place in self._places:
+                place.mkdir(parents=True, exist_ok=True)
         if len(self._places) == 1:
             # As runc does: systemd hands down only the controllers that somebody has asked for.
-            for above in reversed(self._places[0].parents[:2]):
+            for above in reversed(self._places[0].parents[:3]):
                 (above / "cgroup.subtree_control").write_text("+memory +cpu")
+        every = Limits(request_m=1000 * (os.cpu_count() or 1))
+        _weigh([each.parents[1] for each in self._places], every)
         # Version 1 lets no group have more time than the one above it: the pod's grows before
         # that of its first container, and shrinks after that of its last.
         self._limit_pod(limits.pod)
@@ -80,6 +90,12 @@ class Cgroup:
             (self._places[0] / "memory.oom.group").write_text("1")
         self._limit_pod(limits.pod)
         self.limits = limits
+
+    def seen(self, limits: Limits) -> list[Mount]:
+        """Return where a container that starts with these limits finds its group."""
+        names = _NEEDED if self._places[1:] else ("",)
+        found = zip(names, self._places, strict=False) if limits != Limits() else ()
+        return [Mount(f"{_TOP}/{name}", place, True) for name, place in found]
 
     def _limit_pod(self, limits: Limits | None) -> None:
         try:
@@ -111,13 +127,19 @@ class Cgroup:
     def remove(self) -> None:
         """Take it away, if nobody is in there; the pod's goes with the last."""
         for place in self._made:
-            with suppress(OSError):
-                place.rmdir()
-                place.parent.rmdir()
+            with suppress(OSError), _SHARED:
+                for group in (place, *place.parents[:2]):
+                    group.rmdir()
+
+
+def _weigh(places: Sequence[Path], limits: Limits) -> None:
+    name, value = ("cpu.shares", limits.shares) if places[1:] else ("cpu.weight", limits.weight)
+    (places[-1] / name).write_text(str(value))
 
 
 def _write(places: Sequence[Path], limits: Limits) -> None:
     memory, cpu = places[0], places[-1]
+    _weigh(places, limits)
     if memory == cpu:
         (memory / "memory.max").write_text(str(limits.memory_bytes or "max"))
         (cpu / "cpu.max").write_text(f"{limits.quota_us or 'max'} {CPU_PERIOD_US}")

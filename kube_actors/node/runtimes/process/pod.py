@@ -87,8 +87,10 @@ class ProcessPod:
                 raise RuntimeRefused("CreateContainerConfigError", text)
             config = evolve(config, mounts=tuple(map(self._located, config.mounts)))
             ours = hashlib.sha256(str(self.config.directory).encode()).hexdigest()
-            place = self._place(config, image, stored)
             cgroup = Cgroup(cgroups, ours[:16], digest[:16])
+            if self.namespaces is not None:
+                config = evolve(config, managed=(*cgroup.seen(config.limits), *config.managed))
+            place = self._place(config, image, stored)
             made = ProcessContainer(
                 config, self.config, image, place, self._env(), status, cgroup, clock
             )
@@ -141,7 +143,7 @@ class ProcessPod:
         if stored and self.oci:
             return BundlePlace(self.namespaces, own, config, stored, self.oci)
         config = evolve(config, managed=(*_directories(image), *config.managed))
-        return MountedPlace(self.namespaces, own, config, image, self.node_dir)
+        return MountedPlace(self.namespaces, own, config, image, self.node_dir, bare=bool(self.oci))
 
     def _env(self) -> dict[str, str]:
         return {

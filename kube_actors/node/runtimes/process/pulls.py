@@ -21,7 +21,7 @@ class Pulls:
     """One per runtime. What the catalogue has is present on every node.
 
     For a pod of real images it stands in only where no image has the name and no command is given:
-    it runs on the machine's files.
+    it runs on the machine's programs and libraries.
     """
 
     def __init__(self, catalogue: Catalogue) -> None:

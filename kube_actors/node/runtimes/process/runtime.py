@@ -207,7 +207,7 @@ class ProcessRuntime:
 
     def _enforces(self, oci: str | None) -> frozenset[str]:
         given = {
-            **dict.fromkeys(("limits", "the pod's own limits"), self._cgroups),
+            **dict.fromkeys(("limits", "requests.cpu", "the pod's own limits"), self._cgroups),
             **dict.fromkeys(("hostPID", "SYS_PTRACE among other containers"), not oci),
             "seccompProfile": oci or (self._isolation.launcher and _has_seccomp()),
             **dict.fromkeys(("hostPort", "net sysctls"), self._network),

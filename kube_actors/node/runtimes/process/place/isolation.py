@@ -15,7 +15,10 @@ _ISOLATED = (
     "readOnlyRootFilesystem",
     "recursiveReadOnly",
 )
-_WITH_USERS = ("Bidirectional mountPropagation", "fsGroup", "privileged", "supplementalGroups")
+_WITH_USERS = (
+    *("added capabilities", "Bidirectional mountPropagation"),
+    *("fsGroup", "privileged", "supplementalGroups"),
+)
 
 
 class Isolation:

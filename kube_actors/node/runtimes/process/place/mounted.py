@@ -18,17 +18,20 @@ from kube_actors.node.runtimes.process.place.namespaces import PodNamespaces
 from kube_actors.node.runtimes.process.place.seccomp import compiled
 from kube_actors.node.runtimes.process.place.volumes import Volumes, clean
 from kube_actors.node.runtimes.protocol import ContainerConfig, Mount
-from kube_actors.node.runtimes.security import CAPABILITIES, READ_ONLY_PATHS, Security
+from kube_actors.node.runtimes.security import CAPABILITIES, MASKED_PATHS, READ_ONLY_PATHS, Security
 
 # Of these a container has its own; everything else of the machine is there, read-only.
 _PRIVATE = ("dev", "proc", "run", "sys", "tmp")
 _OURS = tuple({sys.prefix, sys.base_prefix, str(Path(__file__).parents[5])})
+_OF_PROGRAMS = ("bin", "sbin", "lib", "lib64", "libexec", "pyvenv.cfg")
+_OF_LINKING = ("/etc/alternatives", "/etc/ld.so.cache")
 
 
 class MountedPlace:
     """``directory`` is its own; ``hidden`` is the machine's that no pod sees.
 
-    Raises RuntimeRefused, OSError.
+    Among real images it is ``bare``: of the machine it has programs and libraries, and the files
+    that its image names. Raises RuntimeRefused, OSError.
     """
 
     env: Mapping[str, str] = {"HOME": "/", "TMPDIR": "/tmp", "KUBE_ACTORS_ROOT": "/"}
@@ -40,10 +43,14 @@ class MountedPlace:
         config: ContainerConfig,
         image: Image,
         hidden: Path,
+        *,
+        bare: bool = False,
     ) -> None:
         self._pod, self._directory, self._config = pod, directory, config
-        programs = (*_OURS, *image.entrypoint, *image.arguments)
-        ours = [Mount(path, Path(path), True) for path in programs if _is_private(path)]
+        named = (*image.entrypoint, *image.arguments)
+        shown = _programs(named) if bare else filter(_is_private, (*_OURS, *named))
+        ours = [Mount(path, Path(path), True) for path in shown]
+        guarded = not config.security.privileged
         volumes = Volumes(config, directory / "message", (*ours, pod.shared_memory))
         self.termination_message = volumes.termination_message
         (directory / "root").mkdir(exist_ok=True)
@@ -53,12 +60,14 @@ class MountedPlace:
         }
         self._root = {
             "root": str(directory / "root"),
-            "private": _PRIVATE,
+            "private": (*_PRIVATE, *_directories()) if bare else _PRIVATE,
+            "own_terminals": bare,
             "layers": str(directory / "layers"),
             "hostname": pod.hostname,
-            "hidden": [str(hidden)],
+            "hidden": [str(hidden), *MASKED_PATHS * guarded],
             "mounts": volumes.order,
-            "protected": READ_ONLY_PATHS * (os.geteuid() == 0 and not config.security.privileged),
+            "protected": READ_ONLY_PATHS * guarded,
+            "is_first": pod.has_pids and pod.is_alone(config),
             "sealed": config.security.read_only_root,
         }
 
@@ -98,6 +107,21 @@ def _identity(asked: Security, *, has_users: bool) -> dict[str, Any]:
         "no_new_privileges": asked.no_new_privileges,
         "seccomp": compiled(asked.denied_calls),
     }
+
+
+def _directories() -> list[str]:
+    return [each.name for each in Path("/").iterdir() if not each.is_symlink()]
+
+
+def _programs(named: Sequence[str]) -> list[str]:
+    """Return where the machine has programs and what they are linked with, this Python too."""
+    pythons = (sys.prefix, sys.base_prefix, os.path.realpath(sys.base_prefix))
+    tops = dict.fromkeys(("/", "/usr", "/usr/local", *pythons))
+    every = [*(Path(top, name) for top in tops for name in _OF_PROGRAMS), *map(Path, _OF_LINKING)]
+    # The links at the top are there anyway.
+    found = [e for e in every if e.exists() and not (len(e.parts) == 2 and e.is_symlink())]
+    files = (Path(each) for each in named if each.startswith("/") and os.path.isfile(each))
+    return [*map(str, (*found, *(e for e in files if set(e.parents).isdisjoint(every))))]
 
 
 def _is_private(path: str) -> bool:

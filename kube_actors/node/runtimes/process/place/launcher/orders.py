@@ -32,6 +32,8 @@ from kube_actors.node.runtimes.process.place.launcher.root import furnish, lay_b
 
 # From linux/prctl.h and linux/seccomp.h.
 _PR_SET_SECCOMP, _PR_CAPBSET_DROP, _PR_SET_NO_NEW_PRIVS, _FILTER = 22, 24, 38, 2
+# From asm-generic/ioctls.h.
+_TIOCSCTTY = 0x540E
 
 
 def main() -> None:
@@ -138,11 +140,13 @@ def _become(order: dict[str, Any], received: list[int], heirs: int | None) -> No
     """Turn this new process into the program; tell why it cannot be, or "+" once it can."""
     gate, report, *streams = received[:5]
     try:
+        if order["terminal"]:
+            # Where it goes there may be other terminals of this name.
+            streams = [os.open(order["terminal"], os.O_RDWR | os.O_NOCTTY)] * 3
         _enter(order, received[5:], heirs)
         os.chdir(order["directory"])
         if order["terminal"]:
-            # A session's leader that opens one has it as its own from then on.
-            streams = [os.open(order["terminal"], os.O_RDWR)] * 3
+            check(libc.ioctl(streams[0], _TIOCSCTTY, 0), "its terminal")
         for number, descriptor in enumerate(streams):
             os.dup2(descriptor, number)
         for number in (signal.SIGPIPE, signal.SIGXFSZ):

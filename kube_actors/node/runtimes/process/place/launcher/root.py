@@ -21,7 +21,7 @@ from kube_actors.node.runtimes.process.place.launcher.kernel import (
     seal,
 )
 
-_DEVICES = ("full", "null", "ptmx", "pts", "random", "tty", "urandom", "zero")
+_DEVICES = ("full", "null", "random", "tty", "urandom", "zero")
 # As runc has it.
 _DEV_OPTIONS = "mode=0755,size=65536k"
 _DEVICE_LINKS = {"fd": "", "stdin": "/0", "stdout": "/1", "stderr": "/2"}
@@ -43,7 +43,8 @@ def furnish(order: dict[str, Any]) -> None:
     _own_processes(order)
     own = [("/proc", clone_tree("/proc")), ("/sys", clone_tree("/sys", True))]
     # They are the machine's own: a read-only device can be written, but not given another mode.
-    devices = filter(os.path.exists, (f"/dev/{name}" for name in _DEVICES))
+    names = _DEVICES if order["own_terminals"] else (*_DEVICES, "ptmx", "pts")
+    devices = filter(os.path.exists, (f"/dev/{name}" for name in names))
     own += [(path, clone_tree(path, path != "/dev/pts")) for path in devices]
     wanted = [(path, _is_directory(tree)) for path, tree in mounts]
     layers = _missing([*wanted, (order["directory"], True)], order["layers"], private)
@@ -68,19 +69,34 @@ def furnish(order: dict[str, Any]) -> None:
         move_tree(tree, path)
     for name, target in _DEVICE_LINKS.items():
         os.symlink(f"/proc/self/fd{target}", f"/dev/{name}")
+    if order["own_terminals"]:
+        os.mkdir("/dev/pts")
+        mount("devpts", "/dev/pts", "devpts", MS_NOSUID, "newinstance,ptmxmode=0666,mode=0620")
+        os.symlink("pts/ptmx", "/dev/ptmx")
     for path, mode in (("/", 0o755), ("/run", 0o755), ("/tmp", 0o1777)):
         os.makedirs(path, exist_ok=True)
         os.chmod(path, mode)
-    for path in filter(os.path.exists, order["protected"]):
-        move_tree(clone_tree(path, True), path)
-    for path in order["hidden"]:
-        if os.path.isdir(path):
-            mount("tmpfs", path, "tmpfs", MS_RDONLY, "mode=0,size=4k")
+    _guard(order)
     for path, tree in mounts:
         _attach(tree, path)
     os.makedirs(order["directory"], exist_ok=True)
     if order["sealed"]:
         seal("/")
+
+
+def _guard(order: dict[str, Any]) -> None:
+    for path in filter(os.path.exists, order["protected"]):
+        move_tree(clone_tree(path, True), path)
+    for path in filter(os.path.exists, order["hidden"]):
+        if os.path.isdir(path):
+            mount("tmpfs", path, "tmpfs", MS_RDONLY, "mode=0555,size=4k")
+        else:
+            mount("/dev/null", path, "", MS_BIND)
+    if order["is_first"]:
+        # Who writes to /proc/1/fd/1 means the program, not the holder that has this number.
+        mount("tmpfs", "/proc/1/fd", "tmpfs", MS_NOSUID | MS_NODEV, "mode=0555,size=4k")
+        for number in range(3):
+            os.symlink(f"/proc/{os.getpid()}/fd/{number}", f"/proc/1/fd/{number}")
 
 
 def lay_bundle(order: dict[str, Any]) -> None:
