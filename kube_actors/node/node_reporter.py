@@ -5,11 +5,12 @@ wrote it. A Node that was deleted stays deleted until this kubelet starts anew, 
 makes one of its name: whoever deletes a Node means it.
 """
 
+import logging
 from collections.abc import Callable
 
 import anyio
 
-from kube_actors.actor import ActorError, Clock
+from kube_actors.actor import ActorError, Clock, log_event
 from kube_actors.api import Object, StatusError
 from kube_actors.client import Client
 from kube_actors.node.config import KubeletConfig
@@ -19,8 +20,12 @@ from kube_actors.node.registration import (
     new_node,
     node_lease,
     node_status,
+    outage_of,
     slot_after,
 )
+from kube_actors.node.runtimes import Distant
+
+logger = logging.getLogger(__name__)
 
 RETRY_S = 0.2
 RETRY_S_MAX = 5.0
@@ -43,6 +48,7 @@ class NodeReporter:
     ) -> None:
         self._troubles, self._told = troubles, frozenset[str]()
         self._seen, self._version = seen, ""
+        self._is_distant, self._is_down = isinstance(config.runtime, Distant), False
         self._config = config
         # An API server that is cut off must not hold a heartbeat until the lease has expired.
         attempt_s = min(10.0, config.lease_renew_s / 2)
@@ -65,6 +71,8 @@ class NodeReporter:
     async def report(self) -> bool:
         """Send what is due; False when it failed and ``due_at`` is the next try."""
         config = self._config
+        if self._is_distant:
+            self._note_outage(outage_of(config))
         try:
             now = self._clock.now()
             is_due = not self._uid or now >= self._status_at or self._told != self._troubles
@@ -87,6 +95,15 @@ class NodeReporter:
         self._failures = 0
         self.due_at = slot_after(self._clock.now(), config.lease_renew_s, config.node_name)
         return True
+
+    def _note_outage(self, outage: str) -> None:
+        if bool(outage) != self._is_down:
+            self._is_down, self._status_at = bool(outage), 0.0
+            who = f"kubelet/{self._config.node_name}"
+            if outage:
+                log_event(logger, logging.WARNING, who, "runtime-down", why=outage)
+            else:
+                log_event(logger, logging.INFO, who, "runtime-up")
 
     async def _is_doubted(self) -> bool:
         """Whether somebody set a condition of ours, as node lifecycle does, or added a resource."""

@@ -12,6 +12,7 @@ from zlib import crc32
 from kube_actors.api import HEALTHY_CONDITIONS, Object, stacked
 from kube_actors.node.config import KUBELET_VERSION, KubeletConfig
 from kube_actors.node.images import ARCHITECTURE
+from kube_actors.node.runtimes import Distant
 from kube_actors.node.timestamps import format_micro_timestamp, format_timestamp
 
 LEASE_NAMESPACE = "kube-node-lease"
@@ -29,6 +30,12 @@ _TROUBLES = {
 def _architecture(config: KubeletConfig) -> str:
     """A simulated node is the same on every machine."""
     return ARCHITECTURE if config.runtime.uses_files else "amd64"
+
+
+def outage_of(config: KubeletConfig) -> str:
+    """Say why the node's runtime is of no use now, in a kubelet's words; "" if it is."""
+    why = config.runtime.outage if isinstance(config.runtime, Distant) else ""
+    return why and f"container runtime is down: {why}"
 
 
 def node_labels(config: KubeletConfig) -> dict[str, str]:
@@ -80,9 +87,11 @@ def node_status(
     """
     before = {entry["type"]: entry for entry in old.get("conditions") or ()}
     stamp = format_timestamp(now)
-    conditions = []
+    conditions, outage = [], outage_of(config)
     for kind, *well in HEALTHY_CONDITIONS:
         status, reason, message = _TROUBLES[kind] if kind in troubles else well
+        if kind == "Ready" and outage:
+            status, reason, message = "False", "KubeletNotReady", outage
         known = before.get(kind) or {}
         since = known.get("lastTransitionTime") if known.get("status") == status else None
         conditions.append(

@@ -270,6 +270,13 @@ class Limiting(Protocol):
         """See that a running container has these. Raises RuntimeRefused."""
 
 
+@runtime_checkable
+class Distant(Protocol):
+    """A runtime that is another program; ``outage`` says why that is of no use now, or is ""."""
+
+    outage: str
+
+
 class ContainerRuntime(Protocol):
     """Everything a kubelet needs; see the module for what commands promise.
 

@@ -1,6 +1,8 @@
 """Calls to the engine, each on a connection of its own: it may restart whenever it likes."""
 
+import re
 from collections.abc import Awaitable, Callable
+from ipaddress import ip_address
 from typing import Any
 
 import anyio
@@ -11,6 +13,29 @@ from kube_actors.node.runtimes.cri.messages import pb
 
 CALL_S = 120.0
 _ANSWER_BYTES_MAX = 16 << 20
+
+
+def _anything(_: Any) -> bool:
+    return True
+
+
+def _is_address(text: str) -> bool:
+    try:
+        ip_address(text)
+    except ValueError:
+        return False
+    return "%" not in text
+
+
+# Nearly any bytes are some message. A name becomes a label's value; on the node's network a
+# sandbox has no address.
+_is_name = re.compile(r"[A-Za-z0-9]([\w.-]{0,61}[A-Za-z0-9])?", re.ASCII).fullmatch
+_MAKES_SENSE: dict[str, Callable[[Any], object]] = {
+    "Version": lambda said: _is_name(said.runtime_name),
+    "RunPodSandbox": lambda said: said.text,
+    "CreateContainer": lambda said: said.text,
+    "PodSandboxStatus": lambda said: _is_address(said.status.network.text or "::"),
+}
 
 
 class EngineError(OSError):
@@ -34,7 +59,10 @@ class Engine:
         data = (pb.Word(text=asked) if isinstance(asked, str) else asked).SerializeToString()
 
         async def ask(channel: Channel, path: str) -> Any:
-            return answer.FromString(await channel.unary(path, data, timeout_s))
+            said = answer.FromString(await channel.unary(path, data, timeout_s))
+            if not _MAKES_SENSE.get(method, _anything)(said):
+                raise DecodeError
+            return said
 
         return await self._connected(method, ask)
 

@@ -41,6 +41,8 @@ from kube_actors.node.runtimes.security import Limits
 from kube_actors.node.runtimes.session import Session, SessionConfig
 
 _PULL_S, _AGAIN_S = 3600.0, 5.0
+CHECK_S = 10.0
+"""An engine that takes longer to say who it is counts as down."""
 _Errand = Callable[[], Awaitable[None]]
 
 
@@ -57,9 +59,10 @@ class CriRuntime:
 
     uses_files = True
 
-    def __init__(self, root_dir: Path, engine: Engine, name: str, version: str) -> None:
+    def __init__(self, root_dir: Path, engine: Engine) -> None:
         self.root_dir = root_dir = root_dir.absolute()
-        self._engine, self.name, self.version = engine, name, version
+        self._engine, self.name, self.version = engine, "cri", "unknown"
+        self.outage, self._cleared = "", False
         self._labels = {"kube-actors.dev/node-directory": str(root_dir)}
         self._ours = {"label_selector": configs.pairs(self._labels.items())}
         self._pods: dict[str, CriPod] = {}
@@ -73,22 +76,39 @@ class CriRuntime:
 
     @classmethod
     async def open(cls, root_dir: Path, socket: str) -> "CriRuntime":
-        """Ask who is there, and end what a node of this directory has left. Raises OSError."""
-        version = await (engine := Engine(socket)).call("Version", "v1", pb.Version)
-        runtime = cls(root_dir, engine, version.runtime_name, version.runtime_version)
-        await runtime.aclose()
+        """Ask who is there; if nobody says, that is its ``outage``. Raises OSError."""
+        runtime = cls(root_dir, Engine(socket))
+        await runtime._check()
+        remove_tree(root_dir / "pods")
         make_private_directory(root_dir / "pods")
         return runtime
+
+    async def _check(self) -> None:
+        """Ask who is there; the first time it says, end what a node of this directory has left."""
+        try:
+            said = await self._engine.call("Version", "v1", pb.Version, CHECK_S)
+            if not self._cleared:
+                await self._clear(CHECK_S)
+                self.name, self._cleared = said.runtime_name, True
+            self.version, self.outage = said.runtime_version, ""
+        except EngineError as error:
+            self.outage = str(error)
+
+    async def _check_on(self) -> None:
+        while True:
+            await anyio.sleep(_AGAIN_S)
+            await self._check()
+
+    async def _clear(self, timeout_s: float) -> None:
+        ours = pb.Filtered(filter=self._ours)
+        for each in (await self._engine.call("ListPodSandbox", ours, pb.Listed, timeout_s)).items:
+            await self._end("Stop", each.text)
+            await self._end("Remove", each.text)
 
     async def aclose(self) -> None:
         """Remove all sandboxes of this node, if the engine answers."""
         with suppress(EngineError):
-            listed = await self._engine.call(
-                "ListPodSandbox", pb.Filtered(filter=self._ours), pb.Listed
-            )
-            for each in listed.items:
-                await self._end("Stop", each.text)
-                await self._end("Remove", each.text)
+            await self._clear(CHECK_S / 10 if self.outage else 3 * CHECK_S)
         remove_tree(self.root_dir / "pods")
 
     def attach(self, listener: protocol.Listener, now: Callable[[], float]) -> None:
@@ -177,6 +197,8 @@ class CriRuntime:
     async def run_sandbox(self, config: protocol.SandboxConfig, now: float) -> None:
         """Have it made, with the engine's network. Raises OSError."""
         assert config.directory is not None
+        if self.outage:
+            raise OSError(f"container runtime is down: {self.outage}")
         make_private_directory(config.directory)
         asked = pb.RunSandbox(
             config=configs.sandbox_config(config, self._labels), runtime_handler=config.handler
@@ -187,7 +209,11 @@ class CriRuntime:
         with anyio.CancelScope(shield=True):
             made = (await self._engine.call("RunPodSandbox", asked)).text
             verbose = pb.AskSandbox(id=made, verbose=True)
-            about = await self._engine.call("PodSandboxStatus", verbose, pb.AboutSandbox)
+            try:
+                about = await self._engine.call("PodSandboxStatus", verbose, pb.AboutSandbox)
+            except EngineError:
+                self._begin(partial(self._end, "Remove", made))
+                raise
             await lead_to_services(config, about)
         config = evolve(config, ip=about.status.network.text or config.ip)
         who = (config.pod_uid, config.namespace, config.name, config.ip)
@@ -338,6 +364,7 @@ class CriRuntime:
         async with anyio.create_task_group() as tasks:
             self._tasks = tasks
             try:
+                tasks.start_soon(self._check_on)
                 for errand in self._errands:
                     tasks.start_soon(self._do, errand)
                 await self._relister.run(self._changed, self._now)

@@ -35,8 +35,8 @@ async def streamed(
     url: str, begin: Callable[[ByteStream], "CommandSession | PortSession"]
 ) -> AsyncGenerator[Session, None]:
     """Open what Exec, Attach or PortForward has prepared. Raises RuntimeRefused."""
-    parts = urlsplit(url)
     try:
+        parts = urlsplit(url)
         stream = await anyio.connect_tcp(parts.hostname or "", parts.port or 80)
     except (OSError, ValueError) as error:
         raise RuntimeRefused("ExecError", f"the engine's streams are not there: {error}") from None

@@ -1,0 +1,140 @@
+"""A CRI socket that hangs or lies is a condition or an event, and a line in the log at most."""
+
+import logging
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from functools import partial
+from typing import Any
+
+import anyio
+import pytest
+
+from kube_actors import Cluster, NodeSpec, Timings
+from kube_actors.api import StatusError
+from kube_actors.cluster import NotReady
+from kube_actors.grpc import GrpcServer, Unary
+from kube_actors.node.runtimes.cri import runtime
+from kube_actors.node.runtimes.cri.messages import pb
+from tests.node.whole import container, pod
+
+pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
+PATIENCE_S = 60
+HONEST = {
+    "Version": pb.Version(runtime_name="fake", runtime_version="1"),
+    "ListPodSandbox": pb.Listed(items=[{"text": "s"}]),
+    "RunPodSandbox": pb.Word(text="s"),
+    "PodSandboxStatus": pb.AboutSandbox(status={"network": {"text": "10.88.0.2"}}),
+    "ImageStatus": pb.AboutImage(image={"id": "i"}),
+    "CreateContainer": pb.Word(text="c"),
+    "ListContainers": pb.Listed(items=[{"text": "c"}]),
+    **dict.fromkeys(("StartContainer", "StopPodSandbox", "RemovePodSandbox", "Exec"), pb.Word()),
+}
+
+
+class Anything:
+    @staticmethod
+    def FromString(data: bytes) -> bytes:  # noqa: N802 protobuf's name
+        return data
+
+
+class FakeEngine:
+    """Gives ``answers`` by method; for None it never does."""
+
+    def __init__(self, path: str) -> None:
+        self.path, self.answers, self.asked = path, dict(HONEST), list[str]()
+
+    async def answer(self, method: str, *_: object) -> Any:
+        self.asked.append(method)
+        return self.answers[method] or await anyio.sleep_forever()
+
+    def cluster(self, **options: Any) -> Cluster:
+        node = NodeSpec("cri", cri_socket=self.path)
+        return Cluster(1, [node], listen=None, timings=Timings(node_heartbeat_s=0.2), **options)
+
+
+@asynccontextmanager
+async def serving(directory: pytest.TempPathFactory, **answers: Any) -> AsyncIterator[FakeEngine]:
+    engine = FakeEngine(str(directory.mktemp("e") / "s"))
+    engine.answers |= answers
+    methods = {
+        f"/runtime.v1.{service}Service/{name}": Unary(Anything, partial(engine.answer, name))
+        for name in HONEST
+        for service in ("Runtime", "Image")
+    }
+    listener = await anyio.create_unix_listener(engine.path)
+    async with listener, anyio.create_task_group() as tasks:
+        tasks.start_soon(GrpcServer(methods, lambda _: None).serve, listener)
+        yield engine
+        tasks.cancel_scope.cancel()
+
+
+@pytest.fixture(autouse=True)
+def hurried(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(runtime, "CHECK_S", 1.0)
+    monkeypatch.setattr(runtime, "_AGAIN_S", 0.1)
+
+
+def lines(caplog: pytest.LogCaptureFixture) -> list[str]:
+    assert not any(each.exc_info for each in caplog.records)
+    return [e.getMessage() for e in caplog.records if e.levelno >= logging.WARNING]
+
+
+@pytest.mark.parametrize(
+    ("version", "why"), [(None, "no answer"), (pb.Version(), "does not answer as CRI v1")]
+)
+async def test_a_cluster_that_does_not_start_says_what_the_engine_does(
+    tmp_path_factory: Any, caplog: pytest.LogCaptureFixture, version: Any, why: str
+) -> None:
+    async with serving(tmp_path_factory, Version=version) as engine:
+        with pytest.raises(NotReady, match=f"container runtime is down: Version: .*{why}"):
+            async with engine.cluster(ready_timeout_s=5):
+                pass
+    [line] = lines(caplog)
+    assert line.startswith("kubelet/node-1 runtime-down ")
+
+
+async def test_a_node_is_not_ready_while_its_engine_hangs(
+    tmp_path_factory: Any, caplog: pytest.LogCaptureFixture
+) -> None:
+    async with serving(tmp_path_factory) as engine, engine.cluster() as cluster:
+        caplog.clear()
+        engine.answers["Version"] = None
+        down = "container runtime is down"
+        await cluster.wait_for("node/node-1", lambda node: down in str(node), timeout_s=PATIENCE_S)
+        engine.answers = HONEST
+        node = await cluster.wait_for("node/node-1", "Ready", timeout_s=PATIENCE_S)
+        assert node["status"]["nodeInfo"]["containerRuntimeVersion"] == "fake://1"
+        assert sum("runtime-down" in each for each in lines(caplog)) == 1
+
+
+@pytest.mark.parametrize(
+    "lie",
+    [
+        {"RunPodSandbox": pb.Word()},
+        {"PodSandboxStatus": pb.AboutSandbox(status={"network": {"text": "no address"}})},
+        {"CreateContainer": pb.Word()},
+    ],
+    ids=lambda lie: next(iter(lie)),
+)
+async def test_nonsense_about_a_pod_is_its_event(
+    tmp_path_factory: Any, caplog: pytest.LogCaptureFixture, lie: dict[str, Any]
+) -> None:
+    async with serving(tmp_path_factory, **lie) as engine, engine.cluster() as cluster:
+        await cluster.client.apply(pod("a", container()))
+        said = f"{next(iter(lie))}: {engine.path} does not answer as CRI v1 does"
+        with anyio.fail_after(PATIENCE_S):
+            while said not in str(await cluster.client.list("events", "default")):  # noqa: ASYNC110
+                await anyio.sleep(0.05)
+    assert all("reaches no Service" in each for each in lines(caplog))
+
+
+async def test_nonsense_about_a_session_is_its_error(
+    tmp_path_factory: Any, caplog: pytest.LogCaptureFixture
+) -> None:
+    lie = pb.Word(text="http://[")
+    async with serving(tmp_path_factory, Exec=lie) as engine, engine.cluster() as cluster:
+        await cluster.client.apply(pod("a", container()))
+        await cluster.wait_for("pod/a", "Ready", timeout_s=PATIENCE_S)
+        with pytest.raises(StatusError, match="the engine's streams are not there"):
+            await cluster.client.exec("default", "a", ["ls"])
+    assert all("reaches no Service" in each for each in lines(caplog))
