@@ -10,7 +10,7 @@ import os
 import stat
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
-from pathlib import Path, PurePosixPath
+from pathlib import Path
 
 _DIRECTORY = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 _NOT_FOLLOWED = frozenset((errno.ELOOP, errno.ENOTDIR))
@@ -25,12 +25,12 @@ def parts_below(path: str) -> tuple[str, ...]:
 
     Raises Escapes for one that goes up, or that no file system can spell.
     """
-    pure = PurePosixPath(path)
-    if ".." in pure.parts:
+    parts = path.split("/")
+    if ".." in parts:
         raise Escapes(f"path {path!r} must not contain '..'")
     if "\0" in path:
         raise Escapes(f"path {path!r} must not contain a zero byte")
-    return tuple(part for part in pure.parts if part.strip("/"))
+    return tuple([part for part in parts if part not in ("", ".")])
 
 
 def segment(name: str) -> str:

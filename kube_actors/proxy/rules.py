@@ -6,6 +6,7 @@ Addresses and ports are all that is written here, and each address is parsed fir
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from ipaddress import ip_address, ip_network
+from itertools import zip_longest
 
 from kube_actors.api import with_port
 from kube_actors.network import family_of, table
@@ -43,8 +44,12 @@ def empty(pod_cidr: str) -> list[str]:
 
 def changed(old: Routes, new: Routes) -> list[Frontend]:
     """Return the frontends that lead elsewhere now."""
-    others = (f for f, route in new.items() if old.get(f) is not route and old.get(f) != route)
-    return [each for each in (*others, *(old.keys() - new.keys())) if is_address(each.address)]
+    # Thousands are the very same at the same place, and to hash a frontend is a call.
+    pairs = zip_longest(old.items(), new.items(), fillvalue=(None, None))
+    moved = [(f, g, now) for (f, was), (g, now) in pairs if f is not g or was is not now]
+    others = [g for _, g, now in moved if g and (was := old.get(g)) is not now and was != now]
+    gone = [f for f, _, _ in moved if f and f not in new]
+    return [each for each in (*others, *gone) if is_address(each.address)]
 
 
 def change(frontend: Frontend, old: Route | None, new: Route | None) -> Iterator[str]:

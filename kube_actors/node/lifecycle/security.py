@@ -23,6 +23,7 @@ _SAID_BY_VALUE = (
     ("supplementalGroupsPolicy", "Strict", "supplementalGroupsPolicy"),
     ("type", "RuntimeDefault", "seccompProfile"),
 )
+_WITH_VALUES = frozenset(key for key, _, _ in _SAID_BY_VALUE)
 _OF_NODE = {"hostNetwork": "net", "hostPID": "pid", "hostIPC": "ipc"}
 
 
@@ -66,7 +67,9 @@ def _cpu_m(amounts: Amounts) -> int:
 
 
 def _limits(holder: Object) -> Limits:
-    limits = in_units(read_amounts((holder.get("resources") or {}).get("limits")))
+    if not (asked := (holder.get("resources") or {}).get("limits")):
+        return Limits()
+    limits = in_units(read_amounts(asked))
     return Limits(limits.get("cpu", 0), limits.get("memory", 0))
 
 
@@ -112,9 +115,11 @@ def unenforced(spec: Object, enforced: Container[str]) -> list[str]:
     )
     own = {each["name"] for each in spec.get("volumes") or () if "emptyDir" in each}
     both_ways = {each["name"] for each in places if each.get("mountPropagation") == "Bidirectional"}
+    said = {key for each in places for key, value in each.items() if value}
+    values = [(key, e[key]) for e in places for key in e.keys() & _WITH_VALUES]
     asked = {
-        **{key: any(each.get(key) for each in places) for key in _SAID_PLAINLY},
-        **{name: any(e.get(key) == value for e in places) for key, value, name in _SAID_BY_VALUE},
+        **{key: key in said for key in _SAID_PLAINLY},
+        **{name: (key, value) in values for key, value, name in _SAID_BY_VALUE},
         **{f"{name.partition('.')[0]} sysctls": True for name, _ in _sysctls(spec)},
         "mountPropagation out of the pod": bool(both_ways - own),
         "emptyDir.sizeLimit": any(e.get("sizeLimit") and "medium" not in e for e in places),
@@ -122,8 +127,8 @@ def unenforced(spec: Object, enforced: Container[str]) -> list[str]:
         "the machine's devices": any(each.get("privileged") for each in contexts),
         "hostPort": bool(_host_ports(spec)),
         "limits": any(_limits(each) != Limits() for each in every),
-        "requests.cpu": bool(_cpu_m(pod_requests(spec))),
-        "added capabilities": any(_reaches_out(spec, each) for each in every),
+        "requests.cpu": "resources" in said and bool(_cpu_m(pod_requests(spec))),
+        "added capabilities": "capabilities" in said and any(_reaches_out(spec, e) for e in every),
         "the pod's own limits": _limits(spec) != Limits(),
     }
     return [name for name, is_asked in asked.items() if is_asked and name not in enforced]

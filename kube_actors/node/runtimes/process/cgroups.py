@@ -63,7 +63,7 @@ class Cgroup:
     """One container's; it is not there before it has ``limits``."""
 
     def __init__(self, parents: Iterable[Path], pod: str, name: str) -> None:
-        self._places = [each / f"kube-actors.{os.getpid()}.pods" / pod / name for each in parents]
+        self._places = [each / f"kube-actors.{os.getpid()}.pods/{pod}/{name}" for each in parents]
         self._made: list[Path] = []
         self.limits = Limits()
 
