@@ -11,10 +11,11 @@ import json
 import os
 import shutil
 import tarfile
-from contextlib import suppress
+from collections.abc import Generator
+from contextlib import closing, suppress
 from itertools import takewhile
 from pathlib import Path
-from typing import IO
+from typing import IO, Any, cast
 
 from attrs import define
 
@@ -26,7 +27,7 @@ _ENTRIES, _KEPT = "entries", ("name", "linkname", "mode", "uid", "gid", "mtime")
 _ENTRY_BYTES_MAX = 1 << 14
 _CAPABILITIES = "security.capability"
 _TOO_MUCH = "it unpacks to more than an image may"
-_LONG_HEADERS = (b"x", b"X", b"g", b"L", b"K")
+_FIELDS_MAX = 1000
 
 
 class BadImage(ValueError):
@@ -41,12 +42,29 @@ class Allowance:
     files: int = 1_000_000
 
 
-class _Member(tarfile.TarInfo):
-    def _proc_member(self, archive: tarfile.TarFile) -> object:
-        # The library reads these whole, before anybody is asked.
-        if self.type in _LONG_HEADERS and self.size > _HEADER_BYTES_MAX:
-            raise BadImage(f"a header of {self.size} bytes")
-        return super()._proc_member(archive)  # type: ignore[misc]
+class _Reading:
+    """An archive up to ``end``: the library reads headers and maps of holes whole, however long."""
+
+    def __init__(self, archived: IO[bytes]) -> None:
+        self._archived, self.end = archived, float(_HEADER_BYTES_MAX)
+
+    def read(self, size: int) -> bytes:
+        if self._archived.tell() > self.end:
+            raise BadImage(f"a header of more than {_HEADER_BYTES_MAX} bytes")
+        return self._archived.read(size)
+
+
+def _members(archived: IO[bytes]) -> Generator[tuple[tarfile.TarInfo, Any], None, None]:
+    """Give each entry with its content; the library would remember them all."""
+    reading = _Reading(archived)
+    archive: Any
+    with tarfile.open(fileobj=cast("IO[bytes]", reading), mode="r|") as archive:
+        while member := archive.next():
+            if len(member.pax_headers) > _FIELDS_MAX:
+                raise BadImage(f"a header of {len(member.pax_headers)} fields")
+            archive.members.clear()
+            reading.end = archive.offset + _HEADER_BYTES_MAX
+            yield member, None if member.islnk() or member.issym() else archive.extractfile(member)
 
 
 def within(root: Path, path: str) -> Path:
@@ -69,17 +87,17 @@ def within(root: Path, path: str) -> Path:
 def unpack(archived: IO[bytes], layer: Path, left: Allowance) -> None:
     """Unpack a plain tar into a directory. Raises BadImage, OSError and ``tarfile.TarError``."""
     with (
-        tarfile.open(fileobj=archived, mode="r|", tarinfo=_Member) as archive,
+        closing(_members(archived)) as members,
         (layer / _ENTRIES).open("w", encoding="ascii") as entries,
     ):
-        for number, member in enumerate(archive):
+        for number, (member, content) in enumerate(members):
             # One long header may count for every entry behind it.
             said = json.dumps([member.type[0], *(getattr(member, name) for name in _KEPT)])
             left.bytes -= abs(member.size) + len(said)
             if left.bytes < 0 or number >= left.files or len(said) > _ENTRY_BYTES_MAX:
                 raise BadImage(f"{member.name[:200]}: {_TOO_MUCH}")
             print(said, file=entries)
-            if not (member.islnk() or member.issym()) and (content := archive.extractfile(member)):
+            if content is not None:
                 with (place := layer / str(number)).open("xb") as file:
                     shutil.copyfileobj(content, file)
                 _describe(member, place)
@@ -87,20 +105,26 @@ def unpack(archived: IO[bytes], layer: Path, left: Allowance) -> None:
 
 def lay(layer: Path, root: Path, left: Allowance) -> None:
     """Put what was unpacked in its places. Raises BadImage and OSError."""
-    laid: set[Path] = set()
+    # By their hashes: a million long paths would be gigabytes.
+    laid: set[int] = set()
     with (layer / _ENTRIES).open(encoding="ascii") as entries:
         for number, member in enumerate(map(_member, entries)):
-            left.files -= 1
-            if left.files < 0:
-                raise BadImage(f"{member.name}: {_TOO_MUCH}")
             place = _place(root, member.name)
+            # One name may stand for two thousand directories.
+            missing = list(takewhile(lambda each: not each.exists(), place.parents))
+            left.files -= 1 + len(missing)
+            if left.files < 0:
+                raise BadImage(f"{member.name[:200]}: {_TOO_MUCH}")
             if place.name == _OPAQUE:
                 _clear(place.parent, laid)
             elif place.name.startswith(_WHITEOUT):
                 _remove(place.with_name(segment(place.name.removeprefix(_WHITEOUT))))
             elif place != root and not (member.ischr() or member.isblk()):
+                for each in reversed(missing):
+                    each.mkdir()
+                    each.chmod(0o755)
                 _put(layer / str(number), member, place, root)
-                laid.update((place, *place.parents))
+                laid.update(hash(str(each)) for each in (place, *place.parents))
 
 
 def _member(line: str) -> tarfile.TarInfo:
@@ -124,15 +148,12 @@ def _remove(place: Path) -> None:
     shutil.rmtree(place) if _is_directory(place) else place.unlink(missing_ok=True)
 
 
-def _clear(directory: Path, laid: set[Path]) -> None:
+def _clear(directory: Path, laid: set[int]) -> None:
     for each in list(directory.iterdir()) if _is_directory(directory) else ():
-        _clear(each, laid) if each in laid else _remove(each)
+        _clear(each, laid) if hash(str(each)) in laid else _remove(each)
 
 
 def _put(content: Path, member: tarfile.TarInfo, place: Path, root: Path) -> None:
-    for missing in reversed(list(takewhile(lambda each: not each.exists(), place.parents))):
-        missing.mkdir()
-        missing.chmod(0o755)
     if not (member.isdir() and _is_directory(place)):
         _remove(place)
     if member.islnk():

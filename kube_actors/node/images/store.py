@@ -32,7 +32,7 @@ from kube_actors.node.images.catalogue import Image, full_name
 from kube_actors.node.images.layers import Allowance, BadImage, lay, unpack, within
 
 Layer = Callable[[], AbstractContextManager[IO[bytes]]]
-_PIECE = 1 << 20
+_PIECE, _BLOCK_BYTES = 1 << 20, 4096
 _LINKS_MAX = 16_000
 # A frame, or one that is to be skipped (RFC 8878); a peek may give less than all of it.
 _ZSTD = (b"\x28\xb5\x2f\xfd", *(b"%c\x2a\x4d\x18" % first for first in range(0x50, 0x60)))
@@ -194,6 +194,7 @@ def _build(config: bytes, layers: Sequence[Layer], place: Path, images: Path) ->
     (place / "root").chmod(0o755)
     left = Allowance()
     left.bytes = min(left.bytes, shutil.disk_usage(place).free // 3)
+    left.files = min(left.files, left.bytes // _BLOCK_BYTES)
     for layer, digest in zip(layers, digests, strict=True):
         unpacked = place / "layers" / sha256_digest(digest).removeprefix("sha256:")
         if not unpacked.exists() and not _borrowed(images, unpacked):

@@ -1,12 +1,14 @@
 """Images from files and from a registry; and what hostile ones cannot do."""
 
 import gzip
+import io
 import os
 import socket
 import struct
 import sys
 import tarfile
 import threading
+import tracemalloc
 from collections.abc import Iterator
 from contextlib import closing
 from functools import partial
@@ -21,7 +23,7 @@ from click.testing import CliRunner
 
 from kube_actors.cli import main
 from kube_actors.node.images import BadImage, ImageStore, load, pull
-from kube_actors.node.images.layers import Allowance
+from kube_actors.node.images.layers import Allowance, unpack
 from tests.node.real.archives import digest, layout, saved, tar
 from tests.node.real.site import Site
 
@@ -110,7 +112,8 @@ def test_no_link_leads_out_and_no_device_comes_in(store: ImageStore, tmp_path: P
         ([(".wh...", b"")], "must not contain '..'"),
         ([("a", {"type": tarfile.LNKTYPE, "linkname": "/etc/passwd"})], "No such file"),
         ([("a", "a"), ("a/b", b"")], "too many levels"),
-        ([("a/" * 1100 + "f", b""), ("..", b"")], "must not contain '..'"),
+        ([("a/" * 11 + "f", b"")], "unpacks to more"),
+        ([("a", {"pax_headers": {f"k{n}": "" for n in range(2000)}})], "a header of"),
         ([("a", bytes(4 << 20))], "unpacks to more"),
         ([(str(number), b"") for number in range(11)], "unpacks to more"),
         ([("a", {"linkname": "x" * 20_000})], "unpacks to more"),
@@ -124,6 +127,30 @@ def test_what_is_refused_leaves_nothing(
     with pytest.raises(BadImage, match=said):
         files_of(store, tar(*entries))
     assert [each.suffix for each in store.directory.glob("*/*")] == [".lock"]
+
+
+def test_a_tree_of_any_depth_is_taken_away_again(store: ImageStore) -> None:
+    with pytest.raises(BadImage, match="must not contain"):
+        files_of(store, tar(("a/" * 1100 + "f", b""), ("..", b"")))
+    assert [each.suffix for each in store.directory.glob("*/*")] == [".lock"]
+
+
+def test_a_map_of_holes_is_a_header_too(store: ImageStore) -> None:
+    member, holes = tarfile.TarInfo("f"), b"400000\n" + b"0\n0\n" * 400_000
+    member.pax_headers = {"GNU.sparse.major": "1", "GNU.sparse.minor": "0"}
+    with pytest.raises(BadImage, match="a header of"):
+        files_of(store, member.tobuf() + holes + bytes(2048))
+
+
+def test_entries_that_were_unpacked_take_no_memory(tmp_path: Path) -> None:
+    said = {f"k{n}": "" for n in range(900)}
+    layer = tarfile.TarInfo.create_pax_global_header(said) + tar(*[("d", {"type": b"5"})] * 400)
+    tracemalloc.start()
+    try:
+        unpack(io.BytesIO(layer), tmp_path, Allowance())
+        assert tracemalloc.get_traced_memory()[1] < 2 << 20
+    finally:
+        tracemalloc.stop()
 
 
 @pytest.mark.parametrize("part", range(3))
