@@ -4,11 +4,13 @@ A session ends after it has been idle, or when its backend leaves the route: dat
 connection that would be worth draining. The number of sessions is bounded; the oldest idle goes.
 """
 
+import os
 from collections import OrderedDict
 from collections.abc import Callable
+from socket import socket as raw_socket
 
 import anyio
-from anyio.abc import ConnectedUDPSocket, TaskGroup, UDPSocket
+from anyio.abc import ConnectedUDPSocket, SocketAttribute, TaskGroup, UDPSocket
 
 from kube_actors.network import connect_udp
 from kube_actors.proxy.balancer import Backend, Balancer
@@ -57,7 +59,7 @@ async def serve_udp(
                 if session is not None:
                     session.used_s = anyio.current_time()
                     try:
-                        await session.upstream.send(packet)
+                        await _send(session.upstream, packet, session.backend)
                     except (OSError, anyio.BrokenResourceError, anyio.ClosedResourceError):
                         await _end(sessions, client)
         finally:
@@ -92,22 +94,38 @@ async def _session(
         return None
     balancer.used(route, client[0], order[0], clock())
     session = sessions[client] = _Session(order[0], upstream)
-    tasks.start_soon(_answers, socket, session, client)
+    tasks.start_soon(_answers, socket, sessions, client, session)
     return session
 
 
-async def _answers(socket: UDPSocket, session: _Session, client: Client) -> None:
+async def _send(end: UDPSocket | ConnectedUDPSocket, packet: bytes, to: Client) -> None:
+    if not packet:
+        # Before Python 3.13 asyncio takes an empty datagram for nothing to send.
+        with raw_socket(fileno=os.dup(end.extra(SocketAttribute.raw_socket).fileno())) as raw:
+            raw.sendto(packet, to)
+    elif isinstance(end, UDPSocket):
+        await end.sendto(packet, *to)
+    else:
+        await end.send(packet)
+
+
+async def _answers(
+    socket: UDPSocket, sessions: "OrderedDict[Client, _Session]", client: Client, session: _Session
+) -> None:
     while True:
         try:
             packet = await session.upstream.receive()
         except (anyio.ClosedResourceError, anyio.EndOfStream):
             return
         except (OSError, anyio.BrokenResourceError):
-            # ICMP "port unreachable" surfaces here; the session expires by itself.
+            # ICMP "port unreachable" surfaces here. A client that goes on sending would keep a
+            # session alive that nobody listens to.
+            if sessions.get(client) is session:
+                await _end(sessions, client)
             return
         session.used_s = anyio.current_time()
         try:
-            await socket.sendto(packet, *client)
+            await _send(socket, packet, client)
         except (OSError, anyio.BrokenResourceError, anyio.ClosedResourceError):
             # A datagram may get lost; the frontend lives on.
             continue

@@ -1,9 +1,11 @@
 """Frontends over real sockets: balancing, half-close, draining, and nothing left behind."""
 
+import socket
 from collections.abc import AsyncIterator, Iterator
 from contextlib import AsyncExitStack, asynccontextmanager
 from pathlib import Path
 from random import Random
+from typing import Any
 
 import anyio
 import attrs
@@ -250,6 +252,33 @@ async def test_a_session_ends_when_idle_and_when_its_backend_leaves(block: Block
         assert (await ask(client))[:1] == "a"
         await made.apply({frontend: web((second,))})
         assert (await ask(client))[:1] == "b"
+
+
+async def test_an_empty_datagram_is_one_and_a_refusal_deafens_no_client(
+    block: Block,
+) -> None:
+    frontend = Frontend(block.virtual(), free_port(block.virtual()), "UDP")
+    backend = (block.pod(1), free_port(block.pod(1)))
+
+    async def heard(end: socket.socket) -> tuple[bytes, Any]:
+        with anyio.fail_after(PATIENCE_S):
+            await anyio.wait_readable(end)
+        return end.recvfrom(9)
+
+    with socket.socket(type=socket.SOCK_DGRAM) as client, socket.socket(type=client.type) as pod:
+        async with proxy() as made:
+            await made.apply({frontend: web((backend,))})
+            client.connect(frontend_of(frontend))
+            client.send(b"early")
+            await anyio.wait_all_tasks_blocked()
+            await anyio.wait_all_tasks_blocked()
+            pod.bind(backend)
+            for packet in (b"late", b""):
+                client.send(packet)
+                while (got := await heard(pod))[0] == b"early":
+                    pass
+                pod.sendto(*got)
+                assert (await heard(client))[0] == packet
 
 
 async def test_sessions_are_bounded(block: Block) -> None:

@@ -16,6 +16,7 @@ from kube_actors.grpc import GrpcServer, Unary
 from kube_actors.node.runtimes.cri import runtime
 from kube_actors.node.runtimes.cri.messages import pb
 from tests.node.whole import container, pod
+from tests.polling import NotYet, eventually
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
 PATIENCE_S = 60
@@ -122,9 +123,12 @@ async def test_nonsense_about_a_pod_is_its_event(
     async with serving(tmp_path_factory, **lie) as engine, engine.cluster() as cluster:
         await cluster.client.apply(pod("a", container()))
         said = f"{next(iter(lie))}: {engine.path} does not answer as CRI v1 does"
-        with anyio.fail_after(PATIENCE_S):
-            while said not in str(await cluster.client.list("events", "default")):  # noqa: ASYNC110
-                await anyio.sleep(0.05)
+
+        async def told() -> None:
+            if said not in str(await cluster.client.list("events", "default")):
+                raise NotYet
+
+        await eventually(told)
     assert all("reaches no Service" in each for each in lines(caplog))
 
 
