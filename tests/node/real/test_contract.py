@@ -164,7 +164,7 @@ def test_root_is_refused_where_it_says_so_and_what_it_does_not_get_is_said(site:
 def test_a_capability_over_the_network_works_or_is_said_not_to(site: Site) -> None:
     asked = "securityContext: {runAsUser: 0, capabilities: {add: [NET_ADMIN]}}"
     # It changes nothing, but only who may change it is let to.
-    if site.says("ip link set lo up && echo may", asked) != "may":
+    if site.says("ip link set lo mtu $(cat /sys/class/net/lo/mtu) && echo may", asked) != "may":
         site.comes(lambda: "added capabilities" in str(site.events("NotEnforced")), True)
 
 

@@ -41,6 +41,7 @@ def test_what_is_written_to_the_first_processs_output_is_in_the_log(site: Site, 
     script = "(echo out > /proc/1/fd/1) > /dev/null; exec sleep 999"
     site.running("a", script, f"securityContext: {{runAsUser: {user}}}")
     site.comes(lambda: site.log("a"), "out")
+    site.needs_root()
     assert site.exec("a", "echo beside > /proc/1/fd/2") == ""
     site.comes(lambda: site.log("a"), "out beside")
 
