@@ -97,8 +97,8 @@ class StreamReader:
                 raise self._error or self._last_word or StopAsyncIteration
             await self._parking.wait()
         await self._port.let_others_run()
-        frame = flow.items.pop(0)
-        if flow.is_due():
+        frame = flow.take()
+        if flow.is_due:
             self._give_credit()
         return decode(frame)
 

@@ -49,13 +49,14 @@ class Outflow(Generic[T]):
 class Inflow(Generic[T]):
     """The reader's end: ``items`` are in order and unread, ``last`` is known at the end."""
 
-    __slots__ = ("_early", "_window", "items", "last", "limit", "received")
+    __slots__ = ("_early", "_read", "_window", "is_due", "items", "last", "limit", "received")
 
     def __init__(self, credit: int) -> None:
         self._window = self.limit = credit
         self._early: dict[int, T] = {}
         self.items: list[T] = []
-        self.received = 0
+        self.received = self._read = 0
+        self.is_due = False
         self.last: int | None = None
 
     def accept(self, place: int, item: T) -> bool:
@@ -71,11 +72,13 @@ class Inflow(Generic[T]):
             self.items.append(self._early.pop(self.received))
         return True
 
-    def is_due(self) -> bool:
-        """Say whether half of the window has been read since it was last moved."""
-        return (self.limit - self.received + len(self.items)) * 2 <= self._window
+    def take(self) -> T:
+        """Read the next; when half a window has been read since ``move``, that ``is_due``."""
+        self._read += 1
+        self.is_due = (self.limit - self._read) * 2 <= self._window
+        return self.items.pop(0)
 
     def move(self) -> int:
         """Return the limit that is one window beyond what was read."""
-        self.limit = self.received - len(self.items) + self._window
+        self.limit, self.is_due = self._read + self._window, False
         return self.limit

@@ -24,8 +24,8 @@ class Ends:
             item = -writer.sent
             way.append(("item", writer.add(item, True), item))
         elif verb == "read" and reader.items:
-            self.read.append(reader.items.pop(0))
-            if reader.is_due():
+            self.read.append(reader.take())
+            if reader.is_due:
                 way.append(("credit", reader.move(), 0))
         elif verb == "ask":
             way += [("ack", reader.received, 0), ("credit", reader.move(), 0)]
