@@ -27,6 +27,7 @@ from kube_actors.client.messages import (
     NodeUsage,
     PodUsage,
     ReadLog,
+    ReadPods,
     ReadUsage,
     ReleaseAddress,
     ShutDown,
@@ -34,7 +35,6 @@ from kube_actors.client.messages import (
     WatchEvent,
 )
 from kube_actors.client.talks import (
-    InputTaken,
     OpenSession,
     PodStream,
     SessionEnded,
@@ -42,6 +42,7 @@ from kube_actors.client.talks import (
     SessionOpened,
     SessionOutput,
     SessionSize,
+    say,
 )
 from kube_actors.client.waiting import wait_for
 from kube_actors.client.watch import INITIAL_EVENTS_END, Watch
@@ -61,7 +62,7 @@ __all__ = [
     "EventRecorder",
     "INITIAL_EVENTS_END",
     "Informer",
-    "InputTaken",
+    "say",
     "KubeletRefused",
     "LeaderElector",
     "LogChunk",
@@ -73,6 +74,7 @@ __all__ = [
     "QUEUE_MEANINGS",
     "REQUEST_MEANINGS",
     "ReadLog",
+    "ReadPods",
     "ReadUsage",
     "Record",
     "ReleaseAddress",

@@ -74,8 +74,11 @@ async def test_each_component_tells_its_numbers() -> None:
         assert api.sum("apiserver_storage_objects", resource="deployments.apps") == 1
         assert api.sum("apiserver_resource_objects", resource="pods", group="") == 2
         assert api.sum("apiserver_longrunning_requests", resource="pods", verb="WATCH") >= 1
-        assert api.sum("apiserver_current_inflight_requests", request_kind="readOnly") == 1
-        assert api.sum("apiserver_current_inflight_requests", request_kind="mutating") == 0
+        # This very request, and what the components ask at the same moment.
+        assert api.sum("apiserver_current_inflight_requests", request_kind="readOnly") >= 1
+        assert (
+            api.sum("apiserver_current_inflight_requests") < 20 < api.sum("apiserver_request_total")
+        )
         level = {"priority_level": "exempt"}
         assert api.sum("apiserver_flowcontrol_dispatched_requests_total", **level) >= 1
 

@@ -4,9 +4,9 @@ from collections.abc import Container
 
 from attrs import evolve
 
-from kube_actors.api import Object, containers_of, in_units, read_amounts
+from kube_actors.api import Amounts, Object, containers_of, in_units, pod_requests, read_amounts
 from kube_actors.network import HostPort
-from kube_actors.node.runtimes import Limits, SandboxConfig, Security
+from kube_actors.node.runtimes import OF_USER_NAMESPACE, Limits, SandboxConfig, Security
 
 _SAID_PLAINLY = (
     *("appArmorProfile", "capabilities", "fsGroup", "hostPID", "localhostProfile", "privileged"),
@@ -23,6 +23,7 @@ _SAID_BY_VALUE = (
     ("supplementalGroupsPolicy", "Strict", "supplementalGroupsPolicy"),
     ("type", "RuntimeDefault", "seccompProfile"),
 )
+_WITH_VALUES = frozenset(key for key, _, _ in _SAID_BY_VALUE)
 _OF_NODE = {"hostNetwork": "net", "hostPID": "pid", "hostIPC": "ipc"}
 
 
@@ -50,17 +51,25 @@ def security_of(pod: Object, container: Object) -> Security:
 
 
 def limits_of(pod: Object, container: Object) -> Limits:
-    """Read what a container may use at most: never more than its whole pod."""
+    """Read what a container asks for and may use at most: never more than its whole pod."""
     own, whole = _limits(container), _limits(pod["spec"])
-    if whole == Limits():
+    whole = evolve(whole, request_m=_cpu_m(pod_requests(pod["spec"])))
+    if own == whole == Limits():
         return own
     pairs = ((own.cpu_m, whole.cpu_m), (own.memory_bytes, whole.memory_bytes))
     cpu_m, memory_bytes = (min(pair) or max(pair) for pair in pairs)
-    return Limits(cpu_m, memory_bytes, whole)
+    asked = read_amounts((container.get("resources") or {}).get("requests"))
+    return Limits(cpu_m, memory_bytes, whole, _cpu_m(asked))
+
+
+def _cpu_m(amounts: Amounts) -> int:
+    return in_units(amounts).get("cpu", 0)
 
 
 def _limits(holder: Object) -> Limits:
-    limits = in_units(read_amounts((holder.get("resources") or {}).get("limits")))
+    if not (asked := (holder.get("resources") or {}).get("limits")):
+        return Limits()
+    limits = in_units(read_amounts(asked))
     return Limits(limits.get("cpu", 0), limits.get("memory", 0))
 
 
@@ -106,9 +115,11 @@ def unenforced(spec: Object, enforced: Container[str]) -> list[str]:
     )
     own = {each["name"] for each in spec.get("volumes") or () if "emptyDir" in each}
     both_ways = {each["name"] for each in places if each.get("mountPropagation") == "Bidirectional"}
+    said = {key for each in places for key, value in each.items() if value}
+    values = [(key, e[key]) for e in places for key in e.keys() & _WITH_VALUES]
     asked = {
-        **{key: any(each.get(key) for each in places) for key in _SAID_PLAINLY},
-        **{name: any(e.get(key) == value for e in places) for key, value, name in _SAID_BY_VALUE},
+        **{key: key in said for key in _SAID_PLAINLY},
+        **{name: (key, value) in values for key, value, name in _SAID_BY_VALUE},
         **{f"{name.partition('.')[0]} sysctls": True for name, _ in _sysctls(spec)},
         "mountPropagation out of the pod": bool(both_ways - own),
         "emptyDir.sizeLimit": any(e.get("sizeLimit") and "medium" not in e for e in places),
@@ -116,9 +127,15 @@ def unenforced(spec: Object, enforced: Container[str]) -> list[str]:
         "the machine's devices": any(each.get("privileged") for each in contexts),
         "hostPort": bool(_host_ports(spec)),
         "limits": any(_limits(each) != Limits() for each in every),
+        "requests.cpu": "resources" in said and bool(_cpu_m(pod_requests(spec))),
+        "added capabilities": "capabilities" in said and any(_reaches_out(spec, e) for e in every),
         "the pod's own limits": _limits(spec) != Limits(),
     }
     return [name for name, is_asked in asked.items() if is_asked and name not in enforced]
+
+
+def _reaches_out(spec: Object, container: Object) -> bool:
+    return not OF_USER_NAMESPACE.issuperset(security_of({"spec": spec}, container).add)
 
 
 def _traces_others(spec: Object, container: Object) -> bool:

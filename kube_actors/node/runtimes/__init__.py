@@ -7,6 +7,7 @@ from kube_actors.node.runtimes.protocol import (
     ContainerState,
     ContainerStats,
     ContainerStatus,
+    Distant,
     ImageSpec,
     ImageState,
     ImageStatus,
@@ -21,7 +22,7 @@ from kube_actors.node.runtimes.protocol import (
     SandboxState,
     SandboxStatus,
 )
-from kube_actors.node.runtimes.security import Limits, Security
+from kube_actors.node.runtimes.security import OF_USER_NAMESPACE, Limits, Security
 from kube_actors.node.runtimes.session import PortForwarder, Session, SessionConfig
 from kube_actors.node.runtimes.simulated import Script, SimulatedRuntime, Stage, simulated_usage
 
@@ -34,8 +35,10 @@ __all__ = [
     "ImageSpec",
     "ImageState",
     "ImageStatus",
+    "Distant",
     "Limiting",
     "Limits",
+    "OF_USER_NAMESPACE",
     "LogQuery",
     "MemoryVolume",
     "Mount",
