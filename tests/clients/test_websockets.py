@@ -3,6 +3,7 @@
 import base64
 from collections.abc import Iterator
 from contextlib import contextmanager
+from urllib.parse import urlencode
 
 import orjson
 import pytest
@@ -11,7 +12,7 @@ import websocket
 from kube_actors import FaultRule
 from kube_actors.apiserver.who.pki import client_context
 from kube_actors.testing import BlockingCluster
-from tests.node.whole import pod
+from tests.node.whole import container, pod
 
 WATCH = "namespaces?watch=1&timeoutSeconds=1"
 
@@ -93,3 +94,17 @@ def test_who_leaves_in_the_midst_has_nothing_logged(
                 pass
     running.list("namespaces")
     assert not [each for each in caplog.records if each.exc_info]
+
+
+@pytest.mark.parametrize("size", [b'{"Width":91,"Height":17}', b'{"height":17,"width":91}'])
+def test_a_terminal_is_told_its_size_in_any_spelling(size: bytes) -> None:
+    script = 'until [ "$(stty size)" != "0 0" ]; do sleep 0.1; done; stty size'
+    asked = {"command": ["sh", "-c", script], "stdin": 1, "stdout": 1, "tty": 1}
+    with BlockingCluster(1, 1, runtime="process") as cluster:
+        cluster.apply(pod("a", container(command=["sleep", "600"])))
+        cluster.wait_for("pod/a", "Ready")
+        path = f"namespaces/default/pods/a/exec?{urlencode(asked, doseq=True)}"
+        with opened(cluster, path, subprotocols=["v4.channel.k8s.io"]) as socket:
+            socket.send_binary(b"\x04" + size)
+            said = b"".join(each[1:] for each in iter(socket.recv, "") if each[:1] == b"\x01")
+    assert b"17 91" in said

@@ -96,8 +96,9 @@ async def _resize(talk: Talk, lane: Lane) -> None:
     async for data in lane:
         said, _, rest = (rest + data)[-_SIZE_BYTES_MAX:].rpartition(b"}")
         try:
-            size = orjson.loads(said[said.rfind(b"{") :] + b"}")
-            found = size["Width"], size["Height"]
+            # Go reads names in any case, and the JavaScript client relies on it.
+            size = orjson.loads(said[said.rfind(b"{") :].lower() + b"}")
+            found = size["width"], size["height"]
         except (ValueError, KeyError, TypeError):
             continue
         if all(isinstance(each, int) and 0 <= each < 1 << 16 for each in found):
