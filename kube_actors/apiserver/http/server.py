@@ -174,11 +174,14 @@ async def _handle(
                 stream = await tcp_listening.secure(
                     raw, tls, timeout_s=limits.handshake_timeout_s, trouble=_not_secured
                 )
-        if stream is None or not has_room or greeting.scope.cancel_called:
+        if stream is None or not has_room:
+            return
+        serving = await _negotiated(stream, streams)
+        # Only now: until the protocol has it, who needs its room closes the greeting.
+        if greeting.scope.cancel_called:
             return
         # An idle connection would keep it.
         del greeting
-        serving = await _negotiated(stream, streams)
         await serving(
             app,
             stream,

@@ -14,7 +14,7 @@ import pytest
 from anyio.abc import SocketAttribute, SocketStream
 from anyio.streams.tls import TLSStream
 
-from kube_actors.apiserver.http import Drain
+from kube_actors.apiserver.http import Drain, server
 from kube_actors.apiserver.who import create_authority, issue_server, server_context
 from tests.apiserver.http.loopback import converse, dial, served, until
 from tests.apiserver.http.test_http import App
@@ -233,3 +233,27 @@ async def test_who_says_nothing_makes_room_for_a_newcomer(secure: bool) -> None:
         assert await until(silent, lambda _: False) == b""
         # Those two are busy.
         assert await converse(port, STREAM) == b""
+
+
+async def test_who_makes_room_between_handshake_and_protocol_does_leave(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    negotiated, waits, goes_on = server._negotiated, anyio.Event(), anyio.Event()
+
+    async def slowly(*given: Any) -> Any:
+        # As for HTTP/2, which is imported in a thread.
+        if not waits.is_set():
+            waits.set()
+            await goes_on.wait()
+        return await negotiated(*given)
+
+    monkeypatch.setattr(server, "_negotiated", slowly)
+    app = Silence()
+    async with served(app, connections_max=1) as port, await dial(port) as first:
+        await first.send(STREAM)
+        await waits.wait()
+        async with await dial(port) as second:
+            await second.send(STREAM)
+            await app.began.wait()
+            goes_on.set()
+            assert await until(first, bool) == b""
