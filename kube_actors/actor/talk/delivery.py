@@ -93,6 +93,10 @@ class Delivery:
         self._message = None
         self._envelope = self._envelope._replace(frame=EMPTY)
 
+    def bare(self) -> "Delivery":
+        """Return another of this conversation that holds only the way back."""
+        return Delivery(self._port, self._envelope._replace(frame=EMPTY))
+
     def reply(self, message: Any) -> None:
         """Answer a call; no-op when nothing is expected or the caller is gone."""
         if self._envelope.kind == STREAM:
@@ -231,6 +235,8 @@ class StreamWriter:
             self._end = EMPTY if error is None else encode(error)
             self._delivery.closed = True
             self._port.forget(self._delivery)
+            # It stays for as long as its reader likes, and a request may be megabytes.
+            self._delivery = self._delivery.bare()
             self.keep_alive()
             self._wake()
 

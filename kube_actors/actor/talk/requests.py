@@ -19,7 +19,7 @@ from kube_actors.actor.talk.speaker import Speaker
 from kube_actors.actor.talk.undeliverable import failure
 
 DONE_MAX = 4096
-"""Conversations that have ended and are remembered."""
+"""Conversations that have ended and are remembered; and as many ends that wait to be heard."""
 
 _Key = tuple[Address, int]
 
@@ -54,6 +54,8 @@ class Requests:
                     del self._done[next(iter(self._done))]
                 if delivery.writer and delivery.closed and delivery.expects == "stream":
                     self._ending[key] = delivery.writer
+                    if len(self._ending) > DONE_MAX:
+                        self._drop(next(iter(self._ending)))
 
     def hear(self, envelope: Envelope) -> None:
         """Take what a caller or reader says after the start: CANCEL, CREDIT, ACK or DOUBT."""

@@ -12,6 +12,8 @@ T = TypeVar("T")
 AGAIN_S = 0.05
 AGAIN_S_MAX = 0.5
 """After how long an end asks again over a link that loses; twice as long each time, up to this."""
+KEPT_MAX = 1024
+"""Items that a writer keeps, whatever its reader allows: a loss further back breaks the stream."""
 
 
 class Outflow(Generic[T]):
@@ -29,6 +31,8 @@ class Outflow(Generic[T]):
         self.sent += 1
         if may_be_lost:
             self.kept[self.sent] = item
+            # An honest reader has what lies a window back; another may allow all and confirm none.
+            self.kept.pop(self.sent - min(self._window, KEPT_MAX), None)
         return self.sent
 
     def allow(self, limit: int) -> bool:

@@ -3,11 +3,27 @@
 A network vouches for the source of an envelope, and for nothing else.
 """
 
+import sys
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+
 import anyio
 import pytest
 
-from kube_actors.actor import ActorSystem, Address, Child, Delivery, MemoryNetwork, Supervisor
-from kube_actors.actor.talk import END, FAIL, ITEM, REPLY, Envelope, encode
+from kube_actors.actor import (
+    ActorSystem,
+    Address,
+    Blob,
+    Child,
+    Delivery,
+    MemoryNetwork,
+    Supervisor,
+    message,
+)
+from kube_actors.actor.talk import EMPTY, END, FAIL, ITEM, REPLY, STREAM, Envelope, encode
+from kube_actors.actor.talk.envelope import ACK, CREDIT
+from kube_actors.actor.talk.requests import DONE_MAX
+from kube_actors.actor.talk.window import KEPT_MAX
 from tests.actor.talk.worlds import Ask, Item, Items, No, keep
 
 pytestmark = pytest.mark.anyio
@@ -63,3 +79,69 @@ async def test_a_writer_that_ignores_its_credit_fills_nobody() -> None:
                 await anext(items)
             with pytest.raises(No):
                 await anext(items)
+
+
+@message("forgery.load")
+class Load:
+    data: Blob
+
+
+class Hostile:
+    """A reader without a port: it says what it likes to "store", and notes what comes back."""
+
+    def __init__(self) -> None:
+        self.network = MemoryNetwork()
+        self.came: list[Delivery] = []
+        self.heard: list[Envelope] = []
+
+    def say(self, kind: int, number: int, amount: float, said: object = None) -> None:
+        frame = EMPTY if said is None else encode(said)
+        self.network.send(Envelope(kind, Address("node"), Address("store"), number, frame, amount))
+
+    async def open(self, number: int, credit: int, said: object) -> Delivery:
+        self.say(STREAM, number, credit, said)
+        while not self.came:
+            await anyio.lowlevel.checkpoint()
+        return self.came.pop()
+
+
+@asynccontextmanager
+async def hostile() -> AsyncIterator[Hostile]:
+    reader = Hostile()
+    async with ActorSystem(reader.network) as system, Supervisor(system, name="root") as root:
+        root.start(Child("store", keep(reader.came)))
+        reader.network.attach(Address("node"), reader.heard.append, system.timers)
+        reader.network.partition("elsewhere", "nowhere")
+        yield reader
+
+
+@pytest.mark.parametrize(("credit", "kept"), [(4, 4), (10**9, KEPT_MAX)])
+async def test_a_reader_that_allows_all_and_confirms_nothing_fills_no_writer(
+    credit: int, kept: int
+) -> None:
+    async with hostile() as reader:
+        writer = (await reader.open(1, credit, Items())).open()
+        reader.say(CREDIT, 1, 10**9)
+        for number in range(KEPT_MAX + 10):
+            writer.send_nowait(Item(number))
+        reader.heard.clear()
+        reader.say(ACK, 1, 0)
+        assert len(reader.heard) == kept
+
+
+async def test_a_refused_stream_whose_end_is_not_confirmed_keeps_nothing_of_its_request() -> None:
+    async with hostile() as reader:
+        data = Blob(bytes(1000))
+        holders = sys.getrefcount(data)
+        (await reader.open(1, 1, Load(data))).fail(No("forbidden"))
+        await reader.open(2, 1, Items())
+        assert sys.getrefcount(data) == holders
+
+
+async def test_ends_that_are_not_confirmed_are_bounded() -> None:
+    async with hostile() as reader:
+        for number in range(DONE_MAX + 10):
+            (await reader.open(number, 1, Items())).fail(No("forbidden"))
+        reader.heard.clear()
+        await anyio.sleep(6)
+        assert len({each.number for each in reader.heard}) == DONE_MAX
