@@ -4,6 +4,7 @@
 the conversation's own measure: seconds left for CALL, items allowed so far for STREAM and CREDIT,
 the place of an ITEM in its stream (from 1), the last place for END and KEEPALIVE, the place
 up to which all has come for ACK, and for DOUBT the seconds since a STREAM that is not answered.
+UNHEARD answers that: it never came to this incarnation, which has lived for so many seconds.
 """
 
 from typing import Final, NamedTuple
@@ -23,6 +24,7 @@ CANCEL: Final = 8
 KEEPALIVE: Final = 9
 ACK: Final = 10
 DOUBT: Final = 11
+UNHEARD: Final = 12
 
 KINDS: Final = (
     "tell",
@@ -37,11 +39,11 @@ KINDS: Final = (
     "keepalive",
     "ack",
     "doubt",
+    "unheard",
 )
 
 UNKNOWN: Final = -1.0
-"""As the amount of END: whoever has this address holds no such stream. Of KEEPALIVE: it never
-came here, and may be opened again."""
+"""As the amount of END: whoever has this address holds no such stream."""
 
 EMPTY: Final = Frame(b"", ())
 
@@ -62,6 +64,6 @@ def unknown_stream(envelope: Envelope) -> Envelope:
     return Envelope(END, envelope.target, envelope.source, envelope.number, EMPTY, UNKNOWN)
 
 
-def unheard_stream(envelope: Envelope) -> Envelope:
+def unheard_stream(envelope: Envelope, lived_s: float) -> Envelope:
     """Answer doubt about a stream whose start was lost."""
-    return Envelope(KEEPALIVE, envelope.target, envelope.source, envelope.number, EMPTY, UNKNOWN)
+    return Envelope(UNHEARD, envelope.target, envelope.source, envelope.number, EMPTY, lived_s)

@@ -32,6 +32,7 @@ from kube_actors.actor.talk.envelope import (
     ITEM,
     KEEPALIVE,
     STREAM,
+    UNHEARD,
     UNKNOWN,
     Envelope,
 )
@@ -207,7 +208,7 @@ class Port:
             self._admit(envelope)
         elif kind <= FAIL:
             self._answered(envelope)
-        elif kind in (ITEM, END, KEEPALIVE):
+        elif kind in (ITEM, END, KEEPALIVE, UNHEARD):
             self._streamed(envelope)
         else:
             self._requests.hear(envelope)
@@ -244,6 +245,8 @@ class Port:
             reader.accept(int(envelope.amount), envelope.frame)
         elif envelope.kind == END:
             reader.end(envelope)
+        elif envelope.kind == UNHEARD:
+            reader.begin_again(envelope.amount)
         else:
             reader.accept_keepalive(int(envelope.amount))
 

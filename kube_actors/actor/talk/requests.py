@@ -79,9 +79,9 @@ class Requests:
             # Ended, and the end is under way; or held by a former incarnation.
             return unknown_stream(envelope)
         # What a former incarnation may have begun must not be begun again.
-        is_ours = self._port.time() >= self._born_s + envelope.amount - 1e-6
-        if is_ours and (envelope.source, envelope.number) not in self._done:
-            return unheard_stream(envelope)
+        lived_s = self._port.time() - self._born_s + 1e-6
+        if lived_s >= envelope.amount and (envelope.source, envelope.number) not in self._done:
+            return unheard_stream(envelope, lived_s)
         return failure(envelope, ActorCrashed(str(envelope.target)))
 
     def _drop(self, key: _Key) -> None:

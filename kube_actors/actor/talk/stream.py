@@ -155,9 +155,6 @@ class StreamReader:
         port, flow = self._port, self._flow
         if self._error is not None:
             self._send(CANCEL)
-        elif place == UNKNOWN:
-            if self._frame is not EMPTY:
-                self._send(STREAM, self._credit, self._frame)
         elif place > flow.received:
             self._frame, self._unknown = EMPTY, False
             self._send(ACK, flow.received)
@@ -166,6 +163,15 @@ class StreamReader:
             if not self._ended and port.network.loses(port.address, self.target):
                 self._send(ACK, flow.received)
                 self._give_credit()
+
+    def begin_again(self, lived_s: float) -> None:
+        """Repeat a start that was lost, if who says so has surely lived since before it.
+
+        Only this end can tell: a doubt that was slow on its way makes a successor seem old enough.
+        """
+        is_first = lived_s >= self._port.time() - self._opened_s
+        if is_first and self._frame is not EMPTY and not self._ended:
+            self._send(STREAM, self._credit, self._frame)
 
     def _heard(self) -> None:
         self.heard_s, self._frame, self._unknown = self._port.time(), EMPTY, False

@@ -15,7 +15,7 @@ from kube_actors.actor import (
     MemoryNetwork,
     Supervisor,
 )
-from kube_actors.actor.talk import END, ITEM, KEEPALIVE, KINDS, STREAM, Envelope
+from kube_actors.actor.talk import END, FAIL, ITEM, KEEPALIVE, KINDS, STREAM, Envelope
 from tests.actor.talk.worlds import Item, Items, No
 
 pytestmark = pytest.mark.anyio
@@ -78,6 +78,8 @@ async def test_all_comes_once_in_order_and_nothing_is_left_behind(seed: int) -> 
     source = Source(error=No("enough") if seed % 2 else None)
     count, credit = (0, 1, 200)[seed % 3], (1, 8, 64, 1024)[seed // 6]
     async with world(source, seed) as (network, _, actor):
+        # One that is younger than an answer is long on its way cannot be told from a successor.
+        await anyio.sleep(1)
         faults = {"drop": 0.25, "duplicate": 0.2, "reorder": 0.2, "corrupt": 0.05}
         network.set_fault("", "", delay_s=(0, 0.05 * (seed % 4)), **faults)
         numbers: list[int] = []
@@ -146,3 +148,21 @@ async def test_what_one_that_died_may_have_heard_is_not_asked_of_its_successor()
             with pytest.raises(ActorCrashed):
                 await anext(items)
         assert source.asked == 1
+
+
+async def test_a_doubt_that_is_slow_does_not_make_a_successor_seem_old_enough() -> None:
+    source = Source(quiet_s=3600)
+    async with world(source) as (network, supervisor, actor):
+        network.set_fault("a", "client/1", drop=1)
+        async with actor.stream("a", Items(1)) as items:
+            network.hold("client/1", "a", both=False)
+            await anyio.sleep(1)
+            supervisor.crash("a")
+            await anyio.sleep(3)
+            network.eats = {FAIL}
+            network.heal()
+            await anyio.sleep(1)
+            assert source.asked == 1
+            network.eats = set()
+            with pytest.raises(ActorCrashed):
+                await anext(items)
