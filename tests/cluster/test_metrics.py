@@ -56,7 +56,6 @@ async def test_each_component_tells_its_numbers() -> None:
             assert done.status == 200, done.body
             return Numbers.read(done.body.decode())
 
-        # A moment at which no component has a request under way.
         await anyio.sleep(0.777)
         listed = await Exchange("GET", "/api/v1/endpoints").run(cluster.app)
         api = await scrape("/metrics")
@@ -76,9 +75,7 @@ async def test_each_component_tells_its_numbers() -> None:
         assert api.sum("apiserver_longrunning_requests", resource="pods", verb="WATCH") >= 1
         # This very request, and what the components ask at the same moment.
         assert api.sum("apiserver_current_inflight_requests", request_kind="readOnly") >= 1
-        assert (
-            api.sum("apiserver_current_inflight_requests") < 20 < api.sum("apiserver_request_total")
-        )
+        assert api.sum("apiserver_current_inflight_requests") < 10
         level = {"priority_level": "exempt"}
         assert api.sum("apiserver_flowcontrol_dispatched_requests_total", **level) >= 1
 

@@ -79,8 +79,9 @@ class Allocator:
 
     def _preempts(self, entry: PodEntry) -> bool:
         """Have lesser pods end if that makes room for a critical one."""
-        share, priority = share_of(entry.object()["spec"]), entry.priority()
-        if priority < CRITICAL or self._room.has_taken_ports(share):
+        pod, priority = entry.object(), entry.priority()
+        share, leaves = share_of(pod["spec"]), "deletionTimestamp" in pod["metadata"]
+        if priority < CRITICAL or leaves or self._room.has_taken_ports(share):
             return False
         context = self._context
         lacking, tenants = Counter(self._room.missing(share, self.offer)), []
