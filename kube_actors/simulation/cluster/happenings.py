@@ -41,7 +41,7 @@ HAPPENINGS: Final[Happenings] = {
         "the scheduler gives a pod to a node", "scheduler.pod_writer:PodWriter.bind"
     ),
     "pod without a node": Happening(
-        "no node has room for a pod", "scheduler.pod_writer:PodWriter.mark_unschedulable"
+        "no node has room for a pod", "scheduler.pod_writer:PodWriter.say_why"
     ),
     "dependent deleted": Happening(
         "the garbage collector deletes what an owner left", "controllers.garbage:_delete"

@@ -1,13 +1,16 @@
 """Calls to the engine, each on a connection of its own: it may restart whenever it likes."""
 
 import re
+import socket
 from collections.abc import Awaitable, Callable
+from contextlib import ExitStack
 from ipaddress import ip_address
 from typing import Any
 
 import anyio
 from google.protobuf.message import DecodeError
 
+from kube_actors.actor.tcp import BareStream
 from kube_actors.grpc import Channel, Endpoint, GrpcError
 from kube_actors.node.runtimes.cri.messages import pb
 
@@ -36,6 +39,19 @@ _MAKES_SENSE: dict[str, Callable[[Any], object]] = {
     "CreateContainer": lambda said: said.text,
     "PodSandboxStatus": lambda said: _is_address(said.status.network.text or "::"),
 }
+
+
+async def _dial(path: str) -> BareStream:
+    """Not anyio's stream: on asyncio that logs a traceback if data comes as it is cancelled."""
+    await anyio.lowlevel.checkpoint()
+    with ExitStack() as unless_taken:
+        sock = unless_taken.enter_context(socket.socket(socket.AF_UNIX))
+        # This kind connects at once, or says that its listener's queue is full.
+        sock.setblocking(False)
+        sock.connect(path)
+        stream = BareStream(sock)
+        unless_taken.pop_all()
+    return stream
 
 
 class EngineError(OSError):
@@ -83,7 +99,7 @@ class Engine:
             channel = Channel(
                 (Endpoint("localhost", 0),),
                 tasks.start_soon,
-                dial=lambda _: anyio.connect_unix(self._path),
+                dial=lambda _: _dial(self._path),
                 message_bytes_max=_ANSWER_BYTES_MAX,
             )
             try:
