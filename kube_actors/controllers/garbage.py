@@ -37,7 +37,7 @@ from kube_actors.controllers.loop import (
 
 FOREGROUND = "foregroundDeletion"
 ORPHAN = "orphan"
-UNKNOWN_KIND_RECHECK_S = 30.0
+UNSEEN_RECHECK_S = 30.0
 _NEEDED_VERBS = ("list", "watch", "delete", "patch")
 
 
@@ -134,8 +134,9 @@ def _fate(state: GraphState, round_: Round) -> tuple[Effect, ...]:
     """Decide for an object of whose owners all is known that can be."""
     node = state.node
     solid, dangling, waiting = _sorted(state.owners, round_)
-    unknown = any(owner.question is None and owner.node is None for owner in state.owners)
-    later = (RequeueAfter(UNKNOWN_KIND_RECHECK_S),) if unknown else ()
+    # Its kind is unknown, or the view is behind: it may come and go between two lists, unheard.
+    unseen = any(owner.node is None and owner.reference.uid in solid for owner in state.owners)
+    later = (RequeueAfter(UNSEEN_RECHECK_S),) if unseen else ()
     if not dangling and not waiting:
         return later
     if solid:

@@ -1,7 +1,7 @@
 """Owners and dependents: the three cascades, and never deleting on hearsay."""
 
 from kube_actors.controllers.garbage import GARBAGE_COLLECTOR as COLLECTOR
-from kube_actors.controllers.loop import Delete, Look, Round
+from kube_actors.controllers.loop import Delete, Look, RequeueAfter, Round
 from tests.controllers.objects import config_map, owned_by
 from tests.controllers.world import START_S, World, WorldView, timestamp
 
@@ -81,7 +81,8 @@ def test_an_owner_the_view_does_not_show_is_looked_for_before_anything_is_delete
     (question,) = COLLECTOR.reconcile(state, Round(START_S, timestamp(START_S)))
     assert question == Look("configmaps", "default", "parent")
     there = Round(START_S, timestamp(START_S), None, {question: parent})
-    assert COLLECTOR.reconcile(state, there) == ()
+    # The view may never hear of it, nor of its end.
+    assert COLLECTOR.reconcile(state, there) == (RequeueAfter(30),)
     gone = Round(START_S, timestamp(START_S), None, {question: None})
     (delete,) = COLLECTOR.reconcile(state, gone)
     assert isinstance(delete, Delete)

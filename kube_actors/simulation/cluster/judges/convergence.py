@@ -14,7 +14,12 @@ from kube_actors.simulation.cluster.judges.quotas import miscounted
 
 def unfinished(history: History, dead_nodes: tuple[str, ...]) -> list[tuple[str, str]]:
     """Return (promise, what is missing) for all that is not yet as it was asked."""
-    found = [("dependents-go", f"{key} has no owner left") for key in orphans(history, dead_nodes)]
+    found = [
+        ("dependents-go", f"{key} has no owner left")
+        for key in orphans(history, dead_nodes)
+        # Once it is being deleted, ``_going`` says whether it may still wait.
+        if not history.objects[key]["metadata"].get("deletionTimestamp")
+    ]
     crowded = _without_room(history, dead_nodes)
     found += [("controllers-converge", text) for text in _deployments(history, dead_nodes, crowded)]
     found += [("controllers-converge", text) for text in _jobs(history, dead_nodes, crowded)]
