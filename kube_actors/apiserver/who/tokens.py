@@ -10,6 +10,7 @@ API and end with their Secret.
 import base64
 import hashlib
 from collections.abc import Mapping
+from functools import cached_property
 from typing import Any
 
 import attrs
@@ -55,7 +56,7 @@ class Signer:
     issuer: str
     _verified: dict[str, dict[str, Any]] = attrs.field(factory=dict, init=False, repr=False)
 
-    @property
+    @cached_property
     def key_id(self) -> str:
         """The ``kid`` of tokens: SHA-256 of the public key, as kube-apiserver derives it."""
         der = self.key.public_key().public_bytes(

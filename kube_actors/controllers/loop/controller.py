@@ -107,7 +107,9 @@ class Watch:
     None: deleted). ``indexes`` name functions from a projection to the values it stands under.
     ``timed`` remembers when each object's ``heartbeat`` was last seen to change, or it went.
     ``updated``: the controller's role may update the kind and not patch it, so a ``Patch`` goes out
-    as an update of what the view shows.
+    as an update of what the view shows. A ``lazy`` watch begins when the controller first looks
+    into it, and nothing is decided until it is complete: only for a kind whose events mean nothing
+    before that.
     """
 
     kind: str
@@ -119,6 +121,7 @@ class Watch:
     label_selector: str = ""
     timed: bool = False
     updated: bool = False
+    lazy: bool = False
 
 
 @frozen

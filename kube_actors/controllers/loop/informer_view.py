@@ -5,7 +5,7 @@ when the objects of a ``timed`` watch last gave a sign of life. Both memories di
 """
 
 from collections import OrderedDict
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
 from kube_actors.api import BUILTIN, Object
@@ -26,6 +26,23 @@ class InformerView:
         self.kinds = BUILTIN
         self._changed_s: dict[tuple[str, str, str], float] = {}
         self._deleted: OrderedDict[str, None] = OrderedDict()
+        self._unasked: dict[str, Callable[[], object]] = {}
+        self._begun: list[Informer[Any]] = []
+
+    def defer(self, kind: str, begin: Callable[[], object]) -> None:
+        """Have ``begin`` start the kind's informer when it is first looked into."""
+        self._unasked[kind] = begin
+
+    def incomplete(self) -> Informer[Any] | None:
+        """Give an informer that was looked into before it had heard of everything."""
+        return next((each for each in self._begun if not each.synced), None)
+
+    def _asked(self, kind: str) -> Informer[Any]:
+        informer = self._informers[kind]
+        if kind in self._unasked:
+            self._unasked.pop(kind)()
+            self._begun.append(informer)
+        return informer
 
     def add(self, resource: str, informer: Informer[Any]) -> None:
         """Let the controller see a custom kind."""
@@ -38,19 +55,19 @@ class InformerView:
 
     def get(self, kind: str, namespace: str, name: str) -> Any:
         """Read the kind's informer; KeyError for a kind that the controller does not watch."""
-        return self._informers[kind].get(namespace, name)
+        return self._asked(kind).get(namespace, name)
 
     def indexed(self, kind: str, index: str, value: str) -> Sequence[Any]:
         """Read an index of the kind's informer; KeyError if the watch declares no such index."""
-        return self._informers[kind].indexed(index, value)
+        return self._asked(kind).indexed(index, value)
 
     def count(self, kind: str, index: str, value: str) -> int:
         """Ask an index of the kind's informer how many it has."""
-        return self._informers[kind].count(index, value)
+        return self._asked(kind).count(index, value)
 
     def values(self, kind: str) -> Sequence[Any]:
         """Give all projections, in the order in which their objects came."""
-        return self._informers[kind].values()
+        return self._asked(kind).values()
 
     def changed_at_s(self, kind: str, namespace: str, name: str) -> float | None:
         """Give the unix seconds that ``note_changed`` was told, or None."""

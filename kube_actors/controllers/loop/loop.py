@@ -118,6 +118,9 @@ class Loop:
         total = Outcome()
         for _ in range(QUESTION_ROUNDS_MAX):
             state = self._controller.gather(self._view, key)
+            while (informer := self._view.incomplete()) is not None:
+                await informer.wait_synced()
+                state = self._controller.gather(self._view, key)
             if state is None:
                 return None if not total.written else total
             round_ = Round(
@@ -198,14 +201,18 @@ async def run_controller(
     for watch in controller.watches:
         _subscribe(loop, watch, informers[watch.kind], resource_of(watch.kind))
     async with anyio.create_task_group() as group:
+        for watch in controller.watches:
+            if watch.lazy:
+                view.defer(watch.kind, partial(group.start_soon, informers[watch.kind].run))
+        eager = {each.kind: informers[each.kind] for each in controller.watches if not each.lazy}
         first = controller.idle_without
         if first:
             group.start_soon(informers[first].run)
             await _first_object(informers[first])
-        for kind, informer in informers.items():
+        for kind, informer in eager.items():
             if kind != first:
                 group.start_soon(informer.run)
-        for informer in informers.values():
+        for informer in eager.values():
             await informer.wait_synced()
         if controller.custom is not None:
             make = partial(_custom_informer, watcher, loop, controller.custom)

@@ -35,6 +35,7 @@ from kube_actors.controllers.nodes.taints import evicting, retainted, wanted_tai
 from kube_actors.controllers.objects import PodRecord, patch_pod_status, pod_record
 
 LEASE_NAMESPACE = "kube-node-lease"
+_LOST = ("False", "Unknown")
 
 
 @frozen
@@ -63,7 +64,7 @@ def reconcile(state: NodeState, round_: Round) -> tuple[Effect, ...]:
     if taints is not None:
         body = {"metadata": node.guard, "spec": {"taints": taints}}
         effects.append(Patch("Node", "", node.name, body, gone_ok=True))
-    if node.ready in ("False", "Unknown"):
+    if node.ready in _LOST:
         effects += _mark_pods(state, round_)
         effects.append(RequeueAfter(state.grace.monitor_s))
     if node.ready == "Unknown" and (left_s := node.ready_changed_s + 1 - round_.now_s) > 0:
@@ -139,7 +140,7 @@ def node_lifecycle(grace: Grace) -> Controller[NodeState]:
             view.changed_at_s("leases", LEASE_NAMESPACE, key),
         )
         heard_s = max((sign for sign in signs if sign is not None), default=node.created_s)
-        pods = view.indexed("pods", "ready_on", key) if node.ready != "True" else ()
+        pods = view.indexed("pods", "ready_on", key) if node.ready in _LOST else ()
         return NodeState(node, heard_s, tuple(pods), grace)
 
     return Controller(
@@ -155,7 +156,7 @@ def node_lifecycle(grace: Grace) -> Controller[NodeState]:
                 namespace=LEASE_NAMESPACE,
                 timed=True,
             ),
-            Watch("pods", pod_record, _pod_keys, {"ready_on": _ready_on}),
+            Watch("pods", pod_record, _pod_keys, {"ready_on": _ready_on}, lazy=True),
         ),
         gather=gather,
         reconcile=reconcile,

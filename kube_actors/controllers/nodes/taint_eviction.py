@@ -169,7 +169,7 @@ TAINT_EVICTION: Controller[Exposure] = Controller(
     account="node-controller",
     watches=(
         Watch("nodes", tainted_node, _node_keys),
-        Watch("pods", tolerant_pod, _pod_keys, {"node": attribute_index("node")}),
+        Watch("pods", tolerant_pod, _pod_keys, {"node": attribute_index("node")}, lazy=True),
     ),
     gather=gather,
     reconcile=reconcile,

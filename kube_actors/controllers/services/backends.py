@@ -166,7 +166,7 @@ def _selecting(service: ServiceRecord) -> tuple[str, ...]:
 
 WATCHES = (
     Watch("services", service_record, own_key, {"selecting": _selecting}),
-    Watch("pods", backend_pod, service_keys_of_pod, {"labelled": labelled}),
+    Watch("pods", backend_pod, service_keys_of_pod, {"labelled": labelled}, lazy=True),
 )
 """What both controllers watch besides the kind they write."""
 

@@ -192,7 +192,6 @@ def _condition(
         "type": kind,
         "observedGeneration": generation,
         "status": value,
-        "lastProbeTime": None,
         "lastTransitionTime": (old or {}).get("lastTransitionTime") if same else None,
     }
     condition["lastTransitionTime"] = condition["lastTransitionTime"] or format_timestamp(now)

@@ -24,7 +24,7 @@ _NOT_FOUND, _CONFLICT = 404, 409
 
 
 class StatusWriter:
-    """``written`` is called with the pod's uid after each acknowledged or refused status."""
+    """``written`` is called with a pod's uid when an answer of the API may change its plan."""
 
     def __init__(self, client: Client, tasks: TaskGroup, written: Callable[[str], None]) -> None:
         self._client = client.hurried(attempt_s=ATTEMPT_S)
@@ -116,4 +116,11 @@ class StatusWriter:
         entry.acknowledged, entry.acknowledged_on = hash(wanted), version
         if entry.wanted is wanted:
             entry.wanted = None
+            if _runs_on(written):
+                return
         self._written(entry.uid)
+
+
+def _runs_on(pod: Object) -> bool:
+    """Only the end of a pod waits for a status to be written."""
+    return pod["status"].get("phase") == "Running" and "deletionTimestamp" not in pod["metadata"]

@@ -2,11 +2,17 @@
 
 from typing import Any
 
+import anyio
+import orjson
 import pytest
 
+from kube_actors.actor import Blob
 from kube_actors.api import Object
 from kube_actors.api.errors import conflict
 from kube_actors.client import ApiRequest
+from kube_actors.client.informer.record import record_of
+from kube_actors.node.pods.entry import PodEntry
+from kube_actors.node.pods.status_writer import StatusWriter
 from tests.client.fake_apiserver import FakeApiServer, Target
 from tests.node.kubelet_world import NODE, open_node
 
@@ -37,3 +43,30 @@ async def test_after_a_conflict_it_asks_only_what_a_node_may_ask_of_a_pod_that_i
         await node.wait_ready("web")
     selectors = [dict(request.query).get("fieldSelector") for request in asked]
     assert selectors == [f"spec.nodeName={NODE},metadata.name=web"]
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize(
+    ("phase", "withdrawn", "again"),
+    [("Running", False, False), ("Running", True, True), ("Succeeded", False, True)],
+)
+async def test_a_written_status_is_news_unless_the_pod_runs_on_as_it_says(
+    phase: str, withdrawn: bool, again: bool
+) -> None:
+    pod = {"metadata": {"name": "p", "uid": "u", "resourceVersion": "1"}}
+    entry = PodEntry("u", "", "p", record_of(pod, Blob(orjson.dumps(pod))), 0.0)
+
+    class Api:
+        def hurried(self, attempt_s: float) -> Any:
+            return self
+
+        async def update_status(self, given: Object) -> Any:
+            if withdrawn:
+                writer.withdraw(entry)
+            return orjson.loads(orjson.dumps(given))
+
+    told: list[str] = []
+    async with anyio.create_task_group() as tasks:
+        writer = StatusWriter(Api().hurried(0), tasks, told.append)
+        writer.submit(entry, orjson.dumps({"phase": phase}), 1)
+    assert told == ["u"] * again
