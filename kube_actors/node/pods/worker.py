@@ -287,8 +287,9 @@ class PodWorker:
         made = self._runtime.sandbox(entry.uid)
         assert made is not None
         entry.ip = made.ip
-        for warning in resolver_of(pod, self._config).warnings:
-            self._events.record(entry, "Warning", *warning)
+        if "dnsConfig" in made.enforces:
+            for warning in resolver_of(pod, self._config).warnings:
+                self._events.record(entry, "Warning", *warning)
         if fields := unenforced(pod["spec"], made.enforces):
             text = f"this node does not enforce {', '.join(fields)}"
             self._events.record(entry, "Warning", "NotEnforced", text)

@@ -258,3 +258,27 @@ async def test_what_a_pod_has_by_ipc_outlasts_its_runs_and_not_the_pod(tmp_path:
 
 def held_here() -> list[str]:
     return [os.readlink(each) for each in Path("/proc/self/fd").iterdir() if each.is_symlink()]
+
+
+@pytest.mark.usefixtures("isolated")
+async def test_no_program_begins_beside_a_holder_that_has_not_given_up_the_machine(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    ask = launching.Launcher.ask
+
+    def late(self: launching.Launcher, order: dict[str, object], *given: list[int]) -> list[int]:
+        """The holder waits at a pipe until its container is forked, and fails then."""
+        if "holds" in order:
+            return ask(self, {**order, "network": str(tmp_path / "pipe")}, *given)
+        answer = ask(self, order, *given)
+        if "argv" in order:
+            (tmp_path / "pipe").write_bytes(b"")
+        return answer
+
+    os.mkfifo(tmp_path / "pipe")
+    async with open_bench(tmp_path / "node") as bench:
+        with monkeypatch.context() as patched:
+            patched.setattr(launching.Launcher, "ask", late)
+            with pytest.raises(RuntimeRefused, match="Invalid argument: 'its namespaces'"):
+                await bench.start("sleep", "100")
+        assert await said(bench, "echo well", attempt=1) == ["well"]

@@ -96,7 +96,7 @@ class BundlePlace:
             "mounts": self._volumes.order,
         }
         order |= {"appear_as": (0, 0)} if self._rootless else {}
-        group = self._pod.launcher.start(order, stdin, self._pod.for_container(self._config))
+        group = self._pod.start(self._config, order, stdin)
         group.stands_in = True
         return group
 

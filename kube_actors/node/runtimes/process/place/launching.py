@@ -89,15 +89,38 @@ class Launcher:
             self._orders.close()
             self._orders = None
 
-    def start(self, order: Mapping[str, Any], stdin: Stdin, joined: Joined = ()) -> ProcessGroup:
-        """Start a program behind its gate. Raises RuntimeRefused, OSError."""
+    def start(
+        self,
+        order: Mapping[str, Any],
+        stdin: Stdin,
+        joined: Joined = (),
+        holder: "LaunchedProcess | None" = None,
+    ) -> ProcessGroup:
+        """Start a program behind its gate, if its ``holder`` gets ready too.
+
+        Raises RuntimeRefused, OSError.
+        """
+        group, process = self.begin(order, stdin, joined)
+        if refusal := (holder and holder.refusal()) or process.refusal():
+            group.close()
+            process.kill()
+            process.wait()
+            raise RuntimeRefused("RunContainerError", refusal)
+        return group
+
+    def begin(
+        self, order: Mapping[str, Any], stdin: Stdin, joined: Joined = ()
+    ) -> tuple[ProcessGroup, "LaunchedProcess"]:
+        """Have a process forked, which makes itself ready meanwhile. Raises OSError."""
         joined = [(descriptor, names) for descriptor, names in joined if names]
+        launched: list[LaunchedProcess] = []
 
-        def spawn(streams: Streams) -> "LaunchedProcess":
+        def spawn(streams: Streams) -> LaunchedProcess:
             more = {"terminal": streams.terminal, "join": [names for _, names in joined]}
-            return self._launch({**order, **more}, streams, [each for each, _ in joined])
+            launched.append(self._launch({**order, **more}, streams, [each for each, _ in joined]))
+            return launched[0]
 
-        return ProcessGroup(spawn, stdin)
+        return ProcessGroup(spawn, stdin), launched[0]
 
     def ask(self, order: Mapping[str, Any], descriptors: Sequence[int] = ()) -> list[int]:
         """Send one order and return its answer. Raises OSError with the launcher's reason."""
@@ -148,32 +171,37 @@ class Launcher:
         try:
             stdin = streams.gate if streams.stdin is Stdin.PIPE else nothing
             given = [streams.gate, told, stdin, streams.out, streams.err, *beside]
-            *forebears, process = map(LaunchedProcess, self.ask(order, given))
+            *forebears, pid = self.ask(order, given)
         except BaseException:
             os.close(report)
             raise
         finally:
             os.close(told)
             os.close(nothing)
-        with open(report, "rb", buffering=0) as lines:
-            said = select.poll()
-            said.register(lines, select.POLLIN)
-            answer = lines.read(4096) if said.poll(_ANSWER_S_MAX * 1000) else b"it does not start"
         for each in forebears:
-            each.wait()
-        if answer != b"+":
-            process.kill()
-            process.wait()
-            raise RuntimeRefused("RunContainerError", answer.decode("utf-8", "replace"))
-        return process
+            LaunchedProcess(each).wait()
+        return LaunchedProcess(pid, report)
 
 
 class LaunchedProcess:
-    """A child of this process that another has started."""
+    """A child of this process that another has started; at ``report`` it says how that went."""
 
-    def __init__(self, pid: int) -> None:
+    def __init__(self, pid: int, report: int = -1) -> None:
         self.pid = pid
         self._code: int | None = None
+        self._report, self._refusal = report, ""
+
+    def refusal(self) -> str:
+        """Wait until it is ready; say why it will not be, "" if it is."""
+        report, self._report = self._report, -1
+        if report >= 0:
+            with open(report, "rb", buffering=0) as lines:
+                said = select.poll()
+                said.register(lines, select.POLLIN)
+                answer = lines.read(4096) if said.poll(_ANSWER_S_MAX * 1000) else b""
+            if answer != b"+":
+                self._refusal = answer.decode("utf-8", "replace") or "it does not start"
+        return self._refusal
 
     def poll(self) -> int | None:
         """Reap it if it has ended: its exit code, negative for a signal."""

@@ -99,7 +99,8 @@ def build_root(root: Path, mounts: Sequence[Mount], working_dir: str) -> Path:
             placed.append(mount)
         base, parts = place_of(root, placed, working_dir)
         # A link in a volume is the pod's own and may be followed as far as it stays there.
-        inside_of(base, parts)
+        if parts or base != root:
+            inside_of(base, parts)
     except Escapes as error:
         raise RuntimeRefused("CreateContainerError", str(error)) from None
     return inside(root, working_dir)

@@ -76,7 +76,7 @@ class MountedPlace:
     ) -> ProcessGroup:
         """Build the root around a new process that waits to become the program."""
         order = {**self._root, **self._program, "argv": list(argv), "env": dict(env)}
-        return self._pod.launcher.start(order, stdin, self._pod.for_container(self._config))
+        return self._pod.start(self._config, order, stdin)
 
     def start_beside(
         self,

@@ -9,10 +9,17 @@ What outlasts a run needs no process: a descriptor holds the IPC namespace, a pa
 import os
 from contextlib import suppress
 from pathlib import Path
+from typing import Any
 
 from kube_actors.node.runtimes.process.group import ProcessGroup, Stdin
-from kube_actors.node.runtimes.process.place.launching import Joined, Launcher
-from kube_actors.node.runtimes.protocol import ContainerConfig, MemoryVolume, Mount, SandboxConfig
+from kube_actors.node.runtimes.process.place.launching import Joined, LaunchedProcess, Launcher
+from kube_actors.node.runtimes.protocol import (
+    ContainerConfig,
+    MemoryVolume,
+    Mount,
+    RuntimeRefused,
+    SandboxConfig,
+)
 
 _SHARED_BYTES = 64 << 20
 
@@ -27,7 +34,8 @@ class PodNamespaces:
         self.launcher, self._config, self._network = launcher, config, network
         self.has_pids = "pid" in launcher.can and "pid" not in config.of_node
         self._ipc = ("ipc",) * ("ipc" not in config.of_node)
-        self._held = (*self._ipc, *("net",) * bool(network), *("pid",) * self.has_pids)
+        self._held = (*self._ipc, *("pid",) * self.has_pids)
+        self._in_network = {"network": network} if network else {}
         self._holders: dict[str, ProcessGroup] = {}
         self._ipc_descriptor = -1
         self.unwatched: list[ProcessGroup] = []
@@ -59,8 +67,11 @@ class PodNamespaces:
         """Whether a holder is not reaped yet; one ends after all others in its namespace."""
         return any(each.pidfd >= 0 for each in self._holders.values())
 
-    def for_container(self, config: ContainerConfig) -> Joined:
-        """Return what a new run joins; it is made if it is not there. Raises as a start does."""
+    def start(self, config: ContainerConfig, order: dict[str, Any], stdin: Stdin) -> ProcessGroup:
+        """Start a run in the namespaces it is to have, which are made if they are not there.
+
+        A new holder makes itself ready at the same time. Raises RuntimeRefused, OSError.
+        """
         if self._remembered != self.launcher.lives:
             self._remember()
         # Only the pod's own volumes: others would show a mount to every pod, and outlive this one.
@@ -73,11 +84,18 @@ class PodNamespaces:
                 self.launcher.ask({"share": str(each.volume)})
         if self.has_pids and not self._config.shares_processes:
             runs = [name for name in self._holders if name.startswith(f"{config.target}/")]
-            target = self._living(runs[-1]) if runs else None
-            holder = target or self._hold(_run(config))
+            name, living = _run(config), self._living(runs[-1]) if runs else None
         else:
-            holder = self._living("") or self._hold("")
-        return ((holder.pidfd, self._held),)
+            name, living = "", self._living("")
+        holder, new = (living, None) if living else self._hold(name)
+        try:
+            joined = ((holder.pidfd, self._held),)
+            return self.launcher.start(order | self._in_network, stdin, joined, new)
+        except (OSError, RuntimeRefused):
+            if new and new.refusal():
+                holder.kill()
+                raise RuntimeRefused("RunContainerError", new.refusal()) from None
+            raise
 
     def is_alone(self, config: ContainerConfig) -> bool:
         """Say whether a container is to see no processes but its own."""
@@ -85,7 +103,7 @@ class PodNamespaces:
 
     def beside(self, running: ProcessGroup) -> Joined:
         """Return what a program joins that is to run beside a container's own."""
-        return ((running.pidfd, ("mnt", "uts", *self._held)),)
+        return ((running.pidfd, ("mnt", "uts", *self._held, *("net",) * bool(self._network))),)
 
     def end(self, config: ContainerConfig | None = None) -> None:
         """Kill whatever is left of a run, or of the whole pod."""
@@ -111,7 +129,7 @@ class PodNamespaces:
         holder = self._holders.get(name)
         return holder if holder is not None and holder.pidfd >= 0 else None
 
-    def _hold(self, name: str) -> ProcessGroup:
+    def _hold(self, name: str) -> tuple[ProcessGroup, LaunchedProcess | None]:
         """The pod's first holder makes what all later ones join."""
         is_first = not self._holders
         self._empty.mkdir(exist_ok=True)
@@ -121,10 +139,14 @@ class PodNamespaces:
             "no_new_privileges": True,
             "new": (*self._ipc * is_first, *("pid",) * self.has_pids),
             "sysctls": self._sysctls() * is_first,
-            **({"network": self._network} if self._network else {}),
+            **self._in_network,
         }
         joined = () if is_first else ((self._ipc_descriptor, self._ipc),)
-        holder = self.launcher.start(order, Stdin.PIPE, joined)
+        if order["sysctls"]:
+            # One that is refused must not count as the first: the next would leave them out.
+            holder, new = self.launcher.start(order, Stdin.PIPE, joined), None
+        else:
+            holder, new = self.launcher.begin(order, Stdin.PIPE, joined)
         for end in list(holder.outputs):
             holder.close_output(end)
         self.unwatched.append(holder)
@@ -133,9 +155,11 @@ class PodNamespaces:
                 self._ipc_descriptor = os.open(f"/proc/{holder.pid}/ns/ipc", os.O_RDONLY)
             except OSError:
                 holder.kill()
+                if new:
+                    new.refusal()
                 raise
         self._holders = {n: h for n, h in self._holders.items() if h.pidfd >= 0} | {name: holder}
-        return holder
+        return holder, new
 
 
 def _run(config: ContainerConfig) -> str:
