@@ -33,12 +33,15 @@ class ApiServerConfig:
     ``admission_plugins`` are asked besides those that kube-apiserver enables by default.
     With ``dual_stack`` Services may have IPv6 addresses, from the twin of ``service_cidr``.
 
-    ``in_flight_max`` is the channel door's. Of the HTTP door: ``seats`` requests are worked on at
-    once, those of exempt levels aside, and priority levels share them (kube-apiserver's
-    ``max-requests-inflight`` and ``max-mutating-requests-inflight`` in one); ``bodies_bytes_max``
-    is held of all their bodies, ``answers_bytes_max`` of all answers that are being sent, each
-    shared fairly among users. What is too much is a 429. A body is at most ``body_bytes_max``, at
-    most ``anonymous_body_bytes_max`` of who is nobody. Bounds of one connection: ``http.Limits``.
+    Of the channel door: ``in_flight_max`` calls are answered at once, and one node's process has
+    ``node_streams_max`` streams, a watch for each Secret and ConfigMap of its pods among them.
+
+    Of the HTTP door: ``seats`` requests are worked on at once, those of exempt levels aside, and
+    priority levels share them (kube-apiserver's ``max-requests-inflight`` and
+    ``max-mutating-requests-inflight`` in one); ``bodies_bytes_max`` is held of all their bodies,
+    ``answers_bytes_max`` of all answers that are being sent, each shared fairly among users. What
+    is too much is a 429. A body is at most ``body_bytes_max``, at most ``anonymous_body_bytes_max``
+    of who is nobody. Bounds of one connection: ``http.Limits``.
 
     Of each resource the last ``watch_ring_max`` changes are kept for watches that come back, and a
     watch may fall ``watch_buffer_max`` changes behind; neither holds more than ``watch_bytes_max``.
@@ -67,6 +70,7 @@ class ApiServerConfig:
     bodies_bytes_max: int = attrs.field(default=64 * 1024 * 1024, validator=gt(0))
     answers_bytes_max: int = attrs.field(default=256 * 1024 * 1024, validator=gt(0))
     in_flight_max: int = attrs.field(default=1000, validator=gt(0))
+    node_streams_max: int = attrs.field(default=10_000, validator=gt(0))
     seats: int = attrs.field(default=600, validator=gt(0))
     watch_ring_max: int = attrs.field(default=2000, validator=gt(0))
     watch_buffer_max: int = attrs.field(default=4000, validator=gt(0))

@@ -256,10 +256,10 @@ class StreamWriter:
             self._wake()
 
     def acknowledged(self, received: int) -> None:
-        """Hear up to which place the reader has all, and send the rest again."""
+        """Hear up to which place the reader has all, and send what follows again."""
         self.heard_s, before = self._port.time(), len(self._flow.kept)
         missing = self._flow.confirm(received)
-        if len(missing) < before:
+        if len(self._flow.kept) < before:
             self._again_s = min(self._again_s, AGAIN_S / 2)
         # Without credit, or at the end, the reader has more to say.
         self._unsure = bool(missing) or not self.credit

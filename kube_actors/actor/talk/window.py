@@ -5,6 +5,7 @@ the writer keeps what may be lost until then, so never more than one window. Sou
 a receiver that keeps what comes early, as in RFC 9293, section 3.8.
 """
 
+from itertools import islice
 from typing import Generic, TypeVar
 
 T = TypeVar("T")
@@ -14,16 +15,18 @@ AGAIN_S_MAX = 0.5
 """After how long an end asks again over a link that loses; twice as long each time, up to this."""
 KEPT_MAX = 1024
 """Items that a writer keeps, whatever its reader allows: a loss further back breaks the stream."""
+AGAIN_FREE = 8
+"""Items that are sent again to a reader who asks although nothing has moved since it last did."""
 
 
 class Outflow(Generic[T]):
     """The writer's end; the reader's first ``credit`` is the window for good."""
 
-    __slots__ = ("_window", "kept", "limit", "sent")
+    __slots__ = ("_moved", "_window", "kept", "limit", "sent")
 
     def __init__(self, credit: int) -> None:
         self._window = self.limit = credit
-        self.sent = 0
+        self.sent = self._moved = 0
         self.kept: dict[int, T] = {}
 
     def add(self, item: T, may_be_lost: bool) -> int:
@@ -41,13 +44,21 @@ class Outflow(Generic[T]):
             return False
         self.limit = limit
         if self.kept:
-            self.confirm(limit - self._window)
+            self._forget(limit - self._window)
         return True
 
     def confirm(self, received: int) -> list[tuple[int, T]]:
-        """Forget all up to a place; return the others, with their places."""
+        """Forget all up to a place; return the first of the others, with their places.
+
+        To ask costs a reader nothing. So beyond ``AGAIN_FREE`` it gets two for each item that was
+        sent, and for each that was forgotten, since it last asked (slow start, RFC 5681).
+        """
+        self._forget(received)
+        before, self._moved = self._moved, 2 * self.sent - len(self.kept)
+        return list(islice(self.kept.items(), AGAIN_FREE + 2 * (self._moved - before)))
+
+    def _forget(self, received: int) -> None:
         self.kept = {place: item for place, item in self.kept.items() if place > received}
-        return list(self.kept.items())
 
 
 class Inflow(Generic[T]):

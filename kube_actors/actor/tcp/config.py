@@ -19,7 +19,9 @@ class TcpConfig:
     idle one is sent a sign of life every ``ping_s``. The larger name of a pair lets the smaller one
     dial first for ``patience_s``. ``backoff_s`` is the first and the longest
     pause before a peer is dialled again, drawn between half and the whole; one that was reached but
-    refused is left alone for ``refused_backoff_s``.
+    refused is left alone for ``refused_backoff_s``. A peer is hung up on that has more than
+    ``addresses_max`` addresses, or is found with more than ``conversations_max`` calls and streams
+    that it has begun here.
     """
 
     frame_bytes_max: int = attrs.field(default=256 << 20, validator=ge(1 << 10))
@@ -28,6 +30,7 @@ class TcpConfig:
     handshake_s: float = attrs.field(default=5.0, validator=gt(0))
     handshakes_max: int = attrs.field(default=64, validator=gt(0))
     addresses_max: int = attrs.field(default=100_000, validator=gt(0))
+    conversations_max: int = attrs.field(default=200_000, validator=gt(0))
     ping_s: float = attrs.field(default=1.0, validator=gt(0))
     silence_s: float = attrs.field(default=5.0, validator=gt(0))
     connect_s: float = attrs.field(default=3.0, validator=gt(0))

@@ -375,7 +375,7 @@ class TcpNetwork:
     # Tasks.
 
     async def _pulse(self) -> None:
-        """Give up who is silent, and let the others know that this process is there."""
+        """Give up who is silent or holds too much, and let the others know that this process is there."""
         before_s = self._events.time()
         while True:
             await anyio.sleep(self._config.ping_s)
@@ -389,8 +389,8 @@ class TcpNetwork:
                 if stalled:
                     # This process was stopped: what it did not read is no silence.
                     connection.heard_s = now_s
-                elif now_s - connection.heard_s > self._config.silence_s:
-                    connection.close(f"silent for {self._config.silence_s:g} s")
+                elif complaint := peer.complaint(now_s):
+                    connection.close(complaint)
                     continue
                 if not connection.spoke and not connection.queued:
                     connection.send(control(PING, b""))

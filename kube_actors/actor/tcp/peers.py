@@ -43,6 +43,11 @@ class Conversations:
     def __len__(self) -> int:
         return len(self._asked) + len(self._serving)
 
+    @property
+    def served(self) -> int:
+        """How many of them the other process has begun."""
+        return len(self._serving)
+
     def sent(self, envelope: Envelope) -> None:
         """Note what leaves this process."""
         _note(envelope, self._asked, self._serving)
@@ -109,6 +114,16 @@ class Peer:
         self.conversations.sent(envelope)
         connection.send(envelope)
         return None
+
+    def complaint(self, now_s: float) -> str:
+        """Say why the connection must be closed; "" if it need not."""
+        config = self._config
+        if now_s - self.connection.heard_s > config.silence_s:
+            return f"silent for {config.silence_s:g} s"
+        # No actor can bound them: their ends may never leave, for want of room or of a route.
+        if self.conversations.served > config.conversations_max:
+            return f"it has more than {config.conversations_max} calls and streams open"
+        return ""
 
     def _overflow(self, envelope: Envelope) -> Envelope | None:
         self._counts.overflowed += 1

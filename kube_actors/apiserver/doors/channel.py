@@ -1,11 +1,13 @@
 """The channel door: ``ApiRequest`` in, ``ApiResponse`` or batches of watch events out."""
 
-from collections.abc import Awaitable
-from functools import lru_cache
+from collections import Counter
+from collections.abc import Awaitable, Callable
+from functools import lru_cache, partial
 
 import anyio
+import attrs
 
-from kube_actors.actor import Actor, Blob, Delivery, StreamWriter, Workers
+from kube_actors.actor import Actor, Blob, Delivery, MalformedMessage, StreamWriter, Workers
 from kube_actors.api import errors
 from kube_actors.apiserver.doors.talks import ChannelTalks
 from kube_actors.apiserver.doors.watches import ChannelWatches
@@ -58,7 +60,7 @@ class Door:
     """Answers deliveries of one apiserver, each in a task of its own.
 
     A stream whose reader has left is found by ``run_sweep``: that costs less than one more task
-    for each.
+    for each. Until then it counts against the ``node_streams_max`` of its node.
     """
 
     def __init__(self, actor: Actor, server: Server) -> None:
@@ -68,17 +70,20 @@ class Door:
         self._in_flight = 0
         self._streams: dict[int, tuple[Delivery, anyio.CancelScope]] = {}
         self._opened = 0
+        self._of_nodes: Counter[str] = Counter()
         self._talks = ChannelTalks()
         self._watches = ChannelWatches(actor)
         actor.spawn(self._watches.run, name="watches")
 
     def dispatch(self, delivery: Delivery) -> None:
         """Answer ``delivery`` in a task of the actor, or refuse it at once when too many are."""
-        if isinstance(delivery.message, SessionInput):
-            self._actor.spawn(self._talks.take, delivery)
         if not isinstance(delivery.message, ApiRequest) or delivery.expects == "nothing":
-            return
-        if delivery.expects == "stream":
+            if isinstance(delivery.message, SessionInput):
+                self._actor.spawn(self._talks.take, delivery)
+            else:
+                # What is not answered is kept for as long as its sender likes.
+                delivery.fail(MalformedMessage(f"{type(delivery.message).__name__} is no request"))
+        elif delivery.expects == "stream":
             self._callers.give(delivery)
         elif self._in_flight >= self._server.config.in_flight_max:
             refusal = answer_error(_BUSY)
@@ -128,7 +133,33 @@ class Door:
         return await answer.whole() if isinstance(answer, PiecesAnswer) else answer
 
     async def _answer_stream(self, delivery: Delivery) -> None:
-        answer = await self._handle(delivery)
+        config = self._server.config
+        node = config.node_of(delivery.source) if config.node_of is not None else ""
+        if not node:
+            await self._stream(await self._handle(delivery), delivery)
+        elif self._of_nodes[node] >= config.node_streams_max:
+            text = f"the node {node} has {config.node_streams_max} streams open, and gets no more"
+            await self._stream(answer_error(errors.too_many_requests(text)), delivery)
+        else:
+            self._of_nodes[node] += 1
+            answer = await self._handle(delivery)
+            if isinstance(answer, WatchAnswer):
+                ended = partial(self._release, node, answer.ended)
+                self._watches.open(attrs.evolve(answer, ended=ended), delivery)
+            else:
+                await self._stream(answer, delivery)
+                self._release(node)
+
+    def _release(self, node: str, then: Callable[[], None] | None = None) -> None:
+        self._of_nodes[node] -= 1
+        if not self._of_nodes[node]:
+            del self._of_nodes[node]
+        if then is not None:
+            then()
+
+    async def _stream(
+        self, answer: Answer | StreamAnswer | WatchAnswer | TalkAnswer, delivery: Delivery
+    ) -> None:
         if isinstance(answer, Answer):
             delivery.fail(ApiRefused(answer.status, Blob(answer.body)))
             return

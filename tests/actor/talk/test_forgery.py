@@ -23,7 +23,7 @@ from kube_actors.actor import (
 from kube_actors.actor.talk import EMPTY, END, FAIL, ITEM, REPLY, STREAM, Envelope, encode
 from kube_actors.actor.talk.envelope import ACK, CREDIT
 from kube_actors.actor.talk.requests import DONE_MAX
-from kube_actors.actor.talk.window import KEPT_MAX
+from kube_actors.actor.talk.window import AGAIN_FREE, KEPT_MAX
 from tests.actor.talk.worlds import Ask, Item, Items, No, keep
 
 pytestmark = pytest.mark.anyio
@@ -127,6 +127,21 @@ async def test_a_reader_that_allows_all_and_confirms_nothing_fills_no_writer(
         reader.heard.clear()
         reader.say(ACK, 1, 0)
         assert len(reader.heard) == kept
+
+
+@pytest.mark.parametrize("step", [0, 1])
+async def test_a_reader_that_says_again_and_again_what_it_lacks_gets_little_for_it(
+    step: int,
+) -> None:
+    async with hostile() as reader:
+        writer = (await reader.open(1, KEPT_MAX, Items())).open()
+        for number in range(KEPT_MAX):
+            writer.send_nowait(Item(number))
+        reader.heard.clear()
+        for number in range(200):
+            reader.say(ACK, 1, number * step)
+        assert len(reader.heard) <= KEPT_MAX + 200 * (AGAIN_FREE + 2)
+        assert reader.heard[-1].amount > 199 * step
 
 
 async def test_a_refused_stream_whose_end_is_not_confirmed_keeps_nothing_of_its_request() -> None:

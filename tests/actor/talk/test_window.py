@@ -61,3 +61,16 @@ def test_items_are_read_once_in_order_within_the_window_and_one_sound_round_brin
         ends.step("bring", 0)
     assert (reader.received, writer.limit) == (writer.sent, len(ends.read) + credit)
     assert writer.confirm(reader.received) == []
+
+
+def test_a_large_window_that_was_lost_twice_comes_in_rounds_that_double() -> None:
+    writer: Outflow[int] = Outflow(1000)
+    for item in range(1000):
+        writer.add(item, True)
+    assert len(writer.confirm(0)) == 1000
+    received, rounds = 0, []
+    while again := writer.confirm(received):
+        assert again[0][0] == received + 1
+        received = again[-1][0]
+        rounds.append(len(again))
+    assert rounds == [8, 24, 56, 120, 248, 504, 40]

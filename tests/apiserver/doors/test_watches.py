@@ -6,7 +6,8 @@ from typing import Any
 import anyio
 import pytest
 
-from kube_actors.client import ApiRequest
+from kube_actors.actor import Actor, MalformedMessage, ReadMetrics
+from kube_actors.client import ApiRefused, ApiRequest
 from tests.apiserver.world import MAPS, MASTERS, Events, World, config_map, fill, world
 
 pytestmark = pytest.mark.anyio
@@ -72,3 +73,67 @@ async def test_watches_end_with_their_apiserver() -> None:
         w.supervisor.kill("apiserver/1")
         await anyio.wait_all_tasks_blocked()
         assert watchers(w) == 0
+
+
+def of_proxy(actor: Actor, path: str = "/api/v1/services") -> Any:
+    query = (("watch", "1"), ("timeoutSeconds", "100"))
+    request = ApiRequest("GET", path, query, user="system:kube-proxy")
+    return actor.stream("apiserver/1", request)
+
+
+async def refusal(stream: Any) -> ApiRefused | None:
+    """Return why a stream is refused; None if it lasts."""
+    try:
+        with anyio.move_on_after(0.1):
+            async for _ in stream:
+                pass
+    except ApiRefused as refused:
+        return refused
+    return None
+
+
+def node_of(address: str) -> str:
+    return address.split("/")[1] if address.startswith("proxy/") else ""
+
+
+async def test_a_node_holds_only_so_many_streams_under_whichever_addresses() -> None:
+    async with world(node_of=node_of, node_streams_max=3) as w, AsyncExitStack() as stack:
+
+        async def opened(address: str) -> ApiRefused | None:
+            actor = await stack.enter_async_context(w.client.runtime.client(address))
+            return await refusal(await stack.enter_async_context(of_proxy(actor)))
+
+        assert [await opened(f"proxy/n1/{number}") for number in range(3)] == [None] * 3
+        refused = await opened("proxy/n1/3")
+        assert refused is not None
+        assert refused.status == 429
+        assert b"the node n1 has 3 streams open" in refused.body
+        assert await opened("proxy/n2") is None
+        assert [await opened(f"controller/{number}") for number in range(5)] == [None] * 5
+        await anyio.sleep(100)
+        assert await opened("proxy/n1/4") is None
+
+
+async def test_a_nodes_stream_counts_for_as_long_as_it_costs() -> None:
+    async with (
+        world(node_of=node_of, node_streams_max=1) as w,
+        w.client.runtime.client("proxy/n1") as actor,
+    ):
+
+        async def status(*path: str) -> int:
+            async with of_proxy(actor, *path) as stream:
+                refused = await refusal(stream)
+                return refused.status if refused else 200
+
+        assert [await status(MAPS), await status(), await status()] == [403, 200, 429]
+        await anyio.sleep(6)
+        assert await status() == 200
+
+
+async def test_what_is_no_request_is_refused_and_not_kept() -> None:
+    async with world() as w:
+        with pytest.raises(MalformedMessage, match="ReadMetrics is no request"):
+            await w.client.call("apiserver/1", ReadMetrics())
+        with pytest.raises(MalformedMessage, match="ReadMetrics is no request"):
+            async with w.client.stream("apiserver/1", ReadMetrics()) as items:
+                await anext(items)

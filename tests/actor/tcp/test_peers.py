@@ -1,0 +1,27 @@
+"""What one other process may keep open here."""
+
+import attrs
+import pytest
+
+from kube_actors.actor import Address
+from kube_actors.actor.talk import CALL, CANCEL, STREAM, Envelope
+from kube_actors.actor.tcp.frames import to_bytes
+from tests.actor.tcp.test_hostile import HASTY, lines, peer
+from tests.actor.tcp.worlds import process
+
+pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
+
+
+@pytest.mark.parametrize("kind", [CALL, STREAM])
+async def test_who_begins_too_much_that_does_not_end_is_hung_up_on(
+    kind: int, caplog: pytest.LogCaptureFixture
+) -> None:
+    came: list[Envelope] = []
+    config = attrs.evolve(HASTY, conversations_max=2, handshake_s=60)
+    async with process("b", config=config) as b, peer(b) as other:
+        b.network.attach(Address("here"), came.append, b.system.timers)
+        for number in range(3):
+            await other.stream.send(to_bytes(Envelope(kind, Address("x"), Address("here"), number)))
+        await other.hear()
+        assert [envelope.kind for envelope in came] == [kind] * 3 + [CANCEL] * 3
+        assert lines(caplog) == ["b: x: it has more than 2 calls and streams open"]
