@@ -46,6 +46,9 @@ from kube_actors.apiserver.who import Attributes
 T = TypeVar("T")
 _DECISION = "authorization.k8s.io/decision"
 _REASON = "authorization.k8s.io/reason"
+_TRUNCATED = "audit.k8s.io/truncated"
+_LIST_BYTES_MAX = 64 * 1024
+"""A longer list is left out, as by kube-apiserver's ``--audit-log-truncate-enabled`` (100 kB)."""
 _PATCH = "patch.webhook.admission.k8s.io/"
 _STATUS = re.compile(rb'"Status"|\x12\x06Status|kind: Status\n')
 """How a Status begins, in JSON, in protobuf's envelope and in YAML."""
@@ -131,9 +134,6 @@ class Audit:
             return answer
         if self._trail.wants_request or self._target.verb == "create":
             await self._note_request(self._trail)
-        if isinstance(answer, PiecesAnswer) and self._trail.wants_response:
-            # What is logged is had whole.
-            answer = await answer.whole()
         await self._note_answer(self._trail, answer)
         if isinstance(answer, Answer | PiecesAnswer):
             if self._target.is_long_running:
@@ -252,6 +252,10 @@ class Audit:
             trail.asked_for(body)
 
     async def _note_answer(self, trail: Trail, answer: AnyAnswer) -> None:
+        if trail.wants_response and _is_long_list(self._target, answer):
+            trail.annotate(_TRUNCATED, "true")
+            trail.answered(200)
+            return
         if not isinstance(answer, Answer):
             trail.answered(101 if isinstance(answer, TalkAnswer) else 200)
             return
@@ -296,6 +300,13 @@ def _info(user: User) -> dict[str, Any]:
     if user.uid:
         info["uid"] = user.uid
     return {**info, "groups": list(user.groups)}
+
+
+def _is_long_list(target: Target, answer: AnyAnswer) -> bool:
+    """Say whether an answer is too long for the log. One object never is: padding hides nothing."""
+    if isinstance(answer, Answer) and target.verb in ("list", "deletecollection"):
+        return answer.status == 200 and len(answer.body) > _LIST_BYTES_MAX
+    return isinstance(answer, PiecesAnswer)
 
 
 def _is_astray(body: Any) -> bool:

@@ -15,11 +15,12 @@ from kube_actors.apiserver.audit import AuditConfig, MemoryLog, read_policy
 from kube_actors.apiserver.doors.channel import to_request
 from kube_actors.apiserver.pipeline import handle
 from kube_actors.apiserver.protobuf import MEDIA_TYPE
+from kube_actors.apiserver.request import PiecesAnswer
 from kube_actors.apiserver.verbs import creation
 from kube_actors.apiserver.who import create_key, encode_key
 from kube_actors.client import ApiRequest
 from tests.apiserver.doors.exchange import Exchange
-from tests.apiserver.world import MAPS, PODS, World, config_map, pod, world
+from tests.apiserver.world import MAPS, MASTERS, PODS, World, config_map, pod, world
 
 HEAD = b"apiVersion: audit.k8s.io/v1\nkind: Policy\n"
 EVERYTHING = HEAD + b"rules: [{level: RequestResponse}]"
@@ -348,3 +349,24 @@ async def test_a_secret_that_is_sent_to_the_wrong_path_is_not_on_record() -> Non
             assert (await w.ask("POST", PODS, body)).status == 400
         assert len(events(sink)) == 2
     assert b"hush" not in b"".join(sink.lines)
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize("accept", ["application/json", "application/yaml", MEDIA_TYPE])
+async def test_a_long_list_is_on_record_without_its_items_and_never_whole(accept: str) -> None:
+    sink = MemoryLog()
+    async with world(**audited(sink, ENDS)) as w:
+        for number in range(3):
+            await w.ok("POST", PODS, pod(f"p{number}", annotations={"a": "x" * 100_000}))
+        assert "responseObject" in events(sink)[-1]
+        for method, path in (("GET", PODS), ("DELETE", PODS)):
+            asked = ApiRequest(method, path, user="admin", groups=MASTERS, accept=accept)
+            answer = await handle(w.server, to_request(asked))
+            assert method == "DELETE" or isinstance(answer, PiecesAnswer)
+            event = events(sink)[-1]
+            assert "responseObject" not in event
+            assert event["annotations"]["audit.k8s.io/truncated"] == "true"
+            assert event["responseStatus"]["code"] == 200
+        await w.ok("GET", PODS)
+        assert events(sink)[-1]["responseObject"]["kind"] == "PodList"
+        assert "audit.k8s.io/truncated" not in events(sink)[-1]["annotations"]

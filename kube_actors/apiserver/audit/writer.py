@@ -1,10 +1,10 @@
 """The audit log's queue and who empties it: requests never wait in the loop for a disk.
 
 ``blocking``, as in kube-apiserver: whoever logs waits until the line is written, so that nothing is
-answered that is not on record. Otherwise lines are gathered; when ``queue_max`` wait, more are
-dropped and counted. The ends of streams and of cancelled requests cannot wait: while blocking they
-are always taken, and are no more than requests are in flight. A line that cannot be written is
-counted and said once; the API goes on, as kube-apiserver's does.
+answered that is not on record. Otherwise lines are gathered; when ``queue_max`` wait, or 64 MB,
+more are dropped and counted. The ends of streams and of cancelled requests cannot wait: while
+blocking they are always taken, and are no more than requests are in flight. A line that cannot be
+written is counted and said once; the API goes on, as kube-apiserver's does.
 """
 
 import logging
@@ -19,6 +19,7 @@ from kube_actors.apiserver.audit.policy import Policy
 
 _log = logging.getLogger(__name__)
 _FAILED = "apiserver_audit_error_total"
+_QUEUE_BYTES_MAX = 64 << 20
 
 
 class Count(Protocol):
@@ -79,6 +80,7 @@ class AuditWriter:
         self._clock = clock
         self._count = count
         self._queue: list[bytes] = []
+        self._bytes = 0
         self._waiting = anyio.Event()
         self._written = anyio.Event()
         self._ended = False
@@ -101,6 +103,7 @@ class AuditWriter:
             self._count(_FAILED, (("plugin", "buffered"),))
         else:
             self._queue.append(line)
+            self._bytes += len(line)
             self._waiting.set()
 
     async def run(self) -> None:
@@ -109,7 +112,7 @@ class AuditWriter:
             while True:
                 await self._waiting.wait()
                 self._waiting = anyio.Event()
-                taken, self._queue = self._queue, []
+                taken, self._queue, self._bytes = self._queue, [], 0
                 written, self._written = self._written, anyio.Event()
                 try:
                     await self._config.sink.write(taken, self._clock.now())
@@ -126,7 +129,7 @@ class AuditWriter:
 
     @property
     def _is_full(self) -> bool:
-        return len(self._queue) >= self._config.queue_max
+        return len(self._queue) >= self._config.queue_max or self._bytes >= _QUEUE_BYTES_MAX
 
     def _write_now(self, lines: list[bytes]) -> None:
         try:

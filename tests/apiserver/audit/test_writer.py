@@ -123,3 +123,18 @@ async def test_a_disk_that_fails_is_said_once_counted_and_keeps_nobody(
     assert sink.lines == [b"4"]
     assert 'apiserver_audit_error_total{plugin="log"} 3' in metrics.exposition()
     assert [record.levelname for record in caplog.records] == ["ERROR"]
+
+
+@pytest.mark.anyio
+async def test_a_queue_of_few_lines_is_full_when_they_are_long() -> None:
+    sink, line = SlowLog(), bytes(16 << 20)
+    log, _ = writer(sink, blocking=False, queue_max=100)
+    async with anyio.create_task_group() as tasks:
+        tasks.start_soon(log.run)
+        sink.gate.set()
+        for written in (4, 8):
+            for _ in range(10):
+                log.add_now(line)
+            await anyio.sleep(1)
+            assert len(sink.lines) == written
+        tasks.cancel_scope.cancel()
