@@ -83,18 +83,27 @@ def parse_target(kinds: Kinds, method: str, path: str, *, watching: bool = False
         kind = None
     if (by_path and subresource) or (below and subresource != "proxy"):
         kind = None
+    if path.startswith(("//", "/apis//")):
+        # Authorized as what it would be without the gap, as in Kubernetes, and served by nobody.
+        kind = None
     return Target(verb, path, kind, group, version, resource, namespace, name, subresource)
 
 
 def check_served(target: Target, method: str) -> Kind:
-    """Return the kind; raises ``StatusError`` 404 or 405 for what is not served."""
+    """Return the kind; raises ``StatusError`` 400, 404 or 405 for what is not served."""
     kind = target.kind
     if kind is None:
         raise errors.no_such_path()
+    unsaid = kind.namespaced and not target.namespace and "/namespaces//" in target.path
+    if unsaid and (target.name or method not in ("GET", "HEAD")):
+        # Who lists so means all namespaces; who deletes so has a variable that was not set.
+        raise errors.bad_request("Namespace parameter required.")
     if target.subresource:
         sub = kind.subresource(target.subresource)
         if sub is None:
             raise errors.no_such_path()
+        if not target.name:
+            raise errors.bad_request("name must be provided")
         # A proxy passes OPTIONS on, though discovery has no verb for it.
         if target.verb not in sub.verbs and (sub.name, method) != ("proxy", "OPTIONS"):
             raise errors.method_not_allowed()

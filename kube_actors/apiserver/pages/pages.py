@@ -27,7 +27,7 @@ async def answer(server: Server, request: Request, target: Target, user: User) -
     page = _PAGES.get(path)
     if page is None:
         page = next((found for prefix, found in _PREFIXES if path.startswith(prefix)), None)
-    if page is None:
+    if page is None or "//" in path or request.path.startswith("//"):
         raise errors.no_such_path()
     if request.method not in ("GET", "HEAD"):
         raise errors.method_not_allowed()

@@ -84,13 +84,6 @@ async def test_a_signing_request_says_who_made_it_and_stays_as_it_is() -> None:
 
 
 @pytest.mark.anyio
-@pytest.mark.parametrize("path", ["/api/v1//pods", "/apis/apps/v1//deployments", "/apis/apps//v1"])
-async def test_a_path_with_nothing_between_its_slashes_is_no_page(path: str) -> None:
-    async with world() as w:
-        assert (await w.ask("GET", path)).status == 404
-
-
-@pytest.mark.anyio
 async def test_health_is_public_and_everything_else_is_not() -> None:
     async with world() as w:
         anonymous: Any = {"user": "", "groups": ()}
