@@ -167,5 +167,6 @@ def test_an_identity_is_read_as_it_was_written(tmp_path: Path) -> None:
     kept = (tmp_path / "identity.json").read_text()
     assert kept == (
         '{"member": 0, "replacing": 0, "promote": false, "rebuild": false, '
-        '"place": "store/1", "incarnation": 7, "begun": true, "founders": [7, 8, 9]}\n'
+        '"place": "store/1", "incarnation": 7, "begun": true, "founders": [7, 8, 9], '
+        '"signed": false}\n'
     )

@@ -375,7 +375,7 @@ class TcpNetwork:
     # Tasks.
 
     async def _pulse(self) -> None:
-        """Give up who is silent or holds too much, and let the others know that this process is there."""
+        """Give up who is silent or holds too much; tell the others that this process is there."""
         before_s = self._events.time()
         while True:
             await anyio.sleep(self._config.ping_s)

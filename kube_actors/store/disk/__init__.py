@@ -13,6 +13,7 @@ from kube_actors.store.disk.identity import (
     IdentityFile,
     IdentityKeeper,
     KeepsIdentity,
+    SignsFiles,
 )
 from kube_actors.store.disk.log_files import lock_directory, unlock_directory
 from kube_actors.store.disk.memory_disk import MemoryDisk
@@ -52,6 +53,7 @@ __all__ = [
     "MemoryDisk",
     "Recovered",
     "SavesAtOnce",
+    "SignsFiles",
     "StateSnapshot",
     "TimesSyncs",
     "TornTail",

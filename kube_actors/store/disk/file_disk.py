@@ -11,13 +11,15 @@ from pathlib import Path
 from typing import TypeVar
 
 import anyio
+import attrs
 
 from kube_actors.actor import Histogram
 from kube_actors.actor.loop import run_aside, running_library, shortage
 from kube_actors.raft import Entry, HardState, SnapshotMetadata
 from kube_actors.store.collecting import without_collecting
-from kube_actors.store.disk.identity import IdentityFile
+from kube_actors.store.disk.identity import Identity, IdentityFile
 from kube_actors.store.disk.log_files import LogFiles, failure
+from kube_actors.store.disk.owners import foreign, owner_of_log
 from kube_actors.store.disk.protocol import (
     CorruptLog,
     DiskFailed,
@@ -25,7 +27,7 @@ from kube_actors.store.disk.protocol import (
     Recovered,
     StateSnapshot,
 )
-from kube_actors.store.disk.records import SnapshotMark
+from kube_actors.store.disk.records import Owner, SnapshotMark
 from kube_actors.store.disk.recovery import LogContents, covered_by
 from kube_actors.store.disk.snapshot_files import read_newest_snapshot, write_snapshot
 from kube_actors.store.disk.sync_pace import SyncPace
@@ -71,9 +73,23 @@ class FileDisk:
         return self._bytes
 
     async def open(self) -> Recovered:
-        """Recover in a thread; refuses for good after a failed sync. Raises DiskFailed too."""
+        """Recover in a thread; refuses for good after a failed sync.
+
+        Raises DiskFailed and ForeignDisk too.
+        """
         self._time = running_library().time
         return await self._run(self._open)
+
+    async def sign(self, identity: Identity) -> Identity:
+        """Name the member in its log, and then note that beside it. Raises DiskFailed."""
+        log = self._opened()
+        if log.owner is None:
+            async with self._writing:
+                await self._run(lambda: log.sign(Owner(identity.place, identity.incarnation)))
+        if not identity.signed:
+            identity = attrs.evolve(identity, signed=True)
+            self.identity.keep(identity)
+        return identity
 
     async def save(self, hard_state: HardState | None, entries: Sequence[Entry]) -> None:
         """Write and ``fdatasync`` in a thread; return after that. Raises DiskFailed, DiskShort."""
@@ -113,7 +129,7 @@ class FileDisk:
 
         def write() -> None:
             try:
-                write_snapshot(self._path, log.log_id, snapshot)
+                write_snapshot(self._path, log.log_id, snapshot, log.owner)
             except OSError as error:
                 raise failure(self._path, error) from error
 
@@ -143,8 +159,12 @@ class FileDisk:
     def _recover(self) -> Recovered:
         log = LogFiles(self._path, self._segment_bytes)
         try:
+            identity = self.identity.load()
+            log.owner = owner_of_log(self._path, identity)
             with without_collecting():
                 contents = log.recover()
+            if contents is not None and identity.signed and log.owner is None:
+                raise foreign(contents.segments[-1].path, "does not say whose it is", identity)
             snapshot = read_newest_snapshot(self._path, log.log_id)
             _check_snapshot(self._path, contents, snapshot.metadata if snapshot else None)
             entries = list(contents.entries) if contents else []

@@ -36,7 +36,8 @@ class Identity:
     disk has; 0 means the configured one. ``promote``: it should vote as soon as it may.
     ``place``: the address of the member whose disk it is. ``incarnation``: drawn when it began
     empty, 0 before. ``begun``: the member may vote and acknowledge; ``founders`` are the
-    incarnations with which it founded its group, by number from 1, if it did.
+    incarnations with which it founded its group, by number from 1, if it did. ``signed``: its log
+    names it (``owners.py``), so one that names nobody is not its own.
     """
 
     member: int = field(default=0, validator=ge(0))
@@ -47,6 +48,7 @@ class Identity:
     incarnation: int = field(default=0, validator=ge(0))
     begun: bool = False
     founders: tuple[int, ...] = ()
+    signed: bool = False
 
 
 class IdentityKeeper(Protocol):
@@ -75,6 +77,14 @@ class KeepsIdentity(Protocol):
     @property
     def identity(self) -> IdentityKeeper:
         """What remembers which member this disk belongs to."""
+
+
+@runtime_checkable
+class SignsFiles(Protocol):
+    """An open disk whose log can be parted from its identity."""
+
+    async def sign(self, identity: Identity) -> Identity:
+        """Let the files say whose they are; return the identity as it is kept then."""
 
 
 class ForgetfulKeeper:

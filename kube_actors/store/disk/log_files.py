@@ -21,6 +21,7 @@ from kube_actors.store.disk.protocol import DiskFailed, DiskFull, DiskInUse, Dis
 from kube_actors.store.disk.records import (
     Boot,
     Continued,
+    Owner,
     Record,
     SegmentHead,
     SnapshotMark,
@@ -37,13 +38,18 @@ from kube_actors.store.disk.recovery import (
 from kube_actors.store.disk.sectors import hidden_bytes_max
 
 IOV_MAX = 512
+OWNER_WITHIN_BYTES = 1 << 14
+"""A file says so early whose it is, or not at all."""
 
 CLOSING_BYTES = frame_size(sum(map(len, pack_records([Continued(0)]))))
 """Kept free at the end of every segment, to say that the log goes on in another."""
 
 
 class LogFiles:
-    """An open log. Raises DiskInUse when somebody else has the directory."""
+    """An open log. Raises DiskInUse when somebody else has the directory.
+
+    ``owner``: whose new segments say that they are.
+    """
 
     def __init__(self, directory: Path, segment_bytes: int) -> None:
         self.directory = directory
@@ -56,6 +62,7 @@ class LogFiles:
         self._offset = 0
         self._sequence = 1
         self.log_id = 0
+        self.owner: Owner | None = None
         self._boots = 0
         self._hard_state = HardState()
         self._mark = SnapshotMark(0, 0)
@@ -105,6 +112,14 @@ class LogFiles:
             self._mark = mark
         self._write(records)
         return self._boots
+
+    def sign(self, owner: Owner) -> None:
+        """Say durably whose log this is, from the segment in use on. Raises DiskFailed."""
+        self.owner = owner
+        if self._offset > OWNER_WITHIN_BYTES // 2:
+            self._guard(lambda: self._roll(0))
+        else:
+            self._write([owner])
 
     def append(self, hard_state: HardState | None, entries: Sequence[Entry]) -> None:
         """Write and sync one group commit. Raises DiskFailed, now and ever after."""
@@ -187,6 +202,8 @@ class LogFiles:
             self._mark,
             self._hard_state,
         ]
+        if self.owner is not None:
+            head.append(self.owner)
         payload = b"".join(pack_records(head))
         closing = self._closing(number)
         temporary = path.with_name(path.name + TEMPORARY_SUFFIX)

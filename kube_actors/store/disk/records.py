@@ -33,6 +33,7 @@ class Kind(IntEnum):
     SNAPSHOT = 4
     BOOT = 5
     CONTINUED = 6
+    OWNER = 7
 
 
 # A comparison with a plain number costs a tenth of one with a member of an enumeration.
@@ -73,7 +74,18 @@ class Continued:
     number: int
 
 
-Record = SegmentHead | HardState | Entry | SnapshotMark | Boot | Continued
+@frozen
+class Owner:
+    """Whose file this is: the member's address, and its incarnation (``identity.py``)."""
+
+    place: str
+    incarnation: int
+
+    def __str__(self) -> str:
+        return f"{self.place} (incarnation {self.incarnation})"
+
+
+Record = SegmentHead | HardState | Entry | SnapshotMark | Boot | Continued | Owner
 
 
 class BadRecord(Exception):
@@ -97,6 +109,9 @@ def pack_records(records: Iterable[Record]) -> list[bytes]:
             parts.append(_HEAD.pack(Kind.SNAPSHOT, len(body)) + body)
         elif isinstance(record, Continued):
             parts.append(_HEAD.pack(Kind.CONTINUED, _BOOT.size) + _BOOT.pack(record.number))
+        elif isinstance(record, Owner):
+            body = _BOOT.pack(record.incarnation) + record.place.encode()
+            parts.append(_HEAD.pack(Kind.OWNER, len(body)) + body)
         else:
             parts.append(_HEAD.pack(Kind.BOOT, _BOOT.size) + _BOOT.pack(record.count))
     return parts
@@ -162,4 +177,6 @@ def _unpack(kind: int, body: bytes) -> Record:
         return Boot(*_BOOT.unpack(body))
     if kind == Kind.CONTINUED:
         return Continued(*_BOOT.unpack(body))
+    if kind == Kind.OWNER:
+        return Owner(body[_BOOT.size :].decode(errors="replace"), *_BOOT.unpack_from(body))
     raise BadRecord(f"unknown record kind {kind}")

@@ -14,10 +14,11 @@ from kube_actors.raft import ConfigState, SnapshotMetadata
 from kube_actors.store.disk.frames import BadFrame, TornTail, pack_frame, read_frames
 from kube_actors.store.disk.log_files import sync_directory, write_all
 from kube_actors.store.disk.protocol import CorruptLog, StateSnapshot
+from kube_actors.store.disk.records import BadRecord, Owner, Record, pack_records, unpack_records
 from kube_actors.store.disk.recovery import TEMPORARY_SUFFIX
 from kube_actors.store.state import BadSnapshot, decode_state, encode_state
 
-_NAME = re.compile(r"snapshot-([0-9a-f]{16})\.snap")
+SNAPSHOT_NAME = re.compile(r"snapshot-([0-9a-f]{16})\.snap")
 _HEAD = struct.Struct("<QQIIII?")
 _END = b"end of snapshot"
 
@@ -27,15 +28,18 @@ def snapshot_path(directory: Path, index: int) -> Path:
     return directory / f"snapshot-{index:016x}.snap"
 
 
-def write_snapshot(directory: Path, log_id: int, snapshot: StateSnapshot) -> int:
+def write_snapshot(
+    directory: Path, log_id: int, snapshot: StateSnapshot, owner: Owner | None = None
+) -> int:
     """Make a snapshot durable and remove older ones; return its size. Raises OSError."""
     path = snapshot_path(directory, snapshot.metadata.index)
     temporary = path.with_name(path.name + TEMPORARY_SUFFIX)
     file = private_opener(temporary, os.O_RDWR | os.O_CREAT | os.O_TRUNC)
     offset = 0
     sequence = 1
+    head = b"".join((_pack_metadata(snapshot.metadata), *pack_records([owner] if owner else [])))
     try:
-        for part in (_pack_metadata(snapshot.metadata), *encode_state(snapshot.state), _END):
+        for part in (head, *encode_state(snapshot.state), _END):
             frame = pack_frame(log_id, sequence, [part])
             write_all(file, frame, offset)
             offset += sum(map(len, frame))
@@ -76,8 +80,16 @@ def read_newest_snapshot(directory: Path, log_id: int) -> StateSnapshot | None:
         raise CorruptLog(str(path), offset, str(error)) from error
 
 
+def records_in_head(payload: bytes) -> list[Record]:
+    """Read what follows the metadata in a snapshot's first frame. Raises BadRecord."""
+    try:
+        return unpack_records(payload[len(_pack_metadata(_unpack_metadata(payload))) :])
+    except struct.error as error:
+        raise BadRecord(str(error)) from error
+
+
 def _indexes(directory: Path) -> list[int]:
-    names = (_NAME.fullmatch(name) for name in os.listdir(directory))
+    names = (SNAPSHOT_NAME.fullmatch(name) for name in os.listdir(directory))
     return sorted(int(match[1], 16) for match in names if match)
 
 

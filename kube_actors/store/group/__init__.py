@@ -8,7 +8,7 @@ the parts that it uses, never the member: nothing here knows ``store.member``.
 from kube_actors.store.group.address_book import AddressBook
 from kube_actors.store.group.corruption import CorruptionCheck, answer_hash
 from kube_actors.store.group.greetings import Greetings
-from kube_actors.store.group.incarnation import Incarnation, join, life_of, resume
+from kube_actors.store.group.incarnation import Incarnation, join, life_of, resume, signed
 from kube_actors.store.group.leader_watch import LeaderWatch, WatchLeader
 from kube_actors.store.group.membership import Change, Membership, Relayed
 from kube_actors.store.group.peers import Greeted, Greeting, Peers
@@ -38,4 +38,5 @@ __all__ = [
     "life_of",
     "resume",
     "seek_promotion",
+    "signed",
 ]

@@ -17,7 +17,15 @@ import attrs
 from kube_actors.actor import Actor, ActorError
 from kube_actors.store.client import StoreClient
 from kube_actors.store.config import MemberConfig
-from kube_actors.store.disk import ForeignDisk, Identity, IdentityKeeper, LostLog, Recovered
+from kube_actors.store.disk import (
+    Disk,
+    ForeignDisk,
+    Identity,
+    IdentityKeeper,
+    LostLog,
+    Recovered,
+    SignsFiles,
+)
 from kube_actors.store.group.address_book import AddressBook
 from kube_actors.store.group.rebuild import AGAIN_S, ATTEMPT_S, peers_of
 from kube_actors.store.group.replica import Replica
@@ -68,6 +76,11 @@ def resume(
     if identity != before:
         keeper.keep(identity)
     return identity
+
+
+async def signed(disk: Disk, identity: Identity) -> Identity:
+    """Return the identity once the disk's files name it, if it has any. Raises DiskFailed."""
+    return await disk.sign(identity) if isinstance(disk, SignsFiles) else identity
 
 
 class Incarnation:

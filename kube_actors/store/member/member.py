@@ -40,6 +40,7 @@ from kube_actors.store.group import (
     life_of,
     resume,
     seek_promotion,
+    signed,
 )
 from kube_actors.store.member.applying import Applier, ReadRequest
 from kube_actors.store.member.commit_notices import CommitNotices
@@ -92,7 +93,7 @@ async def run_member(actor: Actor, config: MemberConfig, disk: Disk) -> None:
     failure: BaseException | None = None
     member = None
     try:
-        identity = resume(actor, config, keeper, recovered)
+        identity = await signed(disk, resume(actor, config, keeper, recovered))
         incarnation = Incarnation(config, keeper, identity, life_of(actor, recovered))
         async with anyio.create_task_group() as tasks:
             member = Member(actor, config, disk, recovered, incarnation, tasks)

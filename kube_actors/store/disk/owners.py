@@ -1,0 +1,56 @@
+"""Whose the files of a directory say that they are, and whether its identity agrees.
+
+Every segment and snapshot names its owner near its beginning, so a file that was carried from
+another member's directory, another cluster's, or out of ``damaged-N`` is known before anything is
+read or changed: with it a member would keep another's promises in place of its own. Files of an
+older release and restored ones name nobody; they become their member's when it starts.
+"""
+
+from contextlib import suppress
+from pathlib import Path
+
+from kube_actors.store.disk.frames import BadFrame, LogFrame, read_frames
+from kube_actors.store.disk.identity import FILE_NAME, Identity
+from kube_actors.store.disk.log_files import OWNER_WITHIN_BYTES
+from kube_actors.store.disk.protocol import ForeignDisk
+from kube_actors.store.disk.records import BadRecord, Owner, unpack_records
+from kube_actors.store.disk.recovery import SEGMENT_NAME
+from kube_actors.store.disk.snapshot_files import SNAPSHOT_NAME, records_in_head
+
+
+def owner_of_log(directory: Path, identity: Identity) -> Owner | None:
+    """Return whom the segments name, if anybody. Raises ForeignDisk for any file of another's."""
+    own, found = Owner(identity.place, identity.incarnation), None
+    for path in sorted(directory.iterdir()):
+        is_segment = SEGMENT_NAME.fullmatch(path.name) is not None
+        if is_segment or SNAPSHOT_NAME.fullmatch(path.name):
+            owner = _named(path, is_segment=is_segment)
+            if owner not in (None, own):
+                raise foreign(path, f"was written by {owner}", identity)
+            if is_segment:
+                found = owner or found
+    return found
+
+
+def foreign(path: Path, fact: str, identity: Identity) -> ForeignDisk:
+    """Return the refusal of a file."""
+    whose = Owner(identity.place, identity.incarnation) if identity.incarnation else "nobody"
+    return ForeignDisk(
+        f"{path} {fact}, and {FILE_NAME} beside it is of {whose}: put log, snapshots and "
+        f"{FILE_NAME} together as they were, or run `kube-actors store rebuild` with this directory"
+    )
+
+
+def _named(path: Path, *, is_segment: bool) -> Owner | None:
+    with path.open("rb") as file:
+        data = file.read(OWNER_WITHIN_BYTES)
+    # A frame may be cut by this reading; of damage recovery says more.
+    with suppress(BadFrame, BadRecord):
+        for frame in read_frames(data, sequence=None, log_id=None, last=False):
+            assert isinstance(frame, LogFrame)
+            for record in (unpack_records if is_segment else records_in_head)(frame.payload):
+                if isinstance(record, Owner):
+                    return record
+            if not is_segment:
+                break
+    return None
