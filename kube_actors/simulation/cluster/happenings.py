@@ -15,6 +15,9 @@ _STORE_WORLD_ONLY: Final = (
     "store: leases taken over",
     "store: too many requests",
     "store: change refused",
+    "store: segment begun",
+    "store: segment removed",
+    "store: segments read",
 )
 
 

@@ -28,6 +28,7 @@ PROMISES: Final[dict[str, str]] = {
         "A member whose log was damaged or lost votes for nobody and acknowledges nothing under its"
         " old number."
     ),
+    "files-faithful": "Real files give back what was synced, wherever their segments end.",
     "store-heals": "When the faults stop, every member serves a fresh write and a fresh read.",
     "time-passes": "What happens at one moment comes to an end.",
     "crash": "Nothing in a run raises what nobody expects.",

@@ -20,7 +20,14 @@ from kube_actors.simulation.schedule import FaultSchedule
 from kube_actors.simulation.store.faults import Chaos, spares
 from kube_actors.simulation.store.group import Place, StoreGroup
 from kube_actors.simulation.store.history import FIRST_REVISION, History
-from kube_actors.simulation.store.judges import Answers, Fates, LeaseJudge, WatchJudge
+from kube_actors.simulation.store.judges import (
+    SEGMENT_BYTES,
+    Answers,
+    Fates,
+    LeaseJudge,
+    WatchJudge,
+    differs_in_files,
+)
 from kube_actors.simulation.store.liveness import recover
 from kube_actors.simulation.store.operator import Operator
 from kube_actors.simulation.store.promises import Breaches
@@ -69,6 +76,7 @@ class StoreWorld:
         self.weather = weather
         self.backend = backend
         self.schedule = schedule
+        self.segment_bytes = Random(f"{seed}/segments").choice(SEGMENT_BYTES)
         self.network = LoggedNetwork(seed, recording)
         self.simulated_s = 0.0
         self.breaches = Breaches(self._moment, recording, self._found)
@@ -92,6 +100,7 @@ class StoreWorld:
         try:
             with Crashes(self.breaches, self._hurt).listening(), self.counts.counting():
                 determinism.run(self._begin, backend=self.backend, seed=self.seed)
+                self._judge_files()
         except determinism.Livelock as error:
             self.breaches.found("time-passes", str(error))
         except Exception as error:
@@ -133,6 +142,8 @@ class StoreWorld:
             at: SimulatedDisk(f"{self.seed}/disk/{at}", sync_s=draw.choice((0.0, 0.001, 0.005)))
             for at in self.weather.places
         }
+        for disk in disks.values():
+            disk.deeds = [] if self.segment_bytes else None
         async with (
             ActorSystem(self.network, seed=self.seed) as system,
             Supervisor(system, name="store", intensity=10_000, backoff_s=(0.05, 0.5)) as supervisor,
@@ -257,6 +268,15 @@ class StoreWorld:
         if self.told.full:
             self.told.full = False
             self.operator.begin("make-room", (), 0.0)
+
+    def _judge_files(self) -> None:
+        for where in self.group.places.values():
+            disk = where.disk
+            if self.breaches.first or not disk.deeds:
+                continue
+            if how := differs_in_files([*disk.deeds, disk.held], self.segment_bytes):
+                text = f"{where.address}'s log in segments of {self.segment_bytes} bytes: {how}"
+                self.breaches.found("files-faithful", text, lane=where.address)
 
     def _judge_registers(self) -> None:
         judgement = check(

@@ -8,7 +8,7 @@ through. Knows neither the cluster world nor the store world.
 from kube_actors.simulation.surroundings.breaches import Breach, Breaches
 from kube_actors.simulation.surroundings.counting import Counts, Happening, Happenings
 from kube_actors.simulation.surroundings.crashes import Crashes, place
-from kube_actors.simulation.surroundings.disk import SimulatedDisk
+from kube_actors.simulation.surroundings.disk import Deed, SimulatedDisk
 from kube_actors.simulation.surroundings.disk_bugs import (
     forgets_what_was_synced,
     serves_what_is_damaged,
@@ -22,6 +22,7 @@ __all__ = [
     "Breaches",
     "Counts",
     "Crashes",
+    "Deed",
     "Happening",
     "Happenings",
     "LoggedNetwork",

@@ -13,17 +13,21 @@ import anyio
 
 from kube_actors.raft import ConfigState, Entry, EntryType, HardState, decode_config
 from kube_actors.store import CorruptLog, DiskFailed, MemoryDisk
-from kube_actors.store.disk import Recovered
+from kube_actors.store.disk import Recovered, StateSnapshot
 
 MEETS_S = 0.5
 """How long what a member had said before it met its damage may be under way."""
+
+Deed = Recovered | StateSnapshot | tuple[HardState | None, Sequence[Entry]]
+"""An opening, by what it gave back; or what became durable."""
 
 
 class SimulatedDisk(MemoryDisk):
     """``full`` refuses writes before anything of them is kept; ``torn`` counts partial losses.
 
     ``astray``: the next write is acknowledged and lands on top of older ones. ``broke_its_word``:
-    a member voted or stored something on it as if it had never had another disk.
+    a member voted or stored something on it as if it had never had another disk. ``deeds``, if it
+    is given a list, are those since it was last empty.
     """
 
     def __init__(self, seed: str, *, sync_s: float = 0.0) -> None:
@@ -33,6 +37,7 @@ class SimulatedDisk(MemoryDisk):
         self.torn = 0
         self.astray = False
         self.broke_its_word = False
+        self.deeds: list[Deed] | None = None
         self._lost = self._exchanged = False
         self._refuses_from_s = math.inf
         self._dice = Random(seed)
@@ -46,10 +51,12 @@ class SimulatedDisk(MemoryDisk):
         if not self._failed and not self._open:
             self._tear()
         try:
-            return await super().open()
+            recovered = await super().open()
         except CorruptLog:
             self._refuse()
             raise
+        self._note(recovered)
+        return recovered
 
     async def save(self, hard_state: HardState | None, entries: Sequence[Entry]) -> None:
         """Write; what a power cut interrupts may be kept in part.
@@ -62,10 +69,22 @@ class SimulatedDisk(MemoryDisk):
             self.broke_its_word = True
         self._under_way.append((hard_state, entries))
         await super().save(hard_state, entries)
+        self._note((hard_state, entries))
         self._under_way.clear()
         if self.astray:
             self.astray = False
             self.damage()
+
+    async def save_snapshot(self, snapshot: StateSnapshot) -> None:
+        """Keep a snapshot. Raises DiskFailed."""
+        await super().save_snapshot(snapshot)
+        self._note(snapshot)
+
+    def wipe(self) -> None:
+        """Forget everything, its deeds too."""
+        super().wipe()
+        if self.deeds:
+            self.deeds.clear()
 
     def lose(self) -> None:
         """Be another disk, an empty one, in the old one's place.
@@ -109,6 +128,11 @@ class SimulatedDisk(MemoryDisk):
         return [config for _, config in found]
 
     @property
+    def held(self) -> Recovered:
+        """What is durable now."""
+        return Recovered(self._boots, self._hard_state, self._snapshot, tuple(self._entries))
+
+    @property
     def is_hurt(self) -> bool:
         """Whether something was damaged, or will be by the next write, and not rebuilt."""
         return self.astray or self._lost or self._corrupt
@@ -134,6 +158,10 @@ class SimulatedDisk(MemoryDisk):
     def _refuse(self) -> None:
         self._refuses_from_s = min(self._refuses_from_s, anyio.current_time() + MEETS_S)
 
+    def _note(self, deed: Deed) -> None:
+        if self.deeds is not None:
+            self.deeds.append(deed)
+
     def _tear(self) -> None:
         """Let through the beginning of what was under way when the power went."""
         for hard_state, entries in self._under_way:
@@ -141,7 +169,9 @@ class SimulatedDisk(MemoryDisk):
             self._append(entries[:kept])
             self.torn += 1
             # A log file has the state behind its entries: what is cut off takes the state along.
-            if kept < len(entries) or self._dice.random() < 0.5:
+            is_cut = kept < len(entries) or self._dice.random() < 0.5
+            self._note((None if is_cut else hard_state, entries[:kept]))
+            if is_cut:
                 break
             if hard_state is not None:
                 self._hard_state = hard_state

@@ -20,6 +20,7 @@ def _done(answer: Any) -> bool:
 
 
 _APPLYING = "store.member.applying:Applier"
+_FILES = "store.disk.log_files:LogFiles"
 _KEEPER = "store.member.leases.keeper:LeaseKeeper"
 _STATE = "store.state"
 
@@ -138,6 +139,21 @@ STORE_HAPPENINGS: Final[Happenings] = {
         "a part of what was being written is there afterwards",
         "simulation.surroundings.disk:SimulatedDisk._tear",
         lambda disk: bool(disk._under_way),
+    ),
+    "store: segment begun": Happening(
+        "the log goes on in another file",
+        f"{_FILES}._roll",
+        lambda log, _: bool(log._segments),
+    ),
+    "store: segment removed": Happening(
+        "a snapshot makes a file of the log superfluous",
+        f"{_FILES}.mark_snapshot",
+        lambda log, mark: len(log._segments) > 1 and log._segments[0].last_index < mark.index,
+    ),
+    "store: segments read": Happening(
+        "a log of several files is read again",
+        f"{_FILES}.recover",
+        answered=lambda contents: _found(contents) and len(contents.segments) > 1,
     ),
 }
 """By name."""

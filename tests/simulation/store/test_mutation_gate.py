@@ -12,6 +12,7 @@ RARE = {
     "applies what was sent again",
     "gives up too surely",
     "never has room again",
+    "segments go too early",
     "a renewal forgets the checkpoint",
     "a snapshot forgets the sessions",
     "watches go on past a compaction",

@@ -4,16 +4,23 @@ from collections import Counter
 
 import pytest
 
-from kube_actors.simulation import Fault, FaultSchedule, Recording, ScheduleError, find_scenario
+from kube_actors.simulation import (
+    Fault,
+    FaultSchedule,
+    Recording,
+    ScheduleError,
+    find_scenario,
+    load_mutants,
+)
 from kube_actors.simulation.store import PROMISES, StoreWorld, Weather
 from kube_actors.simulation.store.faults import VERBS
 from kube_actors.simulation.surroundings import STORE_HAPPENINGS
 
 REACHED_BY = {
     "store": (0, 2, 6),
-    "store-crowded": (1, 3),
+    "store-crowded": (1, 3, 7),
     "store-membership": (0,),
-    "store-disks": (0, 2, 4),
+    "store-disks": (0, 2, 4, 7),
 }
 """A few seeds in which all that is counted happens; most of it in several, as others may do less
 after a change of the store that changes the order of messages."""
@@ -73,3 +80,14 @@ def test_the_last_good_copy_is_never_taken() -> None:
 
 def test_every_promise_is_a_sentence() -> None:
     assert all(text.endswith(".") for text in PROMISES.values())
+
+
+def test_the_size_of_segments_is_the_seeds() -> None:
+    drawn = {StoreWorld(seed, Weather(), FaultSchedule(())).segment_bytes for seed in range(100)}
+    assert drawn == {0, 4 << 10, 8 << 10, 32 << 10}
+
+
+def test_a_bug_in_the_files_is_found_where_they_are_judged() -> None:
+    with load_mutants()["segments go too early"].planted():
+        (finding,) = find_scenario("store-crowded").run(7).findings
+    assert finding.property == "files-faithful"

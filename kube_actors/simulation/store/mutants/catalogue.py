@@ -219,5 +219,13 @@ MUTANTS: Final = (
         10,
         ("store-heals",),
     ),
+    _bug(
+        "segments go too early",
+        rules.removes_segments_early,
+        "thesis 5.1: only the log up to a snapshot may be discarded",
+        CROWDED,
+        30,
+        ("files-faithful",),
+    ),
 )
 """Every planted bug of a store."""

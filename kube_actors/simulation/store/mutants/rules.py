@@ -2,6 +2,8 @@
 
 from typing import Any
 
+from attrs import evolve
+
 from kube_actors.actor import Delivery
 from kube_actors.simulation.patching import Patch, inside
 
@@ -10,6 +12,7 @@ feeds = inside("kube_actors.store.watch.feeds")
 keeper = inside("kube_actors.store.member.leases.keeper")
 deadlines = inside("kube_actors.store.member.leases.deadlines")
 keyspace = inside("kube_actors.store.state.keyspace")
+log_files = inside("kube_actors.store.disk.log_files")
 proposals = inside("kube_actors.store.member.proposals")
 requests = inside("kube_actors.store.member.requests")
 sessions = inside("kube_actors.store.state.sessions")
@@ -133,3 +136,14 @@ def lease_leaves_its_keys(patch: Patch) -> None:
 def never_full(patch: Patch) -> None:
     """The alarm that the store is full is raised, and ended by nobody."""
     patch.setattr(alarms.RaisedAlarms, "disarm", lambda self, request: alarms.Alarms(()))
+
+
+def removes_segments_early(patch: Patch) -> None:
+    """A snapshot removes every file of the log but the last, whichever entries they hold."""
+    real = log_files.LogFiles.mark_snapshot
+
+    def mark_snapshot(self: Any, mark: Any) -> None:
+        self._segments = [evolve(segment, last_index=0) for segment in self._segments]
+        real(self, mark)
+
+    patch.setattr(log_files.LogFiles, "mark_snapshot", mark_snapshot)
