@@ -91,3 +91,8 @@ def test_a_bug_in_the_files_is_found_where_they_are_judged() -> None:
     with load_mutants()["segments go too early"].planted():
         (finding,) = find_scenario("store-crowded").run(7).findings
     assert finding.property == "files-faithful"
+
+
+@pytest.mark.parametrize("seed", [83, 121])
+def test_a_watcher_that_catches_up_in_fragments_is_judged_by_all_of_them(seed: int) -> None:
+    assert find_scenario("store-crowded").run(seed).findings == ()

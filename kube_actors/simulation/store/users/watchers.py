@@ -7,7 +7,7 @@ import anyio
 from kube_actors.actor import ActorError
 from kube_actors.simulation.store.judges import WatchJudge
 from kube_actors.simulation.store.promises import Breaches
-from kube_actors.store import Compacted, SessionKind, StoreClient, Watch
+from kube_actors.store import Compacted, Event, SessionKind, StoreClient, Watch
 
 AGAIN_S = 0.1
 
@@ -44,11 +44,15 @@ async def watch_in_a_session(
                 async with client.watch_session() as session:
                     await session.open(Watch(b"nobody writes this"))
                     own = await session.open(request)
+                    events: tuple[Event, ...] = ()
                     async for item in session:
                         if item.watch_id != own:
                             continue
                         if item.kind is SessionKind.EVENTS:
-                            judge.saw(item.revision, item.events)
+                            events += item.events
+                            if not item.fragment:
+                                judge.saw(item.revision, events)
+                                events = ()
                         elif item.kind is SessionKind.CANCELED:
                             _listed(judge, start, item.compact_revision, breaches)
                             break
