@@ -112,7 +112,8 @@ def check_served(target: Target, method: str) -> Kind:
         raise errors.method_not_allowed()
     if method == "PATCH" and not target.name:
         raise errors.method_not_allowed()
-    if kind.namespaced and not target.namespace and (target.name or target.verb == "create"):
+    writes = target.verb in ("create", "deletecollection")
+    if kind.namespaced and not target.namespace and (target.name or writes):
         if not target.name and target.verb == "create" and kind.verbs == ("create",):
             return kind
         raise errors.method_not_allowed() if not target.name else errors.no_such_path()

@@ -247,11 +247,11 @@ class Verbs:
         grace_period_s: int | None = None,
         propagation: str | None = None,
     ) -> Object:
-        """Delete all that match both selectors; no namespace means all of them."""
+        """Delete all that match both selectors, in one namespace."""
         found = await self.kind(kind)
         query = query_of(labelSelector=label_selector, fieldSelector=field_selector)
         options = delete_options(grace_period_s, propagation, None, None)
-        return await self._send("DELETE", path_of(found, namespace), options, query)
+        return await self._send("DELETE", path_of(found, _place(found, namespace)), options, query)
 
     def watch(
         self,

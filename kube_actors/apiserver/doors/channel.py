@@ -70,7 +70,8 @@ class Door:
         self._in_flight = 0
         self._streams: dict[int, tuple[Delivery, anyio.CancelScope]] = {}
         self._opened = 0
-        self._of_nodes: Counter[str] = Counter()
+        self._streams_of: Counter[str] = Counter()
+        self._calls_of: Counter[str] = Counter()
         self._talks = ChannelTalks()
         self._watches = ChannelWatches(actor)
         actor.spawn(self._watches.run, name="watches")
@@ -83,14 +84,24 @@ class Door:
             else:
                 # What is not answered is kept for as long as its sender likes.
                 delivery.fail(MalformedMessage(f"{type(delivery.message).__name__} is no request"))
-        elif delivery.expects == "stream":
+        elif delivery.expects == "stream" or self._takes_call(self._node_of(delivery)):
             self._callers.give(delivery)
-        elif self._in_flight >= self._server.config.in_flight_max:
+        else:
             refusal = answer_error(_BUSY)
             delivery.reply(ApiResponse(refusal.status, Blob(refusal.body)))
-        else:
-            self._in_flight += 1
-            self._callers.give(delivery)
+
+    def _node_of(self, delivery: Delivery) -> str:
+        node_of = self._server.config.node_of
+        return node_of(delivery.source) if node_of is not None else ""
+
+    def _takes_call(self, node: str) -> bool:
+        """Count it if there is room; no node gets more than it leaves free."""
+        if self._in_flight + self._calls_of.get(node, 0) >= self._server.config.in_flight_max:
+            return False
+        self._in_flight += 1
+        if node:
+            self._calls_of[node] += 1
+        return True
 
     async def run_sweep(self) -> None:
         """End, now and then, what is streamed to nobody."""
@@ -117,10 +128,11 @@ class Door:
             delivery.reply(ApiResponse(answer.status, Blob(answer.body), answer.warnings))
         finally:
             self._in_flight -= 1
+            if node := self._node_of(delivery):
+                _count_down(self._calls_of, node)
 
     async def _handle(self, delivery: Delivery) -> Answer | StreamAnswer | WatchAnswer | TalkAnswer:
-        message, node_of = delivery.message, self._server.config.node_of
-        node = node_of(delivery.source) if node_of is not None else ""
+        message, node = delivery.message, self._node_of(delivery)
         if node and not _is_of_node(message, node):
             detail = f"{delivery.source} acts for the node {node}, not as {message.user!r}"
             return answer_error(errors.forbidden(None, "", detail))
@@ -133,15 +145,14 @@ class Door:
         return await answer.whole() if isinstance(answer, PiecesAnswer) else answer
 
     async def _answer_stream(self, delivery: Delivery) -> None:
-        config = self._server.config
-        node = config.node_of(delivery.source) if config.node_of is not None else ""
+        config, node = self._server.config, self._node_of(delivery)
         if not node:
             await self._stream(await self._handle(delivery), delivery)
-        elif self._of_nodes[node] >= config.node_streams_max:
+        elif self._streams_of[node] >= config.node_streams_max:
             text = f"the node {node} has {config.node_streams_max} streams open, and gets no more"
             await self._stream(answer_error(errors.too_many_requests(text)), delivery)
         else:
-            self._of_nodes[node] += 1
+            self._streams_of[node] += 1
             answer = await self._handle(delivery)
             if isinstance(answer, WatchAnswer):
                 ended = partial(self._release, node, answer.ended)
@@ -151,9 +162,7 @@ class Door:
                 self._release(node)
 
     def _release(self, node: str, then: Callable[[], None] | None = None) -> None:
-        self._of_nodes[node] -= 1
-        if not self._of_nodes[node]:
-            del self._of_nodes[node]
+        _count_down(self._streams_of, node)
         if then is not None:
             then()
 
@@ -226,3 +235,9 @@ def to_request(message: ApiRequest, source: str = "") -> Request:
 @lru_cache(maxsize=256)
 def _vouched(user: str, groups: tuple[str, ...]) -> Credentials:
     return Credentials(User(user, groups) if user else ANONYMOUS)
+
+
+def _count_down(counts: Counter[str], node: str) -> None:
+    counts[node] -= 1
+    if counts[node] <= 0:
+        del counts[node]

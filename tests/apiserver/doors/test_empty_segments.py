@@ -76,3 +76,9 @@ async def test_what_has_an_empty_segment_means_nothing_else_and_changes_nothing(
 async def test_who_may_not_ask_does_not_learn_that_it_is_not_there(path: str) -> None:
     async with world() as w:
         assert (await w.ask("GET", path, user="ann", groups=())).status == 403
+
+
+@pytest.mark.anyio
+async def test_no_request_deletes_in_all_namespaces() -> None:
+    async with world() as w:
+        assert (await w.ask("DELETE", "/api/v1/configmaps")).status == 405

@@ -137,3 +137,27 @@ async def test_what_is_no_request_is_refused_and_not_kept() -> None:
         with pytest.raises(MalformedMessage, match="ReadMetrics is no request"):
             async with w.client.stream("apiserver/1", ReadMetrics()) as items:
                 await anext(items)
+
+
+async def test_a_node_that_floods_the_door_leaves_room_for_the_others() -> None:
+    statuses: dict[str, list[int]] = {}
+
+    async def ask(actor: Actor) -> None:
+        request = ApiRequest("GET", "/api/v1/services", user="system:kube-proxy")
+        answer = await actor.call("apiserver/1", request)
+        statuses.setdefault(actor.address, []).append(answer.status)
+
+    async with (
+        world(node_of=node_of, in_flight_max=8) as w,
+        w.client.runtime.client("proxy/n1") as flooding,
+        w.client.runtime.client("proxy/n2") as modest,
+    ):
+        w.network.partition(("apiserver/1",), ("store/1",))
+        async with anyio.create_task_group() as tasks:
+            for _ in range(20):
+                tasks.start_soon(ask, flooding)
+            await anyio.sleep(0.01)
+            tasks.start_soon(ask, modest)
+        w.network.heal()
+        await ask(flooding)
+    assert statuses == {"proxy/n1": [429] * 16 + [200] * 5, "proxy/n2": [200]}
