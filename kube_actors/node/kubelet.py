@@ -29,6 +29,7 @@ from kube_actors.node.pods import (
     PodQueue,
     PodWorker,
 )
+from kube_actors.node.runtimes import Stocked
 from kube_actors.node.serving import LogServer, UsageMeter
 
 
@@ -94,6 +95,8 @@ class Kubelet:
         """Make the node's pods happen, and answer what is asked meanwhile."""
         self._runtime.attach(self._queue.look, self._clock.now)
         self._tasks.start_soon(self._runtime.run)
+        if self._runtime.uses_files and isinstance(self._runtime, Stocked):
+            self._tasks.start_soon(self._reporter.follow_images, self._runtime)
         with Answering(self._actor, self._answer):
             await self._register()
             view: Informer[Record] = Informer(

@@ -7,6 +7,7 @@ makes one of its name: whoever deletes a Node means it.
 
 import logging
 from collections.abc import Callable
+from contextlib import suppress
 
 import anyio
 
@@ -17,13 +18,14 @@ from kube_actors.node.config import KubeletConfig
 from kube_actors.node.registration import (
     LEASE_NAMESPACE,
     adopted_node,
+    listed_images,
     new_node,
     node_lease,
     node_status,
     outage_of,
     slot_after,
 )
-from kube_actors.node.runtimes import Distant
+from kube_actors.node.runtimes import Distant, Stocked
 
 logger = logging.getLogger(__name__)
 
@@ -59,6 +61,8 @@ class NodeReporter:
         self._lease_version = ""
         self._status_at = 0.0
         self._failures = 0
+        self._images: tuple[Object, ...] = ()
+        self._told_images = self._images
         self.due_at = 0.0
 
     async def register(self) -> None:
@@ -76,7 +80,7 @@ class NodeReporter:
         try:
             now = self._clock.now()
             is_due = not self._uid or now >= self._status_at or self._told != self._troubles
-            if is_due or await self._is_doubted():
+            if is_due or self._told_images != self._images or await self._is_doubted():
                 await self._report_node(now)
                 self._status_at = now + config.status_report_s
             await self._renew()
@@ -95,6 +99,13 @@ class NodeReporter:
         self._failures = 0
         self.due_at = slot_after(self._clock.now(), config.lease_renew_s, config.node_name)
         return True
+
+    async def follow_images(self, runtime: Stocked) -> None:
+        """Have the next heartbeat tell when they are others, until cancelled; none waits for it."""
+        while True:
+            with suppress(OSError):
+                self._images = listed_images(await runtime.list_images())
+            await anyio.sleep(self._config.lease_renew_s)
 
     def _note_outage(self, outage: str) -> None:
         if bool(outage) != self._is_down:
@@ -136,10 +147,14 @@ class NodeReporter:
             self._show(node)
             return
         self._uid, self._registered = node["metadata"]["uid"], True
-        troubles = frozenset(self._troubles)
+        troubles, images = frozenset(self._troubles), self._images
         status = node_status(self._config, node.get("status") or {}, now, troubles)
+        if images:
+            status["images"] = [*images]
+        elif self._config.runtime.uses_files:
+            status.pop("images", None)
         self._show(await self._client.update_status({**node, "status": status}))
-        self._told = troubles
+        self._told, self._told_images = troubles, images
 
     async def _renew(self) -> None:
         now = self._clock.now()

@@ -5,18 +5,20 @@ put on the node are left alone.
 """
 
 import platform
-from collections.abc import Container, Mapping
+from collections.abc import Container, Iterable, Mapping
 from typing import Any
 from zlib import crc32
 
 from kube_actors.api import HEALTHY_CONDITIONS, Object, stacked
 from kube_actors.node.config import KUBELET_VERSION, KubeletConfig
-from kube_actors.node.images import ARCHITECTURE
+from kube_actors.node.images import ARCHITECTURE, HeldImage
 from kube_actors.node.runtimes import Distant
 from kube_actors.node.timestamps import format_micro_timestamp, format_timestamp
 
 LEASE_NAMESPACE = "kube-node-lease"
 HEARTBEAT_SLOTS = 40
+_IMAGES_MAX, _NAMES_MAX = 50, 5
+"""A kubelet's ``nodeStatusMaxImages``, and how many names of each it tells."""
 _TROUBLES = {
     "MemoryPressure": (
         "True",
@@ -137,6 +139,13 @@ def node_status(
             "systemUUID": config.node_name,
         },
     }
+
+
+def listed_images(held: Iterable[HeldImage]) -> tuple[Object, ...]:
+    """Return a Node's ``status.images``: the largest first, whatever order they come in."""
+    named = (each for each in held if each.names and each.size_bytes >= 0)
+    largest = sorted(named, key=lambda each: (-each.size_bytes, each.names))[:_IMAGES_MAX]
+    return tuple({"names": [*e.names[:_NAMES_MAX]], "sizeBytes": e.size_bytes} for e in largest)
 
 
 def node_lease(config: KubeletConfig, node_uid: str, now: float, version: str = "") -> Object:

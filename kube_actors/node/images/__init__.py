@@ -9,13 +9,14 @@ from kube_actors.node.images.layers import BadImage
 from kube_actors.node.images.logins import logins_for
 from kube_actors.node.images.manifests import ARCHITECTURE, load
 from kube_actors.node.images.registry import pull
-from kube_actors.node.images.store import ImageStore, StoredImage
+from kube_actors.node.images.store import HeldImage, ImageStore, StoredImage
 
 __all__ = [
     "ARCHITECTURE",
     "BUILTIN_IMAGES",
     "BadImage",
     "Catalogue",
+    "HeldImage",
     "Image",
     "ImageStore",
     "PYTHON",

@@ -25,6 +25,7 @@ from typing import IO, Any
 from urllib.parse import quote, unquote
 
 import orjson
+from attrs import frozen
 
 from kube_actors.boundary import make_private_directory, remove_tree
 from kube_actors.node.confinement import read_some
@@ -65,6 +66,14 @@ def _id(text: str) -> int:
     if not 0 <= int(text) < 1 << 31:
         raise ValueError(text)
     return int(text)
+
+
+@frozen
+class HeldImage:
+    """An image that need not be pulled, by all that it is called."""
+
+    names: tuple[str, ...]
+    size_bytes: int
 
 
 class StoredImage:
@@ -117,11 +126,27 @@ class ImageStore:
         cache = os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache")
         chosen = os.environ.get("KUBE_ACTORS_IMAGES") or f"{cache}/kube-actors/images"
         self.directory = Path(chosen).absolute()
+        self._sizes: dict[str, int] = {}
 
     def names(self) -> dict[str, str]:
         """Return the images' ids by their full names."""
         links = sorted(self.directory.glob("names/*"))
         return {unquote(each.name): f"sha256:{each.resolve().name}" for each in links}
+
+    def held(self) -> list[HeldImage]:
+        """Return the images that have names, as large as their layers are when unpacked.
+
+        Raises OSError if one is removed meanwhile.
+        """
+        called: dict[str, list[str]] = {}
+        for name, image in self.names().items():
+            called.setdefault(image, []).append(name)
+        self._sizes = {image: self._sizes.get(image) or self._size(image) for image in called}
+        return [HeldImage(tuple(names), self._sizes[image]) for image, names in called.items()]
+
+    def _size(self, image: str) -> int:
+        place = self.directory / "images" / image.removeprefix("sha256:")
+        return sum(each.stat().st_size for each in place.glob("layers/*/*"))
 
     def open(self, name: str) -> StoredImage | None:
         """Return what a name means now; the caller closes it."""

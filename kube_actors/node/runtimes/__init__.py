@@ -1,5 +1,6 @@
 """What runs a node's containers: one protocol, and the runtimes that keep it."""
 
+from kube_actors.node.runtimes.abilities import Distant, Limiting, Stocked
 from kube_actors.node.runtimes.process import ProcessRuntime
 from kube_actors.node.runtimes.protocol import (
     ContainerConfig,
@@ -7,11 +8,9 @@ from kube_actors.node.runtimes.protocol import (
     ContainerState,
     ContainerStats,
     ContainerStatus,
-    Distant,
     ImageSpec,
     ImageState,
     ImageStatus,
-    Limiting,
     LogQuery,
     MemoryVolume,
     Mount,
@@ -56,5 +55,6 @@ __all__ = [
     "SessionConfig",
     "SimulatedRuntime",
     "Stage",
+    "Stocked",
     "simulated_usage",
 ]

@@ -10,7 +10,7 @@ from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequenc
 from contextlib import AbstractAsyncContextManager
 from enum import StrEnum
 from pathlib import Path
-from typing import Protocol, runtime_checkable
+from typing import Protocol
 
 from attrs import field, frozen
 
@@ -260,21 +260,6 @@ class LogQuery:
     tail_lines: int = -1
     limit_bytes: int = -1
     since: float = field(default=-1.0)
-
-
-@runtime_checkable
-class Limiting(Protocol):
-    """A runtime whose containers have real limits."""
-
-    async def limit(self, container_id: str, limits: Limits) -> None:
-        """See that a running container has these. Raises RuntimeRefused."""
-
-
-@runtime_checkable
-class Distant(Protocol):
-    """A runtime that is another program; ``outage`` says why that is of no use now, or is ""."""
-
-    outage: str
 
 
 class ContainerRuntime(Protocol):

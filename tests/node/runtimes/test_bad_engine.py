@@ -26,6 +26,7 @@ HONEST = {
     "RunPodSandbox": pb.Word(text="s"),
     "PodSandboxStatus": pb.AboutSandbox(status={"network": {"text": "10.88.0.2"}}),
     "ImageStatus": pb.AboutImage(image={"id": "i"}),
+    "ListImages": pb.Word(),
     "CreateContainer": pb.Word(text="c"),
     "ListContainers": pb.Listed(items=[{"text": "c"}]),
     **dict.fromkeys(("StartContainer", "StopPodSandbox", "RemovePodSandbox", "Exec"), pb.Word()),
@@ -142,3 +143,27 @@ async def test_nonsense_about_a_session_is_its_error(
         with pytest.raises(StatusError, match="the engine's streams are not there"):
             await cluster.client.exec("default", "a", ["ls"])
     assert all("reaches no Service" in each for each in lines(caplog))
+
+
+async def test_a_pod_goes_to_the_node_that_says_it_has_its_image(tmp_path_factory: Any) -> None:
+    def listing(*images: Any) -> Any:
+        return pb.Images(images=images)
+
+    large = {"repo_tags": ["any:1"], "repo_digests": ["any@sha256:0"], "size": 900 << 20}
+    small = [{"repo_tags": [f"{n}:{tag}" for tag in "abcdef"], "size": n} for n in range(60)]
+    async with serving(tmp_path_factory) as bare, serving(tmp_path_factory) as engine:
+        nodes = [NodeSpec("cri", cri_socket=each.path) for each in (bare, bare, engine, bare)]
+        async with Cluster(1, nodes, listen=None, timings=Timings(node_heartbeat_s=0.2)) as cluster:
+
+            def wait(holds: Any) -> Any:
+                return cluster.wait_for("node/node-3", holds, timeout_s=PATIENCE_S)
+
+            engine.answers["ListImages"] = listing(*small, large, {"size": 1 << 40})
+            listed = (await wait(lambda node: "images" in node["status"]))["status"]["images"]
+            assert listed[0] == {"names": ["any@sha256:0", "any:1"], "sizeBytes": 900 << 20}
+            assert (len(listed), listed[1]["sizeBytes"], len(listed[1]["names"])) == (50, 59, 5)
+            await cluster.client.apply(pod("a", container()))
+            placed = await cluster.wait_for("pod/a", "PodScheduled", timeout_s=PATIENCE_S)
+            assert placed["spec"]["nodeName"] == "node-3"
+            engine.answers["ListImages"] = listing()
+            await wait(lambda node: "images" not in node["status"])

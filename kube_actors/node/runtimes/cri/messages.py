@@ -168,8 +168,13 @@ message AskImage
   auth 2 Auth
 message Image
   id 1 string
+  repo_tags 2 string repeated
+  repo_digests 3 string repeated
+  size 4 int64
   uid 5 Number
   username 6 string
+message Images
+  images 1 Image repeated
 message AboutImage
   image 1 Image
 message Usage

@@ -21,6 +21,7 @@ from anyio.abc import TaskGroup
 from attrs import evolve
 
 from kube_actors.boundary import make_private_directory, remove_tree
+from kube_actors.node.images import HeldImage
 from kube_actors.node.runtimes import protocol
 from kube_actors.node.runtimes.cri import configs
 from kube_actors.node.runtimes.cri.container import CriContainer
@@ -160,6 +161,11 @@ class CriRuntime:
         if pod is not None and image.image not in pod.images:
             self._find_image(pod, image.image, ())
         return pod.images[image.image] if pod else ImageStatus(ImageState.ABSENT)
+
+    async def list_images(self) -> Sequence[HeldImage]:
+        """Ask for all that the engine has, whoever brought them. Raises OSError."""
+        listed = (await self._engine.call("ListImages", "", pb.Images)).images
+        return [HeldImage((*each.repo_digests, *each.repo_tags), each.size) for each in listed]
 
     async def pull_image(
         self, pod_uid: str, image: protocol.ImageSpec, now: float, logins: Sequence[str] = ()

@@ -7,7 +7,7 @@ from functools import partial
 
 import anyio
 
-from kube_actors.node.images import BadImage, Catalogue, ImageStore, pull
+from kube_actors.node.images import BadImage, Catalogue, HeldImage, ImageStore, pull
 from kube_actors.node.runtimes.process.pod import ProcessPod
 from kube_actors.node.runtimes.protocol import ImageSpec, ImageState, ImageStatus, SandboxState
 
@@ -21,14 +21,21 @@ class Pulls:
     """One per runtime. What the catalogue has is present on every node.
 
     For a pod of real images it stands in only where no image has the name and no command is given:
-    it runs on the machine's programs and libraries.
+    it runs on the machine's programs and libraries. ``by_default``: pods without a RuntimeClass are
+    of real images.
     """
 
-    def __init__(self, catalogue: Catalogue) -> None:
-        self._catalogue, self._store = catalogue, ImageStore()
+    def __init__(self, catalogue: Catalogue, *, by_default: bool) -> None:
+        self._catalogue, self._store, self._by_default = catalogue, ImageStore(), by_default
         self._waiting: deque[tuple[ProcessPod, str, Sequence[str]]] = deque()
         self._asked = anyio.Event()
         self._pulling: anyio.CancelScope | None = None
+
+    async def held(self) -> Sequence[HeldImage]:
+        """Return the machine's images, unless they are of no use to most pods. Raises OSError."""
+        if not self._by_default:
+            return ()
+        return await anyio.to_thread.run_sync(self._store.held, abandon_on_cancel=True)
 
     def status(self, pod: ProcessPod | None, spec: ImageSpec) -> ImageStatus:
         """Say whether the pod could use it now; without images, any will do beside a command."""

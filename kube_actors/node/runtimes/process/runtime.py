@@ -56,7 +56,6 @@ from kube_actors.node.runtimes.protocol import (
 from kube_actors.node.runtimes.security import Limits
 from kube_actors.node.runtimes.session import Session, SessionConfig
 
-_INF = float("inf")
 Images = Mapping[str, Image | tuple[str, ...]]
 
 
@@ -93,7 +92,8 @@ class ProcessRuntime:
         self._listener: Listener | None = None
         self._pods: dict[str, ProcessPod] = {}
         self._containers: dict[str, ProcessContainer] = {}
-        self._pulls = Pulls(self.catalogue)
+        self._pulls = Pulls(self.catalogue, by_default=handler != "process")
+        self.list_images = self._pulls.held
         self._cgroups = find_parents()
         self._watch, self._stragglers = GroupWatch(), Stragglers()
         self._closed = False
@@ -132,7 +132,7 @@ class ProcessRuntime:
 
     def next_due(self) -> float:
         """Never: the ends of processes are not known in advance."""
-        return _INF
+        return float("inf")
 
     def advance(self, now: float) -> None:
         """Nothing: a task of its own watches the processes."""
