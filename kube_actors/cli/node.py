@@ -23,6 +23,7 @@ def run_node_process(*, backend: str, **given: Any) -> None:
             runtime=given["runtime"],
             cri_socket=given["cri_socket"],
             isolation=given["isolation"],
+            eviction_hard=given["eviction_hard"],
             timings=Timings.quick() if given["quick"] else Timings(),
         )
         node = NodeProcess(options)

@@ -62,7 +62,10 @@ async def _up(options: dict[str, Any]) -> None:
         raise click.UsageError("--etcd-listen serves our own store: it cannot go with --store")
     sweep_scratch()
     node = NodeSpec(
-        options["runtime"], isolation=options["isolation"], cri_socket=options["cri_socket"]
+        options["runtime"],
+        isolation=options["isolation"],
+        cri_socket=options["cri_socket"],
+        eviction_hard=options["eviction_hard"],
     )
     count = options["nodes"]
     cluster = Cluster(

@@ -13,7 +13,7 @@ from kube_actors.apiserver.audit import AuditConfig
 from kube_actors.apiserver.oidc import TokenIssuer
 from kube_actors.client import ElectionTimes
 from kube_actors.controllers import NODE_MONITOR_GRACE_S, NODE_MONITOR_PERIOD_S
-from kube_actors.node import Script
+from kube_actors.node import Script, read_thresholds
 from kube_actors.node.images import Image
 from kube_actors.node.runtimes.process import oci_program
 from kube_actors.scheduler import SchedulerConfiguration
@@ -57,6 +57,14 @@ def _each(words: str, right: Callable[[Any], bool]) -> Any:
 
 def _quantity(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> None:
     taken(is_quantity(value), attribute.name, "a quantity such as '4', '500m' or '8Gi'", value)
+
+
+def _thresholds(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> None:
+    taken(isinstance(value, str), attribute.name, "a text such as 'nodefs.available<1Gi'", value)
+    try:
+        read_thresholds(value)
+    except ValueError as error:
+        raise InvalidConfig(f"{attribute.name}: {error}") from None
 
 
 def _labels(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> None:
@@ -160,6 +168,8 @@ class NodeSpec:
     "cri" is whatever listens at ``cri_socket``.
     ``script`` says how the containers of a simulated node behave, ``image_scripts`` how those of
     some images do, with or without a tag; a pod's annotations win over both.
+    Pods are evicted when together they use more than ``memory``; for want of the machine's disk or
+    process numbers only by ``eviction_hard``, a kubelet's flag: "nodefs.available<10%,…".
     """
 
     runtime: str = "process"
@@ -174,9 +184,12 @@ class NodeSpec:
         factory=dict, validator=_is("a dict of image names and their Scripts", dict)
     )
     cri_socket: str = attrs.field(default=CRI_SOCKET, validator=_is("a path as text", str))
+    eviction_hard: str = attrs.field(default="", validator=_thresholds)
 
     def check_machine(self) -> None:
         """Raise InvalidConfig if this machine lacks what its runtime takes."""
+        if self.eviction_hard and self.runtime == "simulated":
+            raise InvalidConfig("a simulated node has no disk and no processes to evict for")
         if self.runtime in ("oci", "runc", "crun") and oci_program(self.runtime) is None:
             wanted = self.runtime.replace("oci", "runc or crun")
             raise InvalidConfig(f"the runtime {self.runtime} needs {wanted}: install it")

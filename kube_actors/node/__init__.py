@@ -17,6 +17,7 @@ from kube_actors.node.runtimes import (
     SimulatedRuntime,
     Stage,
 )
+from kube_actors.node.thresholds import read_thresholds
 
 __all__ = [
     "BUILTIN_IMAGES",
@@ -30,5 +31,6 @@ __all__ = [
     "Script",
     "SimulatedRuntime",
     "Stage",
+    "read_thresholds",
     "run_kubelet",
 ]

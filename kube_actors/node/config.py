@@ -12,6 +12,7 @@ from attrs import Factory, field, frozen
 
 from kube_actors.actor import Address
 from kube_actors.node.runtimes import ContainerRuntime
+from kube_actors.node.thresholds import Threshold
 
 KUBELET_VERSION = "v1.36.0-kube-actors"
 DEFAULT_CAPACITY: Mapping[str, str] = {
@@ -30,8 +31,9 @@ class KubeletConfig:
     ``handlers`` are those that a RuntimeClass is known to find here.
     ``lease_*`` and ``status_report_s`` are the heartbeats; ``restart_*`` delay a crashing
     container's next start, doubling from the first to the second; ``image_*`` the next pull.
-    MemoryPressure is said for ``pressure_transition_s`` after it was last so. When the node shuts
-    down, ordinary and then critical pods have ``shutdown_grace_s`` at most.
+    ``thresholds`` say when a node with files is short of disk or process numbers. A pressure is
+    said for ``pressure_transition_s`` after it was last so. When the node shuts down, ordinary and
+    then critical pods have ``shutdown_grace_s`` at most.
     ``record_normal_events`` False keeps only warnings; that is the default of runtimes without
     files, where Pulled, Created and Started would be most of what a large cluster writes.
     """
@@ -59,6 +61,7 @@ class KubeletConfig:
     image_backoff_s: float = 10.0
     image_backoff_max_s: float = 300.0
     retry_s: float = 5.0
+    thresholds: tuple[Threshold, ...] = ()
     pressure_transition_s: float = 300.0
     shutdown_grace_s: tuple[float, float] = (20.0, 10.0)
     record_normal_events: bool = field(

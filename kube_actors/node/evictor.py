@@ -1,19 +1,36 @@
-"""Ends pods for the node's own sake: when memory runs out, and before the machine goes off.
+"""Ends pods for the node's own sake: when something runs out, and before the machine goes off.
 
 Kubernetes' "Node-pressure Eviction" and "Node Shutdowns". Critical pods are never evicted, and are
 the last to be shut down.
 """
 
+import re
+from collections.abc import Mapping
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
+
 import anyio
 
 from kube_actors.api import parse_quantity
-from kube_actors.node.lifecycle import CRITICAL, Eviction
+from kube_actors.node.confinement import segment
+from kube_actors.node.lifecycle import (
+    CRITICAL,
+    STORAGE,
+    Eviction,
+    Written,
+    eviction_rank,
+    exceeded_limit,
+)
 from kube_actors.node.pods import NodeContext, PodEntry
-from kube_actors.node.serving import UsageMeter
+from kube_actors.node.serving import UsageMeter, left_of, written_in
 
 _LOOK_S = 10.0
 _ENDED_POLL_S = 0.1
 _REPORT_S = 5.0
+_RECLAIM_S = 30.0
+_MAY_LIMIT = re.compile(rb'"sizeLimit"|"ephemeral-storage"')
+_in_thread = partial(anyio.to_thread.run_sync, abandon_on_cancel=True)
 _SHUTDOWN = "Pod was terminated in response to imminent node shutdown."
 
 
@@ -24,7 +41,7 @@ class Evictor:
         self._context = context
         self._usage = usage
         self._looks_at = context.clock.now() + _LOOK_S
-        self._pressed_until = 0.0
+        self._pressed_until: dict[str, float] = {}
 
     def relieve(self) -> None:
         """Evict one pod if all together use more memory than the node has; at most every 10 s."""
@@ -34,21 +51,97 @@ class Evictor:
         # Heartbeats of the same period come a little early as often as late.
         self._looks_at = now + _LOOK_S * 0.9
         used, capacity = self._usage.memory(), context.config.capacity.get("memory")
-        if not used or capacity is None or sum(used.values()) <= parse_quantity(capacity).value():
-            if now >= self._pressed_until:
-                context.troubles.discard("MemoryPressure")
-            return
-        context.troubles.add("MemoryPressure")
-        self._pressed_until = now + context.config.pressure_transition_s
-        pods = self._living(critical=False)
-        if pods:
-            victim = min(pods, key=lambda entry: _rank(entry, used.get(entry.uid, 0)))
-            numbers = (
-                f"using {used.get(victim.uid, 0) >> 10}Ki, request is {_requested(victim) >> 10}Ki"
+        short = capacity and used and sum(used.values()) > parse_quantity(capacity).value()
+        self._note("MemoryPressure", short=bool(short))
+        if short and (victim := self._first("memory", used)):
+            requested = _requested(victim, "memory") or 0
+            numbers = f"using {used.get(victim.uid, 0) >> 10}Ki, request is {requested >> 10}Ki"
+            self._expel(victim, f"The node was low on resource: memory. Pod was {numbers}.")
+
+    async def watch_machine(self, root: Path) -> None:
+        """Look at the disk and the process numbers as often as the heart beats, until cancelled.
+
+        ``root`` is the node's directory. No heartbeat waits for this: a pod may have many files.
+        """
+        runtime = self._context.runtime
+        while True:
+            await anyio.sleep(self._context.config.lease_renew_s)
+            evicted = []
+            with suppress(OSError):
+                lack = await self._lack(root)
+                evicted = await self._hold_to_limits(root) or await self._make_up(lack, root)
+            # Or the next one would go for what these are about to give back.
+            with anyio.move_on_after(_RECLAIM_S):
+                while any(each.busy or runtime.sandbox(each.uid) for each in evicted):  # noqa: ASYNC110
+                    await anyio.sleep(_ENDED_POLL_S)
+
+    async def _lack(self, root: Path) -> tuple[str, str] | None:
+        """Note the pressures; return the first resource that is short, and the words for it."""
+        thresholds, lacks = self._context.config.thresholds, []
+        for each in thresholds:
+            left, capacity = await _in_thread(left_of, each.resource, root)
+            if capacity and left < (least := each.least(capacity)):
+                lacks.append((each, f"Threshold quantity: {least}, available: {left}. "))
+        for condition in {each.condition for each in thresholds}:
+            self._note(condition, short=any(each.condition == condition for each, _ in lacks))
+        return next(((each.resource, numbers) for each, numbers in lacks), None)
+
+    async def _hold_to_limits(self, root: Path) -> list[PodEntry]:
+        """Evict all that have written more than they said they would."""
+        pods = [e for e in self._context.pods.values() if _MAY_LIMIT.search(bytes(e.record.blob))]
+        written, evicted = await self._written(pods, root), []
+        for entry in self._evictable() if written else ():
+            its = written.get(entry.uid)
+            if its and (text := exceeded_limit(entry.object()["spec"], its)):
+                self._expel(entry, text, disruption=False)
+                evicted.append(entry)
+        return evicted
+
+    async def _make_up(self, lack: tuple[str, str] | None, root: Path) -> list[PodEntry]:
+        """Evict one pod for what the machine lacks, if it lacks anything."""
+        if lack is None:
+            return []
+        resource, numbers = lack
+        if resource == "pids":
+            stats = self._usage.stats().items()
+            used = {uid: sum(each.tasks for each in its.values()) for uid, its in stats}
+        else:
+            written = (await self._written(self._evictable(), root)).items()
+            used = {uid: w.size_bytes if resource == STORAGE else w.inodes for uid, w in written}
+        if victim := self._first(resource, used):
+            self._expel(victim, f"The node was low on resource: {resource}. {numbers}")
+        return [victim] if victim else []
+
+    async def _written(self, pods: list[PodEntry], root: Path) -> dict[str, Written]:
+        uids = [each.uid for each in pods if not each.over]
+        stats = self._usage.stats() if uids else {}
+        return {
+            uid: await _in_thread(written_in, root / "pods" / segment(uid), stats[uid])
+            for uid in uids
+        }
+
+    def _note(self, condition: str, *, short: bool) -> None:
+        context, now = self._context, self._context.clock.now()
+        if short:
+            context.troubles.add(condition)
+            self._pressed_until[condition] = now + context.config.pressure_transition_s
+        elif now >= self._pressed_until.get(condition, 0.0):
+            context.troubles.discard(condition)
+
+    def _first(self, resource: str, used: Mapping[str, int]) -> PodEntry | None:
+        def rank(entry: PodEntry) -> tuple[bool, int, int]:
+            return eviction_rank(
+                entry.priority(), used.get(entry.uid, 0), _requested(entry, resource)
             )
-            text = f"The node was low on resource: memory. Pod was {numbers}."
-            context.events.record(victim, "Warning", "Evicted", text)
-            self._evict(victim, Eviction("Evicted", text, 0.0))
+
+        return min(self._living(critical=False), key=rank, default=None)
+
+    def _evictable(self) -> list[PodEntry]:
+        return [each for each in self._living(critical=False) if each.eviction is None]
+
+    def _expel(self, entry: PodEntry, text: str, *, disruption: bool = True) -> None:
+        self._context.events.record(entry, "Warning", "Evicted", text)
+        self._evict(entry, Eviction("Evicted", text, 0.0, disruption))
 
     async def shut_down(self) -> None:
         """End every pod, and return when the API knows it or their time is over."""
@@ -74,11 +167,7 @@ class Evictor:
         self._context.queue.look(entry.uid)
 
 
-def _rank(entry: PodEntry, used: int) -> tuple[bool, int, int]:
-    """Who uses more than he asked for goes first, then the least important, then the greediest."""
-    excess = used - _requested(entry)
-    return excess <= 0, entry.priority(), -excess
-
-
-def _requested(entry: PodEntry) -> int:
-    return entry.share.requests.get("memory", 0) if entry.share else 0
+def _requested(entry: PodEntry, resource: str) -> int | None:
+    if resource not in ("memory", STORAGE):
+        return None
+    return entry.share.requests.get(resource, 0) if entry.share else 0

@@ -119,6 +119,8 @@ class Kubelet:
         """Decide on pods, now that it is known which are ours."""
         await self._clear_orphans()
         self._queue.open(self._worker.step)
+        if self._runtime.uses_files and (root := self._runtime.root_dir):
+            await self._evictor.watch_machine(root)
 
     def close(self) -> None:
         """Hear no more of a runtime that goes on without this kubelet."""

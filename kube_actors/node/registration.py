@@ -25,6 +25,8 @@ _TROUBLES = {
         "KubeletHasInsufficientMemory",
         "kubelet has insufficient memory available",
     ),
+    "DiskPressure": ("True", "KubeletHasDiskPressure", "kubelet has disk pressure"),
+    "PIDPressure": ("True", "KubeletHasInsufficientPID", "kubelet has insufficient PID available"),
     "Ready": ("False", "KubeletNotReady", "node is shutting down"),
 }
 

@@ -106,13 +106,13 @@ async def test_without_namespaces_a_pod_is_told_that_its_names_are_the_machines(
             "web",
             dnsConfig={"searches": ["corp"]},
             hostAliases=[{"ip": "1.2.3.4", "hostnames": ["old"]}],
-            volumes=[{"name": "v", "emptyDir": {"sizeLimit": "1Mi"}}],
+            volumes=[{"name": "v", "emptyDir": {"medium": "Memory", "sizeLimit": "1Mi"}}],
             containers=shell("exec sleep 100"),
         )
         await node.wait(lambda: "NotEnforced" in node.events())
         stored = node.world.store.objects.values()
         told = [each["message"] for each in stored if each.get("reason") == "NotEnforced"]
-        assert told == ["this node does not enforce dnsConfig, hostAliases, emptyDir.sizeLimit"]
+        assert told == ["this node does not enforce dnsConfig, hostAliases, emptyDir.medium"]
 
 
 @pytest.mark.usefixtures("isolated")

@@ -51,6 +51,7 @@ class NodeOptions:
     runtime: str = "process"
     cri_socket: str = attrs.field(default=CRI_SOCKET, kw_only=True)
     isolation: str = "auto"
+    eviction_hard: str = ""
     timings: Timings = attrs.field(factory=Timings)
 
 
@@ -144,6 +145,7 @@ class NodeProcess:
             options.name,
             isolation=options.isolation,
             cri_socket=options.cri_socket,
+            eviction_hard=options.eviction_hard,
         )
         spec.check_machine()
         real = options.runtime != "simulated"

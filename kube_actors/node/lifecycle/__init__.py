@@ -12,6 +12,7 @@ from kube_actors.node.lifecycle.actions import (
     Finish,
     Plan,
     Pull,
+    Reclaim,
     RunSandbox,
     Start,
     Stop,
@@ -21,6 +22,7 @@ from kube_actors.node.lifecycle.actions import (
 )
 from kube_actors.node.lifecycle.admission import Offer, Room, Share, offer_of, share_of, unsuited
 from kube_actors.node.lifecycle.assessment import Patience, images_of
+from kube_actors.node.lifecycle.eviction import STORAGE, Written, eviction_rank, exceeded_limit
 from kube_actors.node.lifecycle.observation import (
     Eviction,
     Observed,
@@ -47,18 +49,23 @@ __all__ = [
     "Plan",
     "Problem",
     "Pull",
+    "Reclaim",
     "Rejection",
     "Role",
     "Room",
     "RunSandbox",
+    "STORAGE",
     "Share",
     "Start",
     "Stop",
     "StopSandbox",
     "TERMINAL",
+    "Written",
     "compute_status",
     "decide",
     "definition_of",
+    "eviction_rank",
+    "exceeded_limit",
     "grace_period_s",
     "images_of",
     "limits_of",

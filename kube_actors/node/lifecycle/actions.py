@@ -69,11 +69,16 @@ class StopSandbox:
 
 
 @frozen
+class Reclaim:
+    """The API knows that the pod was evicted: its files go, though its object stays."""
+
+
+@frozen
 class Finish:
     """All is ended: report it, delete the pod from the API (grace 0) and forget it."""
 
 
-Action = RunSandbox | Pull | Start | Stop | StopSandbox | Finish
+Action = RunSandbox | Pull | Start | Stop | StopSandbox | Reclaim | Finish
 
 
 @readonly
@@ -222,6 +227,8 @@ def _end(
     sandbox = observed.sandbox
     if sandbox is not None and sandbox.state is not SandboxState.STOPPED:
         return Plan((StopSandbox(),))
+    if sandbox and observed.mounts and (pod.get("status") or {}).get("reason") == "Evicted":
+        return Plan((Reclaim(),))
     return Plan(())
 
 

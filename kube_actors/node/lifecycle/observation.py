@@ -38,11 +38,15 @@ class Rejection:
 
 @frozen
 class Eviction:
-    """Why the node ends a pod that it had taken, and how long at most that pod has for it."""
+    """Why the node ends a pod that it had taken, and how long at most that pod has for it.
+
+    It is no ``disruption`` if the pod is itself to blame: a Job counts that as a failure.
+    """
 
     reason: str
     message: str
     grace_s: float
+    disruption: bool = True
 
 
 @readonly

@@ -11,7 +11,7 @@ from kube_actors.node.runtimes import OF_USER_NAMESPACE, Limits, SandboxConfig, 
 _SAID_PLAINLY = (
     *("appArmorProfile", "capabilities", "fsGroup", "hostPID", "localhostProfile", "privileged"),
     *("readOnlyRootFilesystem", "resourceClaims", "seLinuxOptions", "supplementalGroups"),
-    *("dnsConfig", "ephemeral-storage", "hostAliases", "volumeDevices"),
+    *("dnsConfig", "hostAliases", "volumeDevices"),
 )
 _SAID_BY_VALUE = (
     ("recursiveReadOnly", "Enabled", "recursiveReadOnly"),
@@ -109,7 +109,6 @@ def unenforced(spec: Object, enforced: Container[str]) -> list[str]:
     places = (
         *(spec, *every, *contexts),
         *(each.get("seccompProfile") or {} for each in contexts),
-        *((each.get("resources") or {}).get("limits") or {} for each in every),
         *(mount for each in every for mount in each.get("volumeMounts") or ()),
         *(each.get("emptyDir") or {} for each in spec.get("volumes") or ()),
     )
@@ -122,7 +121,6 @@ def unenforced(spec: Object, enforced: Container[str]) -> list[str]:
         **{name: (key, value) in values for key, value, name in _SAID_BY_VALUE},
         **{f"{name.partition('.')[0]} sysctls": True for name, _ in _sysctls(spec)},
         "mountPropagation out of the pod": bool(both_ways - own),
-        "emptyDir.sizeLimit": any(e.get("sizeLimit") and "medium" not in e for e in places),
         "SYS_PTRACE among other containers": any(_traces_others(spec, each) for each in every),
         "the machine's devices": any(each.get("privileged") for each in contexts),
         "hostPort": bool(_host_ports(spec)),

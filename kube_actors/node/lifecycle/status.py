@@ -129,7 +129,7 @@ def _occasional(containers: Containers, observed: Observed) -> dict[str, Verdict
     found: dict[str, Verdict] = {}
     if observed.unresized is not None:
         found["PodResizePending"] = True, observed.unresized.reason, observed.unresized.message
-    if observed.eviction is not None:
+    if observed.eviction is not None and observed.eviction.disruption:
         found["DisruptionTarget"] = True, "TerminationByKubelet", observed.eviction.message
     if any(each.outlived and each.alive for each in containers.every):
         text = "container exited with restart policy rule"

@@ -114,10 +114,14 @@ class Allocator:
         troubles = self._context.troubles
         if "Ready" in troubles:
             return Rejection("NodeShutdown", "Pod was rejected as the node is shutting down.")
-        spares = "MemoryPressure" in troubles and quality_of_service(pod) == "BestEffort"
-        if spares and repelled(tolerations_of(pod["spec"]), (_PRESSURE,)):
-            return Rejection("Evicted", "The node had condition: [MemoryPressure]. ")
-        return None
+        if not troubles or pod["spec"].get("priority", 0) >= CRITICAL:
+            return None
+        if troubles == {"MemoryPressure"} and not (
+            quality_of_service(pod) == "BestEffort"
+            and repelled(tolerations_of(pod["spec"]), (_PRESSURE,))
+        ):
+            return None
+        return Rejection("Evicted", f"The node had condition: [{' '.join(sorted(troubles))}]. ")
 
     def _give(self, entry: PodEntry, share: Share) -> None:
         entry.share = share

@@ -26,7 +26,7 @@ class NodeContext:
     events: Events
     numbers: PodNumbers
     troubles: set[str]
-    """The Node's conditions that are not as they should be: MemoryPressure, Ready."""
+    """The Node's conditions that are not as they should be: Ready, and those of pressure."""
 
     @property
     def runtime(self) -> ContainerRuntime:

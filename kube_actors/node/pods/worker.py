@@ -26,6 +26,7 @@ from kube_actors.node.lifecycle import (
     Plan,
     Problem,
     Pull,
+    Reclaim,
     RunSandbox,
     Start,
     Stop,
@@ -232,6 +233,8 @@ class PodWorker:
             case StopSandbox():
                 await self._runtime.stop_sandbox(entry.uid, now)
                 self._addresses.release(entry.uid)
+            case Reclaim():
+                await self._clean_up(entry)
             case Finish():
                 return await self._finish(entry)
         return True

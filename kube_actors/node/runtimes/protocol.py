@@ -245,10 +245,16 @@ class ScriptedProbe:
 
 @frozen
 class ContainerStats:
-    """CPU seconds used since the start and resident bytes, summed over its processes."""
+    """CPU seconds used since the start and resident bytes, summed over its processes.
+
+    ``tasks`` each hold a process number. ``written_*`` lie outside of its pod's directory.
+    """
 
     cpu_s: float = 0.0
     memory_bytes: int = 0
+    tasks: int = 0
+    written_bytes: int = 0
+    written_inodes: int = 0
 
 
 @frozen

@@ -63,16 +63,23 @@ class UsageMeter:
         Simulated pods that say nothing use what they request, which the node had for them.
         """
         if self._runtime.uses_files:
-            stats = self._look().stats if self._pods else {}
             return {
-                uid: sum(stats[r.id].memory_bytes for r in self._running(uid) if r.id in stats)
-                for uid in self._pods
+                uid: sum(each.memory_bytes for each in its.values())
+                for uid, its in self.stats().items()
             }
         if not any(_SAYS_MEMORY in bytes(entry.record.blob) for entry in self._pods.values()):
             return {}
         return {
             pod.pod_uid: sum(each.memory_bytes for each in pod.containers)
             for pod in self._made_up()
+        }
+
+    def stats(self) -> dict[str, dict[str, ContainerStats]]:
+        """Return what real containers that run use now, by their pod's uid and their name."""
+        stats = self._look().stats if self._pods else {}
+        return {
+            uid: {run.name: stats[run.id] for run in self._running(uid) if run.id in stats}
+            for uid in self._pods
         }
 
     def _since(self) -> _Look:

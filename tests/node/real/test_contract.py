@@ -384,11 +384,3 @@ def test_the_demos_application_runs(site: Site) -> None:
     site.comes(lambda: b"memory" in bytes(site.cluster.run(site.client.raw, page).body), True)
     site.patch("deployments", "web", "spec: {replicas: 0}")
     site.wait("deployment/web", lambda web: not web["status"].get("replicas"))
-
-
-def test_a_node_that_runs_images_lists_them(site: Site) -> None:
-    def sizes() -> dict[str, int]:
-        listed = site.cluster.get("nodes", "node-1")["status"].get("images", ())
-        return {name: each["sizeBytes"] for each in listed for name in each["names"]}
-
-    site.comes(lambda: sizes().get(IMAGE, 0) > 100_000, not site.mode.startswith("process"))

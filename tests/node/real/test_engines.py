@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.node.real import test_contract
+from tests.node.real import test_contract, test_stock
 from tests.node.real.test_contract import CHOSEN
 
 APART = "unshare --net --pid --fork --kill-child --mount-proc sh -c"
@@ -29,6 +29,7 @@ def test_the_contract_with_containerd_and_without_root(chosen: str, tmp_path: Pa
         "-m",
         "pytest",
         test_contract.__file__,
+        test_stock.__file__,
         "-q",
         "-p",
         "no:cacheprovider",

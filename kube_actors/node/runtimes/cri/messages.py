@@ -179,10 +179,14 @@ message AboutImage
   image 1 Image
 message Usage
   amount 2 Number
+message Layer
+  used_bytes 3 Number
+  inodes_used 4 Number
 message ContainerStats
   attributes 1 Word
   cpu 2 Usage
   memory 3 Usage
+  writable_layer 4 Layer
 message Stats
   stats 1 ContainerStats repeated
 """

@@ -118,6 +118,11 @@ class Relister:
         if stats:
             used = await engine.call("ListContainerStats", pb.Filtered(filter=self._ours), pb.Stats)
             self.stats = {
-                e.attributes.text: ContainerStats(e.cpu.amount.value / 1e9, e.memory.amount.value)
+                e.attributes.text: ContainerStats(
+                    e.cpu.amount.value / 1e9,
+                    e.memory.amount.value,
+                    written_bytes=e.writable_layer.used_bytes.value,
+                    written_inodes=e.writable_layer.inodes_used.value,
+                )
                 for e in used.stats
             }

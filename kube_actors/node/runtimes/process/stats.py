@@ -13,6 +13,7 @@ class _Process(NamedTuple):
     session: int
     ticks: int
     pages: int
+    threads: int
 
 
 def tree_stats(leaders: Mapping[str, int]) -> dict[str, ContainerStats]:
@@ -23,7 +24,7 @@ def tree_stats(leaders: Mapping[str, int]) -> dict[str, ContainerStats]:
     """
     processes = _processes()
     names = {pid: name for name, pid in leaders.items() if pid in processes}
-    sums = {name: [0, 0] for name in names.values()}
+    sums = {name: [0, 0, 0] for name in names.values()}
     for pid, process in processes.items():
         above = process.session if process.session in names else pid
         while above not in names and above in processes:
@@ -32,10 +33,11 @@ def tree_stats(leaders: Mapping[str, int]) -> dict[str, ContainerStats]:
             total = sums[names[above]]
             total[0] += process.ticks
             total[1] += process.pages
+            total[2] += process.threads
     tick_s, page_bytes = 1 / os.sysconf("SC_CLK_TCK"), os.sysconf("SC_PAGE_SIZE")
     return {
-        name: ContainerStats(ticks * tick_s, pages * page_bytes)
-        for name, (ticks, pages) in sums.items()
+        name: ContainerStats(ticks * tick_s, pages * page_bytes, threads)
+        for name, (ticks, pages, threads) in sums.items()
     }
 
 
@@ -50,5 +52,6 @@ def _processes() -> dict[int, _Process]:
             # See proc(5): the name, in parentheses, may hold anything.
             fields = text.rpartition(")")[2].split()
             ticks = sum(map(int, fields[11:15]))
-            found[int(entry)] = _Process(int(fields[1]), int(fields[3]), ticks, int(fields[21]))
+            parent, session, pages, threads = (int(fields[each]) for each in (1, 3, 21, 17))
+            found[int(entry)] = _Process(parent, session, ticks, pages, threads)
     return found

@@ -1,0 +1,51 @@
+"""Who goes first when a node is short of something, and who has written more than he may. Pure.
+
+Kubernetes' "Node-pressure Eviction" and "Local ephemeral storage"; the words are its kubelet's.
+"""
+
+from collections.abc import Mapping
+
+from attrs import frozen
+
+from kube_actors.api import Object, parse_quantity, pod_amounts, read_amounts
+
+STORAGE = "ephemeral-storage"
+
+
+@frozen
+class Written:
+    """What a pod has on its node's disk; bytes ``in_volumes`` and ``in_containers`` by their names.
+
+    A container's are its log and what it wrote beside its volumes.
+    """
+
+    size_bytes: int
+    inodes: int
+    in_volumes: Mapping[str, int]
+    in_containers: Mapping[str, int]
+
+
+def eviction_rank(priority: int, used: int, requested: int | None) -> tuple[bool, int, int]:
+    """Who uses more than he asked for goes first, then the least important, then the greediest.
+
+    ``requested`` is None for what nobody can ask for: inodes and process numbers.
+    """
+    excess = used - (requested or 0)
+    return requested is not None and excess <= 0, priority, -excess
+
+
+def exceeded_limit(spec: Object, written: Written) -> str:
+    """Say which limit of local storage a pod is above; "" for none."""
+    for volume in spec.get("volumes") or ():
+        name, limit = volume["name"], (volume.get("emptyDir") or {}).get("sizeLimit")
+        if 0 < parse_quantity(limit or 0).value() < written.in_volumes.get(name, 0):
+            return f'Usage of EmptyDir volume "{name}" exceeds the limit "{limit}". '
+    whole = pod_amounts(spec, "limits").get(STORAGE)
+    if whole is not None and 0 < whole.value() < written.size_bytes:
+        return f"Pod ephemeral local storage usage exceeds the total limit of containers {whole}. "
+    for container in (*(spec.get("initContainers") or ()), *spec["containers"]):
+        name = container["name"]
+        own = read_amounts((container.get("resources") or {}).get("limits")).get(STORAGE)
+        if own is not None and 0 < own.value() < written.in_containers.get(name, 0):
+            return f'Container {name} exceeded its local ephemeral storage limit "{own}". '
+    return ""

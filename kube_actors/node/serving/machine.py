@@ -1,0 +1,60 @@
+"""What is left of the machine's disk and process numbers, and what a pod has on that disk.
+
+All of it may keep its caller waiting: it is for a thread.
+"""
+
+import os
+import stat
+from collections import Counter
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from pathlib import Path
+
+from kube_actors.node.lifecycle import STORAGE, Written
+from kube_actors.node.runtimes import ContainerStats
+
+_BLOCK_BYTES = 512
+
+
+def left_of(resource: str, directory: Path) -> tuple[int, int]:
+    """Return what is available and all that there is, of pids or of a directory's file system.
+
+    One that counts no inodes has 0 of 0. Raises OSError.
+    """
+    if resource == "pids":
+        most = min(int(Path("/proc/sys/kernel", n).read_text()) for n in ("pid_max", "threads-max"))
+        return most - int(Path("/proc/loadavg").read_text().split()[3].partition("/")[2]), most
+    disk = os.statvfs(next(each for each in (directory, *directory.parents) if each.exists()))
+    if resource == STORAGE:
+        return disk.f_bavail * disk.f_frsize, disk.f_blocks * disk.f_frsize
+    return disk.f_ffree, disk.f_files
+
+
+def written_in(directory: Path, elsewhere: Mapping[str, ContainerStats]) -> Written:
+    """Measure a pod's directory; ``elsewhere`` is what an engine keeps for each container."""
+    volumes = Counter[str]()
+    containers = Counter({name: each.written_bytes for name, each in elsewhere.items()})
+    inodes, linked = sum(each.written_inodes for each in elsewhere.values()), set[int]()
+    for part, sums in (("volumes", volumes), ("containers", containers), ("logs", containers)):
+        for place in (directory / part).glob("*"):
+            for found in _below(place):
+                if found.st_nlink > 1 and not stat.S_ISDIR(found.st_mode):
+                    if found.st_ino in linked:
+                        continue
+                    linked.add(found.st_ino)
+                sums[place.name] += found.st_blocks * _BLOCK_BYTES
+                inodes += 1
+    return Written(volumes.total() + containers.total(), inodes, volumes, containers)
+
+
+def _below(top: Path) -> Iterator[os.stat_result]:
+    """Follow no link and enter no other file system; files come and go meanwhile."""
+    todo, device = [str(top)], None
+    while todo:
+        with suppress(OSError):
+            found = os.lstat(place := todo.pop())
+            device = found.st_dev if device is None else device
+            if found.st_dev == device or not stat.S_ISDIR(found.st_mode):
+                yield found
+                if stat.S_ISDIR(found.st_mode):
+                    todo += (f"{place}/{name}" for name in os.listdir(place))

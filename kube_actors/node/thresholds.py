@@ -1,0 +1,50 @@
+"""When a node is short of disk or of process numbers: a kubelet's ``--eviction-hard``. Pure.
+
+There is none unless it is asked for: the machine is somebody's own, and may be nearly full for
+reasons that no pod's end would change.
+"""
+
+import re
+
+from attrs import frozen
+
+from kube_actors.api import is_quantity, parse_quantity
+
+SIGNALS = {
+    "nodefs.available": ("ephemeral-storage", "DiskPressure"),
+    "nodefs.inodesFree": ("inodes", "DiskPressure"),
+    "pid.available": ("pids", "PIDPressure"),
+}
+"""The resource that each is about, and the Node's condition for its want."""
+_PERCENT = re.compile(r"(100|[0-9]{1,2}(\.[0-9]+)?)%")
+
+
+@frozen
+class Threshold:
+    """Less than ``amount`` (bytes, pieces) is too little, and less than a ``share`` of all."""
+
+    resource: str
+    condition: str
+    amount: int = 0
+    share: float = 0.0
+
+    def least(self, capacity: int) -> int:
+        """Return what must be left of ``capacity``."""
+        return self.amount or int(capacity * self.share)
+
+
+def read_thresholds(text: str) -> tuple[Threshold, ...]:
+    """Read ``nodefs.available<10%,pid.available<100``; raises ValueError."""
+    found = []
+    for each in text.split(",") if text else ():
+        signal, _, least = (word.strip() for word in each.partition("<"))
+        if signal not in SIGNALS:
+            raise ValueError(f"{each!r} is not SIGNAL<AMOUNT with one of {', '.join(SIGNALS)}")
+        if percent := _PERCENT.fullmatch(least):
+            # 100% switches it off, as 0% does.
+            found.append(Threshold(*SIGNALS[signal], share=float(percent[1]) % 100 / 100))
+        elif is_quantity(least) and (amount := parse_quantity(least).value()) > 0:
+            found.append(Threshold(*SIGNALS[signal], amount))
+        else:
+            raise ValueError(f"{signal} takes a percentage or a quantity above 0, not {least!r}")
+    return tuple(found)
