@@ -61,6 +61,8 @@ class ApiServerConfig:
     anonymous: bool = True
     unenforced: Mapping[str, str] = attrs.field(factory=dict)
     """Warnings for who creates objects of these built-in resources: nothing here follows them."""
+    scheduler_lease: str = "kube-scheduler"
+    """Whose holder ``componentstatuses`` takes for the scheduler; "" where none is elected."""
     toleration_s: int = attrs.field(default=300, validator=ge(0))
     body_bytes_max: int = attrs.field(default=3 * 1024 * 1024, validator=gt(0))
     anonymous_body_bytes_max: int = attrs.field(default=64 * 1024, validator=gt(0))

@@ -262,11 +262,7 @@ class ClusterConfig:
             raise InvalidConfig("IPv6 takes the pod network namespaces, or simulated nodes")
         if self.masters not in MASTER_COUNTS:
             raise InvalidConfig(masters_refused(self.masters))
-        if self.masters > 1 and not self.scheduler.election.held:
-            raise InvalidConfig(
-                "each master has a scheduler, and they would give the same room twice: "
-                "leave out leaderElection.leaderElect: false, or have one master"
-            )
+        check_election(self.masters, self.scheduler)
         if self.listen is not None:
             _, colon, port = self.listen.rpartition(":")
             if not colon or not port.isdecimal() or int(port) > 65535:
@@ -291,6 +287,15 @@ class ClusterConfig:
         names = [node.name for node in self.nodes if node.name]
         if len(set(names)) != len(names):
             raise InvalidConfig("two nodes have the same name: give each its own")
+
+
+def check_election(masters: int, scheduler: SchedulerConfiguration) -> None:
+    """Raise InvalidConfig if several schedulers would each take themselves for the only one."""
+    if masters > 1 and not scheduler.election.held:
+        raise InvalidConfig(
+            "each master has a scheduler, and they would give the same room twice: "
+            "leave out leaderElection.leaderElect: false, or have one master"
+        )
 
 
 def masters_refused(masters: int) -> str:

@@ -160,8 +160,23 @@ def _token_signer(api: ApiServerConfig) -> SignToken | None:
     return partial(sign_secret_token, Signer(load_key(api.service_account_key_pem), api.issuer))
 
 
+def _scheduler_config(plan: MasterPlan) -> SchedulerConfig:
+    asked = plan.scheduler.election
+    times = ElectionTimes(*asked.times_s) if asked.times_s else plan.timings.election
+    return SchedulerConfig(
+        identity=f"master-{plan.number}",
+        apiservers=plan.apiservers,
+        profiles=plan.scheduler.profiles,
+        queue_times=plan.scheduler.queue_times,
+        extenders=plan.scheduler.extenders,
+        election=times if asked.held else None,
+        lease=asked.lease,
+        rate=plan.scheduler.rate,
+    )
+
+
 def _children(plan: MasterPlan, machine: Machine, door: FrontDoor) -> list[Child]:
-    number, timings = plan.number, plan.timings
+    number, timings, scheduling = plan.number, plan.timings, _scheduler_config(plan)
 
     async def store(actor: Actor) -> None:
         await _be_member(actor, plan, machine)
@@ -171,7 +186,8 @@ def _children(plan: MasterPlan, machine: Machine, door: FrontDoor) -> list[Child
             door.opened(number, create_app(server, faults=door.faults))
             door.serving(server)
 
-        config = attrs.evolve(plan.api, stores=plan.stores)
+        lease = scheduling.lease_name if scheduling.election else ""
+        config = attrs.evolve(plan.api, stores=plan.stores, scheduler_lease=lease)
         try:
             await run_apiserver(actor, config, store=plan.engine, serving=serving)
         finally:
@@ -193,19 +209,7 @@ def _children(plan: MasterPlan, machine: Machine, door: FrontDoor) -> list[Child
         await run_controllers(actor, config)
 
     async def scheduler(actor: Actor) -> None:
-        asked = plan.scheduler.election
-        times = ElectionTimes(*asked.times_s) if asked.times_s else timings.election
-        config = SchedulerConfig(
-            identity=f"master-{number}",
-            apiservers=plan.apiservers,
-            profiles=plan.scheduler.profiles,
-            queue_times=plan.scheduler.queue_times,
-            extenders=plan.scheduler.extenders,
-            election=times if asked.held else None,
-            lease=asked.lease,
-            rate=plan.scheduler.rate,
-        )
-        await run_scheduler(actor, config)
+        await run_scheduler(actor, scheduling)
 
     return [
         *([] if plan.engine else [Child(f"store/{number}", store, restart=Restart.TRANSIENT)]),

@@ -167,3 +167,24 @@ async def test_a_pod_whose_binding_is_denied_is_told_so() -> None:
         said = await why_not(cluster, "a")
         assert said.startswith('running Bind plugin "DefaultBinder": ')
         assert said.endswith("not today")
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        b"leaderElection: {resourceName: mine}",
+        b"profiles: [{schedulerName: mine}]",
+        b"leaderElection: {leaderElect: false}",
+    ],
+)
+async def test_the_schedulers_status_is_known_however_it_is_elected(text: bytes) -> None:
+    async with told(text) as cluster:
+
+        async def health() -> str:
+            await anyio.sleep(20)
+            found = await cluster.client.get("componentstatuses", "scheduler")
+            return str(found["conditions"][0]["status"])
+
+        assert await health() == "True"
+        cluster.chaos("pause", "scheduler/1")
+        assert await health() == "False"

@@ -24,6 +24,7 @@ from kube_actors.cluster.processes.master_list import MasterList
 from kube_actors.store import MemberInfo
 from kube_actors.store.disk import Identity, IdentityFile
 from tests.processes.masters import free_ports
+from tests.scheduler.test_configuration import HEAD
 
 THREE = ("m2=h:2", "m1=h:1", "m3=[::1]:3")
 
@@ -225,3 +226,13 @@ def test_a_node_needs_a_name_of_its_own(tmp_path: Path, pki: PkiDirectory) -> No
     check_refused(CliRunner().invoke(main, given), "m1 is a master's name")
     given[1] = "--name=n9"
     check_refused(CliRunner().invoke(main, given), "pki issue")
+
+
+def test_one_of_several_masters_does_not_schedule_without_an_election(
+    tmp_path: Path, pki: PkiDirectory
+) -> None:
+    (path := tmp_path / "scheduler").write_bytes(HEAD + b"leaderElection: {leaderElect: false}")
+    # Whoever takes the file ends at this address, with other words.
+    given = (f"--scheduler-config={path}", "--listen=10.9.8.7:1")
+    check_refused(master(tmp_path, *given, "--join=m2@2=h:2"), "have one master")
+    check_refused(master(tmp_path, *given), "is not for 10.9.8.7")

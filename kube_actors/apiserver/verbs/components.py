@@ -1,13 +1,13 @@
 """componentstatuses: what the cluster's parts are like now, made up when asked and never stored.
 
 The store is healthy while a majority answers; the scheduler and the controllers are while
-somebody holds their Lease.
+somebody holds their Lease. A scheduler without an election is while it answers.
 """
 
 from datetime import datetime
 from typing import Any
 
-from kube_actors.actor import ActorError
+from kube_actors.actor import ActorError, ReadMetrics
 from kube_actors.api import errors
 from kube_actors.apiserver.cache import Entry
 from kube_actors.apiserver.call import Call
@@ -18,7 +18,7 @@ from kube_actors.apiserver.verbs.lists import Page, answer_list
 from kube_actors.apiserver.verbs.reading import selection
 
 _DEPRECATED = "v1 ComponentStatus is deprecated in v1.19+"
-_ELECTED = (("controller-manager", "kube-controller-manager"), ("scheduler", "kube-scheduler"))
+_PATIENCE_S = 2.0
 
 
 async def list_components(call: Call) -> AnyAnswer:
@@ -40,8 +40,11 @@ async def get_component(call: Call) -> Answer:
 
 async def _entries(call: Call) -> list[Entry]:
     server, kind = call.server, call.kind
-    problems = {name: _lease_problem(server, lease) for name, lease in _ELECTED}
-    problems["etcd-0"] = await _store_problem(server)
+    problems = {
+        "controller-manager": _lease_problem(server, "kube-controller-manager"),
+        "scheduler": await _scheduler_problem(server),
+        "etcd-0": await _store_problem(server),
+    }
     return [
         Entry(
             kind,
@@ -75,6 +78,17 @@ def _lease_problem(server: Server, name: str) -> str:
     age_s = server.clock.now() - datetime.fromisoformat(spec["renewTime"]).timestamp()
     if age_s > (spec.get("leaseDurationSeconds") or 0):
         return f"the Lease {name} was not renewed for {age_s:.0f}s"
+    return ""
+
+
+async def _scheduler_problem(server: Server) -> str:
+    if lease := server.config.scheduler_lease:
+        return _lease_problem(server, lease)
+    own = f"scheduler/{server.name.partition('/')[2]}"
+    try:
+        await server.ask(own, ReadMetrics(), timeout_s=_PATIENCE_S)
+    except ActorError as error:
+        return f"{own} does not answer: {error}"
     return ""
 
 

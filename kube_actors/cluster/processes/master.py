@@ -38,6 +38,7 @@ from kube_actors.cluster.config import (
     QUOTA_BYTES,
     InvalidConfig,
     Timings,
+    check_election,
     masters_refused,
 )
 from kube_actors.cluster.directory import (
@@ -103,6 +104,7 @@ class MasterProcess:
     """
 
     def __init__(self, options: MasterOptions) -> None:
+        check_election(len(options.join.masters), options.scheduler)
         self.options = options
         self.master_list = MasterList(options.join, options.name)
         self.number = self.master_list.number

@@ -231,3 +231,9 @@ async def test_a_gathering_role_keeps_the_rules_its_controller_gave_it() -> None
         assert not role.get("rules")
         standard = OBJECTS["ClusterRole", "view"]["aggregationRule"]["clusterRoleSelectors"]
         assert role["aggregationRule"]["clusterRoleSelectors"] == [mine, *standard]
+
+
+def test_the_controllers_lease_is_also_for_who_coordinates_elections() -> None:
+    bound = OBJECTS["RoleBinding", "system::leader-locking-kube-controller-manager"]["subjects"]
+    accounts = [each["name"] for each in bound if each["kind"] == "ServiceAccount"]
+    assert accounts == ["kube-controller-manager", "leader-election-controller"]

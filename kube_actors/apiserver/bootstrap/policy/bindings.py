@@ -31,6 +31,7 @@ NAMESPACE_BINDINGS: dict[str, dict[str, tuple[str, ...]]] = {
         "system::leader-locking-kube-controller-manager": (
             "User system:kube-controller-manager",
             "ServiceAccount kube-controller-manager",
+            "ServiceAccount leader-election-controller",
         ),
         "system::leader-locking-kube-scheduler": (
             "User system:kube-scheduler",
