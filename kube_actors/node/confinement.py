@@ -89,10 +89,12 @@ def place_link(base: Path, parts: Sequence[str], target: Path) -> None:
             os.symlink(target, name, dir_fd=directory)
 
 
-def write_new(base: Path, parts: Sequence[str], data: bytes, mode: int) -> None:
+def write_new(
+    base: Path, parts: Sequence[str], data: bytes, mode: int, owner: int | None = None
+) -> None:
     """Write a file that is not there yet; it gets its mode when it is whole. Raises as ``opened``.
 
-    Until then it is its owner's alone, whatever the umask.
+    Until then it is its owner's alone, whatever the umask. Only root can give it an ``owner``.
     """
     *above, name = parts
     with opened(base, above, make=True) as directory:
@@ -100,6 +102,9 @@ def write_new(base: Path, parts: Sequence[str], data: bytes, mode: int) -> None:
         with os.fdopen(os.open(name, flags, 0o600, dir_fd=directory), "wb") as file:
             file.write(data)
             file.flush()
+            if owner is not None:
+                with suppress(OSError):
+                    os.fchown(file.fileno(), owner, -1)
             os.fchmod(file.fileno(), mode)
 
 

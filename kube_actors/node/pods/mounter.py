@@ -4,6 +4,7 @@ Below the pod's directory each volume is ``volumes/<name>``; hostPath volumes ar
 paths, and images are the runtime's to find. Disk work runs in a thread.
 """
 
+import os
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from pathlib import Path
@@ -21,7 +22,7 @@ from kube_actors.node.pods.entry import PodEntry
 from kube_actors.node.pods.managed_files import managed_mounts
 from kube_actors.node.pods.referenced_objects import ReferencedObjects
 from kube_actors.node.pods.tokens import TokenUnavailable
-from kube_actors.node.runtimes import MemoryVolume, Mount
+from kube_actors.node.runtimes import Distant, MemoryVolume, Mount
 from kube_actors.node.volumes import (
     File,
     contents,
@@ -63,6 +64,9 @@ class VolumeMounter:
         self._referenced = referenced
         self._root = config.runtime.root_dir if config.runtime.uses_files else None
         self._claimed: dict[str, dict[str, Path]] = {}
+        # Without root no file can be given away, and only our own containers pass for its owner.
+        strangers = self._root and isinstance(config.runtime, Distant) and os.geteuid()
+        self._for_owner = 0o044 if strangers else 0
 
     def pod_directory(self, entry: PodEntry) -> Path | None:
         """Name the directory of the pod's volumes, logs and containers; None without files."""
@@ -96,7 +100,7 @@ class VolumeMounter:
                 empty.append(place)
         group = (pod["spec"].get("securityContext") or {}).get("fsGroup")
         if wanted or empty:
-            await anyio.to_thread.run_sync(_write, wanted, empty, group)
+            await anyio.to_thread.run_sync(_write, wanted, empty, group, self._for_owner)
 
     async def find_claimed(self, entry: PodEntry, pod: Object) -> None:
         """Find the directories behind the pod's claims, unless they are known from before.
@@ -217,12 +221,18 @@ class VolumeMounter:
             remove_tree(directory)
 
 
-def _write(wanted: Mapping[Path, Mapping[str, File]], empty: list[Path], group: int | None) -> None:
+def _write(
+    wanted: Mapping[Path, Mapping[str, File]], empty: list[Path], group: int | None, for_owner: int
+) -> None:
     for place in (*empty, *wanted):
         make_volume(place, group)
     shared = 0 if group is None else 0o440
     for place, files in wanted.items():
-        write_volume(place, {path: File(f.data, f.mode | shared) for path, f in files.items()})
+        readable = {
+            path: File(f.data, f.mode | shared | (for_owner if f.owner else 0), f.owner)
+            for path, f in files.items()
+        }
+        write_volume(place, readable)
 
 
 def _check_host_path(volume: dict[str, Any]) -> None:

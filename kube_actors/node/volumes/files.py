@@ -49,7 +49,7 @@ def write_volume(directory: Path, files: Mapping[str, File]) -> bool:
         remove_tree(target)
     make_directory(directory, (target.name,))
     for path, file in files.items():
-        write_new(target, parts_below(path), file.data, file.mode)
+        write_new(target, parts_below(path), file.data, file.mode, file.owner)
     staged = directory / "..data_tmp"
     staged.unlink(missing_ok=True)
     staged.symlink_to(target.name)

@@ -13,7 +13,7 @@ from typing import Any
 
 from attrs import field, frozen
 
-from kube_actors.api import Object
+from kube_actors.api import Object, containers_of
 from kube_actors.api.selectors import from_label_selector
 from kube_actors.api.validation import anchors_of
 from kube_actors.node.env import (
@@ -31,10 +31,11 @@ _FILE_SOURCES = ("configMap", "secret", "downwardAPI", "projected")
 
 @frozen
 class File:
-    """A file's content and its permission bits."""
+    """A file's content and its permission bits; an ``owner`` is the same for a pod's whole life."""
 
     data: bytes = field(repr=False)
     mode: int
+    owner: int | None = field(default=None, eq=False)
 
 
 @frozen
@@ -106,14 +107,27 @@ def contents(
         if projected is not None:
             mode = projected.get("defaultMode")
         files.update(_of_source(pod, source, sources, mode))
-    mode = _first((projected or {}).get("defaultMode"), DEFAULT_MODE)
-    if (pod["spec"].get("securityContext") or {}).get("fsGroup") is not None:
-        # Whatever the volume says, as the kubelet has it: the group is given its share later.
-        mode = 0o600
     for token in tokens(volume):
         if issued is not None and token in issued:
-            files[token.path] = File(issued[token].encode(), mode)
+            files[token.path] = _guarded(
+                pod, issued[token].encode(), (projected or {}).get("defaultMode")
+            )
     return _placed(files, volume.get("name", ""))
+
+
+def _guarded(pod: Object, data: bytes, mode: int | None) -> File:
+    """Keep a token or trust anchors to their readers where those are known, whatever the ``mode``.
+
+    That is the one user of all containers, and the fsGroup, which is given its share later.
+    """
+    context = pod["spec"].get("securityContext") or {}
+    users = {
+        (each.get("securityContext") or {}).get("runAsUser", context.get("runAsUser"))
+        for each in containers_of(pod["spec"])
+    }
+    owner = users.pop() if len(users) == 1 else None
+    known = owner is not None or context.get("fsGroup") is not None
+    return File(data, 0o600 if known else _first(mode, DEFAULT_MODE), owner)
 
 
 def _placed(files: Mapping[str, File], volume: str) -> dict[str, File]:
@@ -148,7 +162,7 @@ def _of_source(
     if source.get("downwardAPI") is not None:
         return _of_pod(pod, source["downwardAPI"], sources, mode)
     if (trusted := source.get("clusterTrustBundle")) is not None:
-        return {trusted["path"]: File(_anchors(trusted, sources), _first(mode, DEFAULT_MODE))}
+        return {trusted["path"]: _guarded(pod, _anchors(trusted, sources), mode)}
     return {}
 
 

@@ -1,4 +1,4 @@
-"""More of the contract: what a node keeps on its disk, and how much of it a pod may fill."""
+"""More of the contract: what a node keeps on its disk, for whom, and how much a pod may add."""
 
 import pytest
 
@@ -38,3 +38,11 @@ def test_who_writes_more_than_he_may_is_evicted_and_his_files_go(site: Site) -> 
         [],
     )
     assert site.get("pods", "root")["status"]["containerStatuses"][0]["state"]["terminated"]
+
+
+def test_a_token_is_for_the_one_user_of_a_pod_alone(site: Site) -> None:
+    if not site.mode.startswith("process"):
+        site.needs_root()
+    token = "/var/run/secrets/kubernetes.io/serviceaccount/token"
+    script = f"stat -Lc '%a %u' {token}; head -c 2 {token}"
+    assert site.says(script, "securityContext: {runAsUser: 5}") == "600 5 ey"

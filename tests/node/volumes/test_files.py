@@ -9,7 +9,7 @@ import pytest
 
 from kube_actors.api import Object
 from kube_actors.node.env import MissingReference, Reference, Sources, environment
-from kube_actors.node.volumes import File, contents, write_volume
+from kube_actors.node.volumes import File, Token, contents, write_volume
 from tests.node.objects import UID, a_pod
 
 
@@ -177,3 +177,31 @@ def test_an_update_replaces_all_files_at_once(tmp_path: Path) -> None:
     assert (place / "a").read_bytes() == b"new"
     assert not (place / "d").exists()
     assert not (place / before).exists()
+
+
+@pytest.mark.parametrize(
+    ("of_pod", "of_init", "of_app", "mode", "owner"),
+    [
+        ({}, {}, {}, 0o644, None),
+        ({"runAsUser": 0}, {}, {}, 0o600, 0),
+        ({"runAsUser": 4}, {"runAsUser": 5}, {"runAsUser": 5}, 0o600, 5),
+        ({"runAsUser": 4}, {"runAsUser": 5}, {}, 0o644, None),
+        ({}, {}, {"runAsUser": 5}, 0o644, None),
+        ({"fsGroup": 7}, {}, {"runAsUser": 5}, 0o600, None),
+    ],
+)
+def test_tokens_and_anchors_are_private_where_it_is_known_who_reads_them(
+    of_pod: Object, of_init: Object, of_app: Object, mode: int, owner: int | None
+) -> None:
+    spec = {
+        "securityContext": of_pod,
+        "initContainers": [{"securityContext": of_init}],
+        "containers": [{"securityContext": of_app}],
+    }
+    sources = [
+        {"serviceAccountToken": {"path": "token"}},
+        {"clusterTrustBundle": {"path": "anchors", "name": "b", "optional": True}},
+    ]
+    issued = {Token("token", "", 3600): "t"}
+    files = contents({"spec": spec}, {"projected": {"sources": sources}}, SOURCES, issued)
+    assert [(each.mode, each.owner) for each in files.values()] == [(mode, owner)] * 2
