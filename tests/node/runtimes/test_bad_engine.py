@@ -14,9 +14,10 @@ from kube_actors.api import StatusError
 from kube_actors.cluster import NotReady
 from kube_actors.grpc import GrpcServer, Unary
 from kube_actors.node.runtimes.cri import runtime
+from kube_actors.node.runtimes.cri.engine import CALL_S
 from kube_actors.node.runtimes.cri.messages import pb
 from tests.node.whole import container, pod
-from tests.polling import NotYet, eventually
+from tests.polling import NotYet, eventually, until
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
 PATIENCE_S = 60
@@ -167,3 +168,31 @@ async def test_a_pod_goes_to_the_node_that_says_it_has_its_image(tmp_path_factor
             assert placed["spec"]["nodeName"] == "node-3"
             engine.answers["ListImages"] = listing()
             await wait(lambda node: "images" not in node["status"])
+
+
+async def asked_for(engine: FakeEngine, method: str) -> None:
+    await until(lambda: method in engine.asked, timeout_s=PATIENCE_S)
+
+
+async def test_a_call_is_given_up_with_an_engine_that_hangs(tmp_path_factory: Any) -> None:
+    async with serving(tmp_path_factory, RunPodSandbox=None) as engine, engine.cluster() as cluster:
+        await cluster.client.apply(pod("a", container()))
+        await asked_for(engine, "RunPodSandbox")
+        engine.answers["Version"] = None
+        await cluster.wait_for("node/node-1", "Ready=False", timeout_s=PATIENCE_S)
+        engine.answers = HONEST
+        await cluster.wait_for("pod/a", "Ready", timeout_s=PATIENCE_S)
+
+
+@pytest.mark.parametrize("hanging", [["RunPodSandbox"], ["StopPodSandbox", "Version"]], ids=str)
+async def test_a_node_stops_though_its_engine_hangs(
+    tmp_path_factory: Any, hanging: list[str]
+) -> None:
+    async with serving(tmp_path_factory) as engine:
+        async with engine.cluster() as cluster:
+            engine.answers[hanging[0]] = None
+            await cluster.client.apply(pod("a", container()))
+            await asked_for(engine, "RunPodSandbox")
+            engine.answers |= dict.fromkeys(hanging)
+            began_s = anyio.current_time()
+        assert anyio.current_time() - began_s < CALL_S / 2

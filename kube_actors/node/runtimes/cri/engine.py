@@ -1,5 +1,6 @@
 """Calls to the engine, each on a connection of its own: it may restart whenever it likes."""
 
+import math
 import re
 import socket
 from collections.abc import Awaitable, Callable
@@ -67,6 +68,19 @@ class Engine:
 
     def __init__(self, path: str) -> None:
         self._path = path
+        self._waits: dict[anyio.CancelScope, None] = {}
+        self._deadline = math.inf
+
+    def give_up(self) -> None:
+        """Let all calls fail that are under way, also those whose callers are shielded."""
+        for wait in self._waits:
+            wait.cancel()
+
+    def end_calls_in(self, seconds: float) -> None:
+        """Give up then whatever is under way or begun later; inf takes that back."""
+        self._deadline = anyio.current_time() + seconds
+        for wait in self._waits:
+            wait.deadline = self._deadline
 
     async def call(
         self, method: str, asked: Any, answer: Any = pb.Word, timeout_s: float = CALL_S
@@ -80,7 +94,13 @@ class Engine:
                 raise DecodeError
             return said
 
-        return await self._connected(method, ask)
+        with anyio.CancelScope(deadline=self._deadline) as wait:
+            self._waits[wait] = None
+            try:
+                return await self._connected(method, ask)
+            finally:
+                del self._waits[wait]
+        raise EngineError("UNAVAILABLE", f"{method}: no more waiting for {self._path}")
 
     async def listen(self, heard: Callable[[Any], None]) -> None:
         """Give each ``ContainerEvent`` to ``heard``, until the engine stops. Raises EngineError."""

@@ -95,10 +95,12 @@ class CriRuntime:
         except EngineError as error:
             self.outage = str(error)
 
-    async def _check_on(self) -> None:
+    async def _check_on(self, give_up: Callable[[], None]) -> None:
         while True:
             await anyio.sleep(_AGAIN_S)
             await self._check()
+            if self.outage:
+                give_up()
 
     async def _clear(self, timeout_s: float) -> None:
         ours = pb.Filtered(filter=self._ours)
@@ -108,8 +110,12 @@ class CriRuntime:
 
     async def aclose(self) -> None:
         """Remove all sandboxes of this node, if the engine answers."""
-        with suppress(EngineError):
-            await self._clear(CHECK_S / 10 if self.outage else 3 * CHECK_S)
+        self._engine.end_calls_in(math.inf)
+        async with anyio.create_task_group() as tasks:
+            tasks.start_soon(self._check_on, tasks.cancel_scope.cancel)
+            with suppress(EngineError):
+                await self._clear(CHECK_S / 10 if self.outage else 3 * CHECK_S)
+            tasks.cancel_scope.cancel()
         remove_tree(self.root_dir / "pods")
 
     def attach(self, listener: protocol.Listener, now: Callable[[], float]) -> None:
@@ -369,13 +375,16 @@ class CriRuntime:
         """Do what takes long and note ends, until cancelled; the next kubelet goes on with it."""
         async with anyio.create_task_group() as tasks:
             self._tasks = tasks
+            self._engine.end_calls_in(math.inf)
             try:
-                tasks.start_soon(self._check_on)
+                tasks.start_soon(self._check_on, self._engine.give_up)
                 for errand in self._errands:
                     tasks.start_soon(self._do, errand)
                 await self._relister.run(self._changed, self._now)
             finally:
                 self._tasks = None
+                # The kubelet's end waits for its shielded calls.
+                self._engine.end_calls_in(CHECK_S)
 
     def _begin(self, errand: _Errand) -> None:
         self._errands.append(errand)
