@@ -28,6 +28,8 @@ _ENTRY_BYTES_MAX = 1 << 14
 _CAPABILITIES = "security.capability"
 _TOO_MUCH = "it unpacks to more than an image may"
 _FIELDS_MAX = 1000
+_STEPS_MAX = 256
+"""Names in the targets of all links on one way."""
 
 
 class BadImage(ValueError):
@@ -68,16 +70,21 @@ def _members(archived: IO[bytes]) -> Generator[tuple[tarfile.TarInfo, Any], None
 
 
 def within(root: Path, path: str) -> Path:
-    """Return where a path leads for one whose root is ``root``. Raises BadImage for a circle."""
-    here, todo, links = root, path.split("/"), 0
+    """Return where a path leads for one whose root is ``root``.
+
+    Raises BadImage for a circle, and for links of more than ``_STEPS_MAX`` names together: each of
+    a million small entries could have them followed anew.
+    """
+    here, todo, links, steps = root, path.split("/"), 0, 0
     while todo:
         part = todo.pop(0)
         if part == "..":
             here = here if here == root else here.parent
         elif part not in ("", ".") and (here / part).is_symlink():
-            if (links := links + 1) > _LINKS_MAX:
-                raise BadImage(f"{path}: too many levels of symbolic links")
             target = os.readlink(here / part)
+            links, steps = links + 1, steps + target.count("/") + 1
+            if links > _LINKS_MAX or steps > _STEPS_MAX:
+                raise BadImage(f"{path}: too many levels of symbolic links")
             here, todo = root if target.startswith("/") else here, target.split("/") + todo
         else:
             here /= part

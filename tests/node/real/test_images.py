@@ -112,6 +112,7 @@ def test_no_link_leads_out_and_no_device_comes_in(store: ImageStore, tmp_path: P
         ([(".wh...", b"")], "must not contain '..'"),
         ([("a", {"type": tarfile.LNKTYPE, "linkname": "/etc/passwd"})], "No such file"),
         ([("a", "a"), ("a/b", b"")], "too many levels"),
+        ([("a", "x/../" * 200 + "b"), ("b", "x/../" * 200), ("a/f", b"")], "too many levels"),
         ([("a/" * 11 + "f", b"")], "unpacks to more"),
         ([("a", {"pax_headers": {f"k{n}": "" for n in range(2000)}})], "a header of"),
         ([("a", bytes(4 << 20))], "unpacks to more"),
