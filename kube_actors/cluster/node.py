@@ -1,5 +1,6 @@
 """One node: its kubelet and its proxy under one supervisor, around a runtime that outlives both."""
 
+import logging
 import shutil
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
@@ -10,7 +11,7 @@ from typing import Any
 import anyio
 import attrs
 
-from kube_actors.actor import Actor, ActorError, ActorSystem, Address, Child, Supervisor
+from kube_actors.actor import Actor, ActorError, ActorSystem, Address, Child, Supervisor, log_event
 from kube_actors.api import CNI_LABEL, StatusError
 from kube_actors.client import ShutDown, objects_of
 from kube_actors.cluster.addresses import SIMULATED_PLAN, Wiring, pods_dns
@@ -21,6 +22,8 @@ from kube_actors.node import KubeletConfig, read_thresholds, run_kubelet
 from kube_actors.node.images import Image
 from kube_actors.node.runtimes import ContainerRuntime, ProcessRuntime, SimulatedRuntime
 from kube_actors.proxy import ProxyConfig, run_proxy
+
+logger = logging.getLogger(__name__)
 
 _HANDLERS = ("process", "runc", "crun")
 _SHUTDOWN_S = 60.0
@@ -186,8 +189,16 @@ def stage_player(manifest: Any, apiservers: Sequence[Address], timings: Timings)
     except ImportError:
         raise InvalidConfig("stages need an extra: pip install 'kube-actors[kwok]'") from None
     try:
-        stages = kwok.read_stages(objects_of(manifest))
+        stages = kwok.read_stages(objects := objects_of(manifest))
     except (ValueError, TypeError, OSError, StatusError) as error:
         raise InvalidConfig(f"stages: {error}") from None
+    # KWOK's directories have a kustomization, which says nothing to kwok either.
+    others = {
+        each["kind"]: None for each in objects if each["kind"] not in ("Stage", "Kustomization")
+    }
+    if others and not stages:
+        raise InvalidConfig(f"stages: there is no Stage among {', '.join(others)}")
+    if others:
+        log_event(logger, logging.WARNING, "kwok", "passed-over", kinds=",".join(others))
     play = partial(kwok.run_stages, stages=stages, heartbeat_s=timings.node_grace_s / 4)
     return Child("kwok", partial(play, apiservers=apiservers))

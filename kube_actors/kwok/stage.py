@@ -33,12 +33,12 @@ _AMOUNT = rf"(\d+\.?\d*)({'|'.join(_UNITS)})"
 def read_stages(objects: Iterable[Object]) -> dict[str, StageSpec]:
     """Return the stages among objects, by name; raises InvalidConfiguration with stage and place.
 
-    KWOK's directories have a kustomization beside them, which is passed over.
+    Other kinds are passed over, as kwok does with those that it does not know.
     """
     found, scene = {}, Scene(float, Random(0), lambda _: None)
     for obj in objects:
         name = (obj.get("metadata") or {}).get("name", "")
-        if obj["kind"] == "Kustomization":
+        if obj["kind"] != _TYPE[1]:
             continue
         if (obj["apiVersion"], obj["kind"]) != _TYPE:
             raise InvalidConfiguration(f"{obj['kind']} {name} is no Stage of {_TYPE[0]}")

@@ -120,3 +120,20 @@ def test_weights_and_delays_are_drawn() -> None:
     assert drawn == {a: pytest.approx(250, abs=50), b: pytest.approx(750, abs=50)}
     assert {int(a.delay_s(obj, 0, random)) for _ in range(50)} == {2, 3}
     assert b.delay_s(obj, 0, random) == 1
+
+
+async def test_what_stands_beside_stages_is_passed_over_with_a_warning(
+    tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    others = [
+        {"apiVersion": "config.kwok.x-k8s.io/v1alpha1", "kind": "KwokConfiguration"},
+        yaml.safe_load(MAP),
+    ]
+    (path := tmp_path / "kwok.yaml").write_text(yaml.safe_dump_all(others))
+    with pytest.raises(InvalidConfig, match="no Stage among KwokConfiguration, ConfigMap"):
+        staged(path)
+    path.write_text(yaml.safe_dump_all([*others, stage("next: {delete: true}")]))
+    async with staged(path) as cluster:
+        await cluster.client.apply(MAP)
+        await cluster.wait_for("configmap/m", "delete")
+    assert "kwok passed-over kinds=KwokConfiguration,ConfigMap" in caplog.messages
