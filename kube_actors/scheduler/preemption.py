@@ -96,7 +96,7 @@ def preempt(
     if least is None or least >= pod.priority:
         reasons += [(NO_VICTIMS,)] * len(names)
         names = []
-    wanted = max(profile.candidates_min, len(misfits) * profile.candidates_percent // 100)
+    wanted = max(profile.candidates_min, len(names) * profile.candidates_percent // 100)
     candidates: list[Candidate] = []
     harmless = pods = 0
     start %= max(1, len(names))

@@ -63,7 +63,8 @@ class Profile:
     cluster's size. ``added_affinity`` is a NodeAffinity that holds for all its pods, beside their
     own. Nodes need not have extended resources that are ``ignored``, by name or by what is before
     the slash. Without ``heeds_others`` what placed pods prefer counts only for a pod that prefers
-    something itself. Preemption looks for ``candidates_percent`` of the nodes, or the ``_min``.
+    something itself. Preemption looks for ``candidates_percent`` of the nodes where it could
+    help, or the ``_min``.
     """
 
     name: str = "default-scheduler"

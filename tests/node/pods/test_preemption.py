@@ -3,7 +3,7 @@
 import pytest
 
 from kube_actors.node.lifecycle import Tenant, preempted
-from tests.node.whole import asking, cluster_of, condition, pod, run, until
+from tests.node.whole import asking, cluster_of, condition, events, pod, run, until
 
 TENANTS = (
     Tenant("idle", "BestEffort", {"pods": 1}),
@@ -46,3 +46,17 @@ async def test_only_a_critical_pod_that_would_fit_has_others_go() -> None:
         assert gone["status"]["reason"] == "Preempting"
         assert condition(gone, "DisruptionTarget")["reason"] == "TerminationByKubelet"
         assert (await cluster.client.get("pods", "small"))["status"]["phase"] == "Running"
+
+
+@pytest.mark.anyio
+async def test_nobody_goes_for_a_critical_pod_that_is_being_deleted() -> None:
+    critical = {"nodeName": "node-1", "priorityClassName": "system-node-critical"}
+    async with cluster_of() as cluster:
+        await run(cluster, pod("slow", asking(cpu="3"), script={"stop-s": "20"}))
+        await cluster.client.create(pod("vital", asking(cpu="4"), **critical))
+        await cluster.wait_for("pod/slow", "DisruptionTarget")
+        await run(cluster, pod("late", asking(cpu="1"), nodeName="node-1"))
+        await cluster.client.delete("pods", "vital")
+        await cluster.wait_for("pod/vital", "delete")
+        assert await events(cluster, "Preempting") == ["Preempted in order to admit critical pod"]
+        assert (await cluster.client.get("pods", "late"))["status"]["phase"] == "Running"
