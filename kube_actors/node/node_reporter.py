@@ -62,7 +62,7 @@ class NodeReporter:
         self._status_at = 0.0
         self._failures = 0
         self._images: tuple[Object, ...] = ()
-        self._told_images = self._images
+        self._told_images: tuple[Object, ...] = ()
         self.due_at = 0.0
 
     async def register(self) -> None:
