@@ -13,7 +13,7 @@ from kube_actors.apiserver.audit import AuditConfig
 from kube_actors.apiserver.oidc import TokenIssuer
 from kube_actors.client import ElectionTimes
 from kube_actors.controllers import NODE_MONITOR_GRACE_S, NODE_MONITOR_PERIOD_S
-from kube_actors.node import Script
+from kube_actors.node import Script, read_thresholds
 from kube_actors.node.images import Image
 from kube_actors.node.runtimes.process import oci_program
 from kube_actors.scheduler import SchedulerConfiguration
@@ -57,6 +57,14 @@ def _each(words: str, right: Callable[[Any], bool]) -> Any:
 
 def _quantity(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> None:
     taken(is_quantity(value), attribute.name, "a quantity such as '4', '500m' or '8Gi'", value)
+
+
+def _thresholds(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> None:
+    taken(isinstance(value, str), attribute.name, "a text such as 'nodefs.available<1Gi'", value)
+    try:
+        read_thresholds(value)
+    except ValueError as error:
+        raise InvalidConfig(f"{attribute.name}: {error}") from None
 
 
 def _labels(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> None:
@@ -160,6 +168,8 @@ class NodeSpec:
     "cri" is whatever listens at ``cri_socket``.
     ``script`` says how the containers of a simulated node behave, ``image_scripts`` how those of
     some images do, with or without a tag; a pod's annotations win over both.
+    Pods are evicted when together they use more than ``memory``; for want of the machine's disk or
+    process numbers only by ``eviction_hard``, a kubelet's flag: "nodefs.available<10%,…".
     """
 
     runtime: str = "process"
@@ -174,9 +184,12 @@ class NodeSpec:
         factory=dict, validator=_is("a dict of image names and their Scripts", dict)
     )
     cri_socket: str = attrs.field(default=CRI_SOCKET, validator=_is("a path as text", str))
+    eviction_hard: str = attrs.field(default="", validator=_thresholds)
 
     def check_machine(self) -> None:
         """Raise InvalidConfig if this machine lacks what its runtime takes."""
+        if self.eviction_hard and self.runtime == "simulated":
+            raise InvalidConfig("a simulated node has no disk and no processes to evict for")
         if self.runtime in ("oci", "runc", "crun") and oci_program(self.runtime) is None:
             wanted = self.runtime.replace("oci", "runc or crun")
             raise InvalidConfig(f"the runtime {self.runtime} needs {wanted}: install it")
@@ -249,11 +262,7 @@ class ClusterConfig:
             raise InvalidConfig("IPv6 takes the pod network namespaces, or simulated nodes")
         if self.masters not in MASTER_COUNTS:
             raise InvalidConfig(masters_refused(self.masters))
-        if self.masters > 1 and not self.scheduler.election.held:
-            raise InvalidConfig(
-                "each master has a scheduler, and they would give the same room twice: "
-                "leave out leaderElection.leaderElect: false, or have one master"
-            )
+        check_election(self.masters, self.scheduler)
         if self.listen is not None:
             _, colon, port = self.listen.rpartition(":")
             if not colon or not port.isdecimal() or int(port) > 65535:
@@ -278,6 +287,15 @@ class ClusterConfig:
         names = [node.name for node in self.nodes if node.name]
         if len(set(names)) != len(names):
             raise InvalidConfig("two nodes have the same name: give each its own")
+
+
+def check_election(masters: int, scheduler: SchedulerConfiguration) -> None:
+    """Raise InvalidConfig if several schedulers would each take themselves for the only one."""
+    if masters > 1 and not scheduler.election.held:
+        raise InvalidConfig(
+            "each master has a scheduler, and they would give the same room twice: "
+            "leave out leaderElection.leaderElect: false, or have one master"
+        )
 
 
 def masters_refused(masters: int) -> str:

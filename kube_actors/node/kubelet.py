@@ -29,6 +29,7 @@ from kube_actors.node.pods import (
     PodQueue,
     PodWorker,
 )
+from kube_actors.node.runtimes import Stocked
 from kube_actors.node.serving import LogServer, UsageMeter
 
 
@@ -94,6 +95,8 @@ class Kubelet:
         """Make the node's pods happen, and answer what is asked meanwhile."""
         self._runtime.attach(self._queue.look, self._clock.now)
         self._tasks.start_soon(self._runtime.run)
+        if self._runtime.uses_files and isinstance(self._runtime, Stocked):
+            self._tasks.start_soon(self._reporter.follow_images, self._runtime)
         with Answering(self._actor, self._answer):
             await self._register()
             view: Informer[Record] = Informer(
@@ -116,6 +119,8 @@ class Kubelet:
         """Decide on pods, now that it is known which are ours."""
         await self._clear_orphans()
         self._queue.open(self._worker.step)
+        if self._runtime.uses_files and (root := self._runtime.root_dir):
+            await self._evictor.watch_machine(root)
 
     def close(self) -> None:
         """Hear no more of a runtime that goes on without this kubelet."""

@@ -10,7 +10,7 @@ from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequenc
 from contextlib import AbstractAsyncContextManager
 from enum import StrEnum
 from pathlib import Path
-from typing import Protocol, runtime_checkable
+from typing import Protocol
 
 from attrs import field, frozen
 
@@ -245,10 +245,16 @@ class ScriptedProbe:
 
 @frozen
 class ContainerStats:
-    """CPU seconds used since the start and resident bytes, summed over its processes."""
+    """CPU seconds used since the start and resident bytes, summed over its processes.
+
+    ``tasks`` each hold a process number. ``written_*`` lie outside of its pod's directory.
+    """
 
     cpu_s: float = 0.0
     memory_bytes: int = 0
+    tasks: int = 0
+    written_bytes: int = 0
+    written_inodes: int = 0
 
 
 @frozen
@@ -260,21 +266,6 @@ class LogQuery:
     tail_lines: int = -1
     limit_bytes: int = -1
     since: float = field(default=-1.0)
-
-
-@runtime_checkable
-class Limiting(Protocol):
-    """A runtime whose containers have real limits."""
-
-    async def limit(self, container_id: str, limits: Limits) -> None:
-        """See that a running container has these. Raises RuntimeRefused."""
-
-
-@runtime_checkable
-class Distant(Protocol):
-    """A runtime that is another program; ``outage`` says why that is of no use now, or is ""."""
-
-    outage: str
 
 
 class ContainerRuntime(Protocol):

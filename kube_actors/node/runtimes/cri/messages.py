@@ -168,16 +168,25 @@ message AskImage
   auth 2 Auth
 message Image
   id 1 string
+  repo_tags 2 string repeated
+  repo_digests 3 string repeated
+  size 4 int64
   uid 5 Number
   username 6 string
+message Images
+  images 1 Image repeated
 message AboutImage
   image 1 Image
 message Usage
   amount 2 Number
+message Layer
+  used_bytes 3 Number
+  inodes_used 4 Number
 message ContainerStats
   attributes 1 Word
   cpu 2 Usage
   memory 3 Usage
+  writable_layer 4 Layer
 message Stats
   stats 1 ContainerStats repeated
 """

@@ -21,6 +21,7 @@ from anyio.abc import TaskGroup
 from attrs import evolve
 
 from kube_actors.boundary import make_private_directory, remove_tree
+from kube_actors.node.images import HeldImage
 from kube_actors.node.runtimes import protocol
 from kube_actors.node.runtimes.cri import configs
 from kube_actors.node.runtimes.cri.container import CriContainer
@@ -94,10 +95,12 @@ class CriRuntime:
         except EngineError as error:
             self.outage = str(error)
 
-    async def _check_on(self) -> None:
+    async def _check_on(self, give_up: Callable[[], None]) -> None:
         while True:
             await anyio.sleep(_AGAIN_S)
             await self._check()
+            if self.outage:
+                give_up()
 
     async def _clear(self, timeout_s: float) -> None:
         ours = pb.Filtered(filter=self._ours)
@@ -107,8 +110,12 @@ class CriRuntime:
 
     async def aclose(self) -> None:
         """Remove all sandboxes of this node, if the engine answers."""
-        with suppress(EngineError):
-            await self._clear(CHECK_S / 10 if self.outage else 3 * CHECK_S)
+        self._engine.end_calls_in(math.inf)
+        async with anyio.create_task_group() as tasks:
+            tasks.start_soon(self._check_on, tasks.cancel_scope.cancel)
+            with suppress(EngineError):
+                await self._clear(CHECK_S / 10 if self.outage else 3 * CHECK_S)
+            tasks.cancel_scope.cancel()
         remove_tree(self.root_dir / "pods")
 
     def attach(self, listener: protocol.Listener, now: Callable[[], float]) -> None:
@@ -160,6 +167,11 @@ class CriRuntime:
         if pod is not None and image.image not in pod.images:
             self._find_image(pod, image.image, ())
         return pod.images[image.image] if pod else ImageStatus(ImageState.ABSENT)
+
+    async def list_images(self) -> Sequence[HeldImage]:
+        """Ask for all that the engine has, whoever brought them. Raises OSError."""
+        listed = (await self._engine.call("ListImages", "", pb.Images)).images
+        return [HeldImage((*each.repo_digests, *each.repo_tags), each.size) for each in listed]
 
     async def pull_image(
         self, pod_uid: str, image: protocol.ImageSpec, now: float, logins: Sequence[str] = ()
@@ -363,13 +375,16 @@ class CriRuntime:
         """Do what takes long and note ends, until cancelled; the next kubelet goes on with it."""
         async with anyio.create_task_group() as tasks:
             self._tasks = tasks
+            self._engine.end_calls_in(math.inf)
             try:
-                tasks.start_soon(self._check_on)
+                tasks.start_soon(self._check_on, self._engine.give_up)
                 for errand in self._errands:
                     tasks.start_soon(self._do, errand)
                 await self._relister.run(self._changed, self._now)
             finally:
                 self._tasks = None
+                # The kubelet's end waits for its shielded calls.
+                self._engine.end_calls_in(CHECK_S)
 
     def _begin(self, errand: _Errand) -> None:
         self._errands.append(errand)
