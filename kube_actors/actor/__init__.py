@@ -31,10 +31,11 @@ from kube_actors.actor.life import (
     Strategy,
     Supervisor,
     SupervisorStatistics,
+    Tasks,
     Workers,
     tell_metrics,
 )
-from kube_actors.actor.loop import Clock
+from kube_actors.actor.loop import Clock, Parking
 from kube_actors.actor.memory_network import MemoryNetwork
 from kube_actors.actor.message import Blob, message, register
 from kube_actors.actor.metrics import Histogram, Metrics, MetricsText, ReadMetrics, read_meanings
@@ -83,6 +84,7 @@ __all__ = [
     "OutsideTrouble",
     "Overflow",
     "Overloaded",
+    "Parking",
     "ReadMetrics",
     "REST_FOR_ONE",
     "Restart",
@@ -92,6 +94,7 @@ __all__ = [
     "StreamWriter",
     "Supervisor",
     "SupervisorStatistics",
+    "Tasks",
     "TcpConfig",
     "TcpNetwork",
     "Tls",

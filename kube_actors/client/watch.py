@@ -4,10 +4,8 @@ It ends by itself whenever the server wants; going on from the last revision is
 for the one who watches. A failure at opening or within the watch is raised as what it is.
 """
 
-from collections.abc import AsyncIterator, Iterator
-from contextlib import AbstractAsyncContextManager
+from collections.abc import Iterator
 from types import TracebackType
-from typing import Any
 
 import orjson
 
@@ -29,15 +27,12 @@ class Watch:
     def __init__(self, door: Door, request: ApiRequest, *, credit: int = 64) -> None:
         self.apiserver = door.apiserver
         self._door = door
-        self._stream: AbstractAsyncContextManager[AsyncIterator[Any]] = door.actor.stream(
-            self.apiserver, door.signed(request), credit=credit
-        )
-        self._batches: AsyncIterator[Any] | None = None
+        self.stream = door.actor.stream(self.apiserver, door.signed(request), credit=credit)
         self._events: Iterator[WatchEvent] = iter(())
 
     async def __aenter__(self) -> "Watch":
         try:
-            self._batches = await self._stream.__aenter__()
+            await self.stream.__aenter__()
         except ActorError as error:
             raise self._translated(error) from error
         return self
@@ -48,7 +43,7 @@ class Watch:
         error: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
-        await self._stream.__aexit__(kind, error, traceback)
+        await self.stream.__aexit__(kind, error, traceback)
 
     def __aiter__(self) -> "Watch":
         return self
@@ -64,9 +59,8 @@ class Watch:
 
     async def next_batch(self) -> WatchBatch:
         """Give the next events as they came; raises StopAsyncIteration at the end."""
-        assert self._batches is not None
         try:
-            batch: WatchBatch = await anext(self._batches)
+            batch: WatchBatch = await anext(self.stream)
         except ActorError as error:
             raise self._translated(error) from error
         return batch

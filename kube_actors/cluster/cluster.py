@@ -51,7 +51,7 @@ from kube_actors.cluster.keys import (
 from kube_actors.cluster.life import Life
 from kube_actors.cluster.looking import Lookout, Page
 from kube_actors.cluster.master import Engine, MasterPlan, api_config, run_master
-from kube_actors.cluster.node import open_runtime, plan_node, run_node, stage_player
+from kube_actors.cluster.node import plan_node, run_node, stage_player
 from kube_actors.cluster.readiness import master_states, node_states, wait_ready
 from kube_actors.cluster.store_administration import StoreAdministration
 from kube_actors.debug import REQUESTS, ChaosVerb, ClusterStatus, Nothing
@@ -332,12 +332,8 @@ class Cluster(Life):
     ) -> None:
         node = plan_node(spec, number, self.wiring, self._every("apiserver"), self.config.timings)
         machine = self.faults.machines[node.name] = Machine(node.name)
-
-        async def run(actor: Actor) -> None:
-            opened = partial(open_runtime, node, actor, self._files, self.config.images)
-            await run_node(system, node, machine, opened)
-
-        root.start(Child(node.name, run))
+        run = partial(run_node, system, node, machine, self._files, self.config.images)
+        root.start(Child(node.name, run, rests=True))
 
     async def rebuild_store(self, master: int) -> int:
         """Throw away what a master's store has and get it from the others; return its old number.

@@ -1,7 +1,7 @@
 """One node: its kubelet and its proxy under one supervisor, around a runtime that outlives both."""
 
 import shutil
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -78,17 +78,25 @@ async def run_node(
     system: ActorSystem,
     plan: NodePlan,
     machine: Machine,
-    open_runtime: "Callable[[], Awaitable[ContainerRuntime]]",
+    directory: Path,
+    images: Mapping[str, Image | tuple[str, ...]],
+    actor: Actor,
 ) -> None:
-    """Run the node's actors until cancelled; its containers die with the node, not before."""
-    runtime = await open_runtime()
+    """Run the node's actors until cancelled; its containers die with the node, not before.
+
+    Its files are below ``directory``. It may rest, as its actors do.
+    """
+    runtime = await _open_runtime(plan, actor, directory, images)
     try:
-        async with Supervisor(system, name=plan.name, intensity=20, window_s=30.0) as supervisor:
+        async with Supervisor(
+            system, name=plan.name, intensity=20, window_s=30.0, within=actor
+        ) as supervisor:
             machine.supervisor = supervisor
+            machine.shut_down = partial(actor.spawn, _shut_down, system, plan)
             try:
-                for child in _children(plan, runtime):
-                    supervisor.start(child)
-                await _until_shut_down(system, plan, machine)
+                _start_actors(supervisor, plan, runtime)
+                while True:
+                    await actor.resting.wait()
             finally:
                 machine.supervisor = machine.shut_down = None
     finally:
@@ -96,23 +104,14 @@ async def run_node(
             await runtime.aclose()
 
 
-async def _until_shut_down(system: ActorSystem, plan: NodePlan, machine: Machine) -> None:
-    asked, switches = system.library.parking(), []
-
-    def shut_down(switch_off: Callable[[], None]) -> None:
-        switches.append(switch_off)
-        asked.wake()
-
-    machine.shut_down = shut_down
-    await asked.wait()
+async def _shut_down(system: ActorSystem, plan: NodePlan, switch_off: Callable[[], None]) -> None:
     async with system.client(f"power/{plan.spec.name}") as actor:
         with suppress(ActorError):
             await actor.call(f"kubelet/{plan.spec.name}", ShutDown(), timeout_s=_SHUTDOWN_S)
-    switches[0]()
-    await anyio.sleep_forever()
+    switch_off()
 
 
-async def open_runtime(
+async def _open_runtime(
     plan: NodePlan, actor: Actor, directory: Path, images: Mapping[str, Image | tuple[str, ...]]
 ) -> ContainerRuntime:
     """Open what a node runs its containers with; its files are below ``directory``."""
@@ -137,7 +136,7 @@ def _disk_size(directory: Path | None) -> str:
     return f"{shutil.disk_usage(there).total >> 10}Ki"
 
 
-def _children(plan: NodePlan, runtime: ContainerRuntime) -> list[Child]:
+def _start_actors(supervisor: Supervisor, plan: NodePlan, runtime: ContainerRuntime) -> None:
     spec, timings, ours = plan.spec, plan.timings, isinstance(runtime, ProcessRuntime)
 
     async def proxy(actor: Actor) -> None:
@@ -175,7 +174,8 @@ def _children(plan: NodePlan, runtime: ContainerRuntime) -> list[Child]:
         )
         await run_kubelet(actor, config)
 
-    return [Child(f"proxy/{spec.name}", proxy), Child(f"kubelet/{spec.name}", kubelet)]
+    supervisor.start(Child(f"proxy/{spec.name}", proxy, rests=True))
+    supervisor.start(Child(f"kubelet/{spec.name}", kubelet, rests=True))
 
 
 def stage_player(manifest: Any, apiservers: Sequence[Address], timings: Timings) -> Child:

@@ -1,15 +1,12 @@
 """The actor ``kubelet/<node>``: makes the pods bound to its node happen, and reports on them.
 
 It owns the node's pods in memory and nothing else: the runtime outlives it, so an actor that
-crashes and starts again finds its containers running and goes on. Its one task keeps the view of
-its pods; a message, a pod or a timer costs a task only while something is being done for it.
+crashes and starts again finds its containers running and goes on. Its function keeps the view of
+its pods, and may rest; news, a pod or a timer costs a task only while something is done for it.
 Its mailbox answers ``ReadLog``, ``ReadPods``, ``ReadUsage``, ``ReadMetrics`` and ``ShutDown``.
 """
 
 from functools import partial
-
-import anyio
-from anyio.abc import TaskGroup
 
 from kube_actors.actor import Actor, Answering, Delivery, Metrics
 from kube_actors.api import Object
@@ -34,22 +31,21 @@ from kube_actors.node.serving import LogServer, UsageMeter
 
 async def run_kubelet(actor: Actor, config: KubeletConfig) -> None:
     """Run one node until cancelled. Crashes only by a programmer's error, never by the world."""
-    async with anyio.create_task_group() as tasks:
-        kubelet = Kubelet(actor, config, tasks)
-        try:
-            await kubelet.run()
-        finally:
-            kubelet.close()
+    kubelet = Kubelet(actor, config)
+    try:
+        await kubelet.run()
+    finally:
+        kubelet.close()
 
 
 class Kubelet:
     """The node's pods in memory, and what has each decided on in its turn."""
 
-    def __init__(self, actor: Actor, config: KubeletConfig, tasks: TaskGroup) -> None:
+    def __init__(self, actor: Actor, config: KubeletConfig) -> None:
         self._actor = actor
         self._config = config
         self._runtime = config.runtime
-        self._tasks = tasks
+        self._tasks = tasks = actor.tasks
         self._clock = actor.clock
         self._metrics = Metrics(MEANINGS)
         self._client = Client(
@@ -100,7 +96,7 @@ class Kubelet:
                 self._client, "pods", field_selector=f"spec.nodeName={self._config.node_name}"
             )
             view.subscribe(self._seen)
-            await view.run(synced=self._synced)
+            await view.run(self._synced, self._actor.resting)
 
     async def _register(self) -> None:
         await self._reporter.register()

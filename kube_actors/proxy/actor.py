@@ -62,7 +62,7 @@ class ProxyConfig:
 
 
 async def run_proxy(actor: Actor, config: ProxyConfig) -> None:
-    """Serve addresses and services of one node; never returns."""
+    """Serve addresses and services of one node; never returns. It may rest."""
     await _Proxy(actor, config).run()
 
 
@@ -78,12 +78,10 @@ class _Proxy:
 
     async def run(self) -> None:
         await self._recover()
-        if not self._config.bind:
-            await self._serve_addresses()
-            return
-        async with anyio.create_task_group() as tasks:
-            tasks.start_soon(self._serve_addresses)
-            tasks.start_soon(self._serve_services)
+        if self._config.bind:
+            self._actor.spawn(self._serve_services)
+        while True:
+            self._answer(await self._actor.receive())
 
     async def _recover(self) -> None:
         """Learn what a proxy before this one gave out, so that no address is given twice.
@@ -104,10 +102,6 @@ class _Proxy:
                     self._addresses.remember(pod["metadata"]["uid"], address)
             self._addresses.skip()
             return
-
-    async def _serve_addresses(self) -> None:
-        while True:
-            self._answer(await self._actor.receive())
 
     def _answer(self, delivery: Delivery) -> None:
         match delivery.message:

@@ -12,7 +12,7 @@ def simulated(nodes: int) -> Cluster:
     return Cluster(nodes=nodes, masters=1, runtime="simulated", listen=None)
 
 
-async def test_an_idle_node_has_a_task_for_each_of_its_actors_and_no_other() -> None:
+async def test_an_idle_node_has_no_task() -> None:
     counts = []
     for nodes in (1, 6):
         async with simulated(nodes):
@@ -20,7 +20,7 @@ async def test_an_idle_node_has_a_task_for_each_of_its_actors_and_no_other() -> 
             # An apiserver keeps a few of those that it once needed together.
             names = [task.name or "" for task in anyio.get_running_tasks()]
             counts.append(sum(not name.startswith("apiserver/") for name in names))
-    assert counts[1] - counts[0] == 5 * 3
+    assert counts[1] == counts[0]
 
 
 async def test_many_nodes_end_in_as_many_turns_of_the_loop_as_few() -> None:

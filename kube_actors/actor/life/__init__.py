@@ -16,6 +16,7 @@ from kube_actors.actor.life.child import (
 )
 from kube_actors.actor.life.record import InjectedCrash
 from kube_actors.actor.life.restarts import Strategy
+from kube_actors.actor.life.resting import Tasks
 from kube_actors.actor.life.supervisor import Escalated, Supervisor
 from kube_actors.actor.life.system import ActorSystem
 from kube_actors.actor.life.telling import tell_metrics
@@ -35,5 +36,6 @@ __all__ = [
     "Strategy",
     "Supervisor",
     "SupervisorStatistics",
+    "Tasks",
     "tell_metrics",
 ]

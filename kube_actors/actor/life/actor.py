@@ -10,10 +10,10 @@ from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any, Protocol
 
 import anyio
-from anyio.abc import TaskGroup
 
 from kube_actors.actor.address import Address
-from kube_actors.actor.loop import Clock, Timers
+from kube_actors.actor.life.resting import Tasks
+from kube_actors.actor.loop import Clock, Parking, Timers
 from kube_actors.actor.talk import (
     TELL,
     Delivery,
@@ -36,6 +36,9 @@ class Runtime(Protocol):
     def close_port(self, port: Port) -> None:
         """End an incarnation's connection at once, and free its address."""
 
+    def incarnate(self, port: Port, tasks: Tasks) -> "Actor":
+        """Make the next incarnation of an address; no two draw the same numbers."""
+
     async def run_incarnation(
         self,
         port: Port,
@@ -48,10 +51,10 @@ class Runtime(Protocol):
 class Actor:
     """One incarnation of an actor; ``runtime`` is for the supervisors that it opens."""
 
-    __slots__ = ("_port", "_random", "_seed", "_tasks", "address", "clock", "runtime")
+    __slots__ = ("_port", "_random", "_seed", "address", "clock", "runtime", "tasks")
 
     def __init__(
-        self, runtime: Runtime, port: Port, tasks: TaskGroup, *, clock: Clock, seed: str
+        self, runtime: Runtime, port: Port, tasks: Tasks, *, clock: Clock, seed: str
     ) -> None:
         self.runtime = runtime
         self.address = port.address
@@ -59,7 +62,7 @@ class Actor:
         self._seed = seed
         self._random: random.Random | None = None
         self._port = port
-        self._tasks = tasks
+        self.tasks = tasks
 
     @property
     def random(self) -> random.Random:
@@ -117,6 +120,14 @@ class Actor:
             tell()
 
     @property
+    def resting(self) -> Parking:
+        """Where the actor's own function, and no task of it, waits: for messages too.
+
+        It takes no task if the ``Child`` ``rests``. Who is woken looks whether it was for him.
+        """
+        return self._port.parking
+
+    @property
     def sleep(self) -> Callable[[float], Awaitable[None]]:
         """Waits for a number of seconds above 0: cheaper than ``anyio.sleep``, for tickers."""
         return self._port.library.sleep
@@ -129,4 +140,4 @@ class Actor:
         self, fn: Callable[..., Coroutine[Any, Any, None]], *args: Any, name: str = ""
     ) -> None:
         """Run a task that belongs to this actor: it dies with it, and its crash is the actor's."""
-        self._tasks.start_soon(fn, *args, name=f"{self.address} {name}".strip())
+        self.tasks.start_soon(fn, *args, name=f"{self.address} {name}".strip())

@@ -22,13 +22,18 @@ class Restart(Enum):
 
 @attrs.frozen
 class Child:
-    """One actor to run; ``mailbox_max`` counts messages."""
+    """One actor to run; ``mailbox_max`` counts messages.
+
+    One that ``rests`` has no task while its function waits in ``receive`` or in ``actor.resting``,
+    which it must do with no cancel scope or task group open; see ``resting.py``.
+    """
 
     address: str
     run: Callable[[Actor], Awaitable[None]]
     restart: Restart = Restart.PERMANENT
     mailbox_max: int = attrs.field(default=4096, validator=attrs.validators.ge(1))
     overflow: Overflow = Overflow.REJECT
+    rests: bool = False
 
 
 class State(Enum):

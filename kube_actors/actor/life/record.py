@@ -5,14 +5,19 @@ supervisor's decision. This is the one place that catches whatever an actor rais
 """
 
 import logging
+from collections.abc import Callable
+from functools import partial
+from typing import cast
 
 import anyio
 import attrs
+from anyio.abc import TaskGroup
 
 from kube_actors.actor.errors import OutsideTrouble
 from kube_actors.actor.event_log import event_of
 from kube_actors.actor.life.actor import Runtime
 from kube_actors.actor.life.child import Child, ChildStatistics, State
+from kube_actors.actor.life.resting import Body, Resting
 from kube_actors.actor.loop import Timer, only, shortage
 from kube_actors.actor.talk import Mailbox, Port
 
@@ -31,7 +36,7 @@ class ChildRecord:
     runtime: Runtime
     state: State = State.ENDED
     port: Port | None = None
-    scope: anyio.CancelScope | None = None
+    scope: anyio.CancelScope | Resting | None = None
     timer: Timer | None = None
     """Starts it again after its backoff."""
     alive: bool = False
@@ -75,11 +80,36 @@ class ChildRecord:
             if rest is not None:
                 raise rest from None
         finally:
-            self.alive = False
-            self.scope = None
-            if self.ended is not None:
-                self.ended.set()
-                self.ended = None
+            self._gone()
+
+    def live_resting(self, home: TaskGroup, exited: Callable[["ChildRecord"], None]) -> None:
+        """Begin an incarnation that rests; ``exited`` is told unless ``home`` is cancelled."""
+        assert self.port is not None
+        self.scope = self.port.parking = resting = Resting(home, partial(self._rested, exited))
+        resting.begin(cast("Body", self.child.run(self.runtime.incarnate(self.port, resting))))
+
+    def _rested(
+        self,
+        exited: Callable[["ChildRecord"], None],
+        errors: tuple[Exception, ...],
+        from_above: bool,
+    ) -> None:
+        if errors:
+            self.error = ExceptionGroup("the actor crashed", errors)
+        assert self.port is not None
+        try:
+            self.runtime.close_port(self.port)
+        finally:
+            self._gone()
+        if not from_above:
+            exited(self)
+
+    def _gone(self) -> None:
+        self.alive = False
+        self.scope = None
+        if self.ended is not None:
+            self.ended.set()
+            self.ended = None
 
     def _entered(self, scope: anyio.CancelScope) -> None:
         self.scope = scope

@@ -15,10 +15,11 @@ import anyio
 from anyio.abc import TaskGroup
 
 from kube_actors.actor.event_log import log_event
-from kube_actors.actor.life.actor import Runtime
+from kube_actors.actor.life.actor import Actor, Runtime
 from kube_actors.actor.life.child import Child, Restart, State, SupervisorStatistics
 from kube_actors.actor.life.record import ChildRecord
 from kube_actors.actor.life.restarts import Backoff, Intensity, Strategy
+from kube_actors.actor.life.resting import Resting
 from kube_actors.actor.loop import MEMORY, only, shortage
 
 _log = logging.getLogger(__name__)
@@ -51,7 +52,9 @@ class Escalated(Exception):
 class Supervisor:
     """``async with Supervisor(system, name="master/1") as supervisor: supervisor.start(…)``.
 
-    An actor that opens one gives its ``actor.runtime`` instead of the system.
+    An actor that opens one gives its ``actor.runtime`` instead of the system. One that rests
+    can have no task group open: it gives itself as ``within``, all its children must rest, and
+    ``Escalated`` is the crash of one of its tasks.
 
     More than ``intensity`` restarts within ``window_s`` seconds escalate; ``backoff_s`` is the
     first and the longest pause before a restart.
@@ -66,6 +69,7 @@ class Supervisor:
         intensity: int = 5,
         window_s: float = 10.0,
         backoff_s: tuple[float, float] = (0.05, 5.0),
+        within: Actor | None = None,
     ) -> None:
         self.name = name
         self._runtime = runtime
@@ -81,11 +85,14 @@ class Supervisor:
         self._closing = False
         self._restarts = 0
         self._crashes = 0
-        self._tasks: TaskGroup | None = None
+        self._tasks: TaskGroup | Resting | None = None
+        if within is not None and isinstance(within.tasks, Resting):
+            self._tasks = within.tasks
 
     async def __aenter__(self) -> "Supervisor":
-        self._tasks = anyio.create_task_group()
-        await self._tasks.__aenter__()
+        if not isinstance(self._tasks, Resting):
+            self._tasks = anyio.create_task_group()
+            await self._tasks.__aenter__()
         return self
 
     async def __aexit__(
@@ -101,14 +108,20 @@ class Supervisor:
                 await self._stop_all()
         except BaseException as stopped:
             kind, error, traceback = type(stopped), stopped, stopped.__traceback__
-        self._tasks.cancel_scope.cancel()
+        if not isinstance(self._tasks, Resting):
+            self._tasks.cancel_scope.cancel()
         try:
+            for record in self._records.values():
+                if isinstance(record.scope, Resting):
+                    record.scope.cancel()
             for record in self._records.values():
                 record.cut_off()
         except Exception as broken:
             # The tasks must be waited for all the same, or nothing after them could end.
             if error is None:
                 kind, error, traceback = type(broken), broken, broken.__traceback__
+        if isinstance(self._tasks, Resting):
+            return await self._outlive_all(error)
         try:
             return await self._tasks.__aexit__(kind, error, traceback)
         except BaseExceptionGroup as group:
@@ -126,6 +139,7 @@ class Supervisor:
             raise RuntimeError(f"supervisor {self.name} is not running")
         if child.address in self._records:
             raise ValueError(f"the address {child.address} is taken")
+        assert child.rests or not isinstance(self._tasks, Resting)
         record = ChildRecord(child, self._runtime)
         self._launch(record)
         self._records[child.address] = record
@@ -201,11 +215,18 @@ class Supervisor:
     def _launch(self, record: ChildRecord) -> None:
         assert self._tasks is not None
         record.begin()
-        self._tasks.start_soon(self._live, record, name=record.child.address)
+        if record.child.rests:
+            home = self._tasks.home if isinstance(self._tasks, Resting) else self._tasks
+            record.live_resting(home, self._exited)
+        else:
+            self._tasks.start_soon(self._live, record, name=record.child.address)
 
     async def _live(self, record: ChildRecord) -> None:
         await record.live()
         # Not reached when the supervisor itself is being cancelled.
+        self._exited(record)
+
+    def _exited(self, record: ChildRecord) -> None:
         self._exits.append(record)
         if not self._governing and not self._closing and self._tasks is not None:
             self._governing = True
@@ -217,6 +238,15 @@ class Supervisor:
             record.stopping = True
             record.end(State.ENDED)
             await record.wait_gone()
+
+    async def _outlive_all(self, error: BaseException | None) -> bool:
+        """Do what leaving a task group does: wait for all, whatever comes, and then raise."""
+        with anyio.CancelScope(shield=True):
+            for record in list(self._records.values()):
+                await record.wait_gone()
+        if error is not None:
+            raise error
+        return False
 
     async def _govern(self) -> None:
         """Take the ends of children one by one; it runs only while there are some."""

@@ -15,6 +15,7 @@ from anyio.abc import TaskGroup
 
 from kube_actors.actor.address import Address
 from kube_actors.actor.life.actor import Actor
+from kube_actors.actor.life.resting import Tasks
 from kube_actors.actor.loop import Clock, Library, Timers, only, running_library
 from kube_actors.actor.memory_network import MemoryNetwork
 from kube_actors.actor.talk import Mailbox, Network, Overflow, Port
@@ -112,7 +113,7 @@ class ActorSystem:
         try:
             async with anyio.create_task_group() as tasks:
                 entered(tasks.cancel_scope)
-                await run(self._actor(port, tasks))
+                await run(self.incarnate(port, tasks))
                 tasks.cancel_scope.cancel()
         finally:
             self.close_port(port)
@@ -123,7 +124,7 @@ class ActorSystem:
         port = self.open_port(address, mailbox_max)
         try:
             async with anyio.create_task_group() as tasks:
-                yield self._actor(port, tasks)
+                yield self.incarnate(port, tasks)
                 tasks.cancel_scope.cancel()
             return
         except BaseExceptionGroup as group:
@@ -132,7 +133,7 @@ class ActorSystem:
             self.close_port(port)
         raise failure
 
-    def _actor(self, port: Port, tasks: TaskGroup) -> Actor:
+    def incarnate(self, port: Port, tasks: Tasks) -> Actor:
         """Make the next incarnation of an address; no two draw the same numbers."""
         address = port.address
         incarnation = self._incarnations.get(address, 0) + 1

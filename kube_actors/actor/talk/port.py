@@ -78,7 +78,7 @@ class Port:
         self.network = host.network
         self._host = host
         self._numbers = host.numbers
-        self._parking = host.library.parking()
+        self.parking = host.library.parking()
         self._calls: dict[int, Call] = {}
         self._requests = Requests(self)
         self._operations_left = OPERATIONS_AT_ONCE
@@ -160,7 +160,7 @@ class Port:
             delivery = self.take()
             if delivery is not None:
                 return delivery
-            await self._parking.wait()
+            await self.parking.wait()
             self._operations_left = OPERATIONS_AT_ONCE
 
     def take(self) -> Delivery | None:
@@ -219,7 +219,7 @@ class Port:
             return
         given_up = self.mailbox.put(delivery)
         if given_up is not delivery:
-            (self.on_arrival or self._parking.wake)()
+            (self.on_arrival or self.parking.wake)()
         if given_up is not None:
             given_up.fail(Overloaded(str(self.address)))
 
@@ -278,7 +278,7 @@ class Port:
         for envelope in leaving:
             self.send(envelope)
         if len(self.mailbox):
-            (self.on_arrival or self._parking.wake_all)()
+            (self.on_arrival or self.parking.wake_all)()
 
     def keep_alive(self, silent_since_s: float) -> bool:
         """Let the other ends of streams know that this one lives; give up the silent ones.

@@ -12,6 +12,7 @@ from typing import Any, Protocol
 
 from kube_actors.actor.address import Address
 from kube_actors.actor.errors import ActorCrashed, ActorEnded, ActorError
+from kube_actors.actor.loop import Parking
 from kube_actors.actor.talk.envelope import (
     ACK,
     CANCEL,
@@ -190,6 +191,10 @@ class StreamReader:
     def _doubt_later(self, after_s: float) -> None:
         if self._port.network.loses(self._port.address, self.target):
             self._port.timers.after(after_s, partial(self._doubt, after_s))
+
+    def wait_in(self, parking: Parking) -> None:
+        """Have the one who reads wait there from now on."""
+        self._parking = parking
 
     def wake(self) -> None:
         """Let the reading task look again."""

@@ -16,20 +16,20 @@ import anyio
 import orjson
 from attrs import frozen
 
-from kube_actors.actor import ActorError, Blob
+from kube_actors.actor import ActorError, Blob, Parking
+from kube_actors.actor.loop import Timers
 from kube_actors.api import Kind, Object, StatusError, from_status
 from kube_actors.client.backoff import Backoff
 from kube_actors.client.client import Client
 from kube_actors.client.informer.record import Record, record_of
 from kube_actors.client.informer.view import Key, View
 from kube_actors.client.messages import STORED, WatchBatch, WatchEvent
-from kube_actors.client.watch import INITIAL_EVENTS_END
+from kube_actors.client.watch import INITIAL_EVENTS_END, Watch
 
 T = TypeVar("T")
 Handler = Callable[[T | None, T | None], None]
 _WATCH_MIN_S = 300.0
 _IDLE_MAX_S = 150.0
-_IDLE_STEP_S = 5.0
 _CREDIT = 32
 """Batches that a server may be ahead: one message back for every sixteen."""
 
@@ -49,6 +49,32 @@ class InformerStatistics:
     watches: int
     failures: int
     resource_version: int
+
+
+class _Patience:
+    """Ends a watch that says nothing, not even bookmarks: its server is cut off from the store."""
+
+    __slots__ = ("_timer", "_timers", "_watch", "heard_s", "lost")
+
+    def __init__(self, timers: Timers, watch: Watch) -> None:
+        self._timers, self._watch = timers, watch
+        self.heard_s, self.lost = timers.now(), False
+
+    def __enter__(self) -> "_Patience":
+        self._timer = self._timers.after(_IDLE_MAX_S, self._look)
+        return self
+
+    def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> bool:
+        self._timer.cancel()
+        return self.lost and isinstance(error, ActorError)
+
+    def _look(self) -> None:
+        left_s = self.heard_s + _IDLE_MAX_S - self._timers.now()
+        if left_s > 0.001:
+            self._timer = self._timers.after(left_s, self._look)
+        else:
+            self.lost = True
+            self._watch.stream.lose()
 
 
 class Informer(Generic[T]):
@@ -147,10 +173,13 @@ class Informer(Generic[T]):
             handler(None, value)
         self._handlers.append(handler)
 
-    async def run(self, synced: Callable[[], None] | None = None) -> None:
+    async def run(
+        self, synced: Callable[[], None] | None = None, parking: Parking | None = None
+    ) -> None:
         """Keep the view until cancelled.
 
         ``synced`` is called when it is complete for the first time: that takes no task that waits.
+        News is waited for in ``parking``, with no cancel scope open: it may be ``actor.resting``.
         """
         self._tell_synced = synced
         actor = self._client.actor
@@ -158,7 +187,7 @@ class Informer(Generic[T]):
         while True:
             failed_at = self._client.door.apiserver
             try:
-                await self._watch_once(backoff)
+                await self._watch_once(backoff, parking)
                 continue
             except (StatusError, ActorError) as error:
                 self._failures += 1
@@ -171,7 +200,7 @@ class Informer(Generic[T]):
             if not moved or self._failures % len(self._client.door.apiservers) == 0:
                 await anyio.sleep(delay_s)
 
-    async def _watch_once(self, backoff: Backoff) -> None:
+    async def _watch_once(self, backoff: Backoff, parking: Parking | None) -> None:
         """Watch until the server ends it, it falls silent, or it fails."""
         taking_stock = self._revision == 0
         if taking_stock:
@@ -192,9 +221,10 @@ class Informer(Generic[T]):
             credit=_CREDIT,
             accept=STORED,
         )
-        # A server that is cut off from the store says nothing at all, not even bookmarks.
-        clock = self._client.actor.clock
-        with anyio.CancelScope(deadline=clock.monotonic() + _IDLE_MAX_S) as patience:
+        if parking is not None:
+            watch.stream.wait_in(parking)
+        timers = self._client.actor.runtime.timers
+        with _Patience(timers, watch) as patience:
             async with watch:
                 while True:
                     try:
@@ -203,14 +233,9 @@ class Informer(Generic[T]):
                     except StopAsyncIteration:
                         await self._ended(taking_stock)
                         return
-                    idle_until_s = clock.monotonic() + _IDLE_MAX_S
-                    # To move a deadline costs as much as to take in a change.
-                    if idle_until_s > patience.deadline + _IDLE_STEP_S:
-                        patience.deadline = idle_until_s
+                    patience.heard_s = timers.now()
                     if self._unseen is None:
                         backoff.reset()
-        if patience.cancelled_caught:
-            self._client.door.avoid(watch.apiserver)
 
     def _spread(self, kind: Kind) -> float:
         """From 0 to 1, so that watches do not end together; a draw would cost more than a view."""

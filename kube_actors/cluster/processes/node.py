@@ -8,7 +8,6 @@ whose pods shall reach each other run on one host.
 import os
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -32,7 +31,7 @@ from kube_actors.cluster.cluster import RESTARTS_MAX
 from kube_actors.cluster.config import CRI_SOCKET, InvalidConfig, NodeSpec, Timings
 from kube_actors.cluster.directory import cluster_directory, sweep_scratch
 from kube_actors.cluster.faults import Machine
-from kube_actors.cluster.node import NodePlan, open_runtime, run_node
+from kube_actors.cluster.node import NodePlan, run_node
 from kube_actors.cluster.processes.join import Join
 from kube_actors.cluster.processes.pki_directory import PkiDirectory
 from kube_actors.cluster.processes.refusals import refusals
@@ -129,11 +128,9 @@ class NodeProcess:
                     # A master binds the port of DNS before it is heard of.
                     block = real_plan(options.pki.block())
                     known = attrs.evolve(plan, dns=await answering_dns(block) if plan.real else ())
-                    await run_node(
-                        system, known, machine, partial(open_runtime, plan, actor, directory, {})
-                    )
+                    await run_node(system, known, machine, directory, {}, actor)
 
-                root.start(Child(plan.name, run))
+                root.start(Child(plan.name, run, rests=True))
                 yield self
 
     def _plan(self) -> NodePlan:

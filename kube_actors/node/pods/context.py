@@ -1,9 +1,8 @@
 """What all that makes a node's pods happen has in common, so that none of it knows the kubelet."""
 
-from anyio.abc import TaskGroup
 from attrs import frozen
 
-from kube_actors.actor import Clock
+from kube_actors.actor import Clock, Tasks
 from kube_actors.client import Client
 from kube_actors.node.config import KubeletConfig
 from kube_actors.node.pods.entry import PodEntry
@@ -20,7 +19,7 @@ class NodeContext:
     config: KubeletConfig
     clock: Clock
     client: Client
-    tasks: TaskGroup
+    tasks: Tasks
     pods: dict[str, PodEntry]
     queue: PodQueue
     events: Events

@@ -6,8 +6,7 @@ Pulled, Created and Started would be most of what is written. Warnings are alway
 
 from collections.abc import Mapping
 
-from anyio.abc import TaskGroup
-
+from kube_actors.actor import Tasks
 from kube_actors.api import Object, container_statuses
 from kube_actors.client import EventRecorder
 from kube_actors.node.pods.entry import PodEntry
@@ -19,7 +18,7 @@ _UNPULLED = {"ErrImageNeverPull": "ErrImageNeverPull", "InvalidImageName": "Insp
 class Events:
     """The recorder's task begins with the first event: a silent node costs none."""
 
-    def __init__(self, recorder: EventRecorder, tasks: TaskGroup, *, normal: bool) -> None:
+    def __init__(self, recorder: EventRecorder, tasks: Tasks, *, normal: bool) -> None:
         self._recorder = recorder
         self._tasks = tasks
         self._normal = normal

@@ -9,9 +9,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
 from math import inf
 
-from anyio.abc import TaskGroup
-
-from kube_actors.actor import Actor
+from kube_actors.actor import Actor, Tasks
 from kube_actors.actor.loop import Timer
 from kube_actors.node.pods.entry import PodEntry
 from kube_actors.node.runtimes import ContainerRuntime
@@ -28,7 +26,7 @@ class PodQueue:
         pods: Mapping[str, PodEntry],
         runtime: ContainerRuntime,
         actor: Actor,
-        tasks: TaskGroup,
+        tasks: Tasks,
     ) -> None:
         self._timers = Timers()
         self._pods = pods

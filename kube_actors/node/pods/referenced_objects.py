@@ -9,10 +9,9 @@ in kubelets, volumes are then filled from what the watch has brought.
 from collections.abc import Callable, Iterable
 
 import anyio
-from anyio.abc import TaskGroup
 from attrs import define, field
 
-from kube_actors.actor import ActorError
+from kube_actors.actor import ActorError, Tasks
 from kube_actors.api import Object, StatusError
 from kube_actors.client import Client, Informer
 from kube_actors.node.env import Reference
@@ -40,7 +39,7 @@ class _Mounted:
 class ReferencedObjects:
     """One per kubelet whose runtime uses files."""
 
-    def __init__(self, client: Client, tasks: TaskGroup, changed: Callable[[str], None]) -> None:
+    def __init__(self, client: Client, tasks: Tasks, changed: Callable[[str], None]) -> None:
         self._client = client.hurried(attempt_s=ATTEMPT_S)
         self._tasks = tasks
         self._changed = changed

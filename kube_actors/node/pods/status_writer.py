@@ -9,9 +9,8 @@ from collections.abc import Callable
 
 import anyio
 import orjson
-from anyio.abc import TaskGroup
 
-from kube_actors.actor import ActorError
+from kube_actors.actor import ActorError, Tasks
 from kube_actors.api import Object, StatusError
 from kube_actors.api.manifest import kept_json
 from kube_actors.client import Client
@@ -26,7 +25,7 @@ _NOT_FOUND, _CONFLICT = 404, 409
 class StatusWriter:
     """``written`` is called with the pod's uid after each acknowledged or refused status."""
 
-    def __init__(self, client: Client, tasks: TaskGroup, written: Callable[[str], None]) -> None:
+    def __init__(self, client: Client, tasks: Tasks, written: Callable[[str], None]) -> None:
         self._client = client.hurried(attempt_s=ATTEMPT_S)
         self._tasks = tasks
         self._written = written

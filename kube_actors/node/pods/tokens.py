@@ -9,10 +9,9 @@ from typing import Any
 
 import anyio
 import orjson
-from anyio.abc import TaskGroup
 from attrs import define, field, frozen
 
-from kube_actors.actor import ActorError, Blob
+from kube_actors.actor import ActorError, Blob, Tasks
 from kube_actors.api import Object, StatusError, from_status
 from kube_actors.client import ApiRequest, Client
 from kube_actors.node.volumes import Token
@@ -44,7 +43,7 @@ class _Given:
 class PodTokens:
     """``changed`` is called with a pod's uid when its tokens are to be written anew."""
 
-    def __init__(self, client: Client, tasks: TaskGroup, changed: Callable[[str], None]) -> None:
+    def __init__(self, client: Client, tasks: Tasks, changed: Callable[[str], None]) -> None:
         self._client = client
         self._tasks = tasks
         self._changed = changed

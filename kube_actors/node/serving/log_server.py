@@ -9,9 +9,8 @@ from typing import Any
 
 import anyio
 import orjson
-from anyio.abc import TaskGroup
 
-from kube_actors.actor import Actor, Blob, Delivery, MetricsText, ReadMetrics
+from kube_actors.actor import Actor, Blob, Delivery, MetricsText, ReadMetrics, Tasks
 from kube_actors.api import container_statuses, containers_of
 from kube_actors.client import (
     ApiResponse,
@@ -40,7 +39,7 @@ class LogServer:
         actor: Actor,
         runtime: ContainerRuntime,
         pods: Mapping[str, PodEntry],
-        tasks: TaskGroup,
+        tasks: Tasks,
         metrics: Callable[[], MetricsText],
         usage: UsageMeter,
     ) -> None:

@@ -8,10 +8,9 @@ from collections.abc import Callable
 from contextlib import AbstractAsyncContextManager, aclosing, suppress
 
 import anyio
-from anyio.abc import TaskGroup
 from attrs import frozen
 
-from kube_actors.actor import Blob, Delivery, StreamWriter
+from kube_actors.actor import Blob, Delivery, StreamWriter, Tasks
 from kube_actors.client import (
     KubeletRefused,
     OpenSession,
@@ -31,7 +30,7 @@ _OVER = KubeletRefused("NotFound", "the session is over")
 @frozen(eq=False)
 class _Held:
     session: Session
-    tasks: TaskGroup
+    tasks: Tasks
 
 
 class SessionServer:
