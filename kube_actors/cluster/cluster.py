@@ -7,7 +7,7 @@ global: several clusters live in one process.
 
 import os
 import time
-from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
 from contextlib import asynccontextmanager, nullcontext
 from functools import partial
 from pathlib import Path
@@ -52,7 +52,7 @@ from kube_actors.cluster.life import Life
 from kube_actors.cluster.looking import Lookout, Page
 from kube_actors.cluster.master import Engine, MasterPlan, api_config, run_master
 from kube_actors.cluster.node import plan_node, run_node, stage_player
-from kube_actors.cluster.readiness import master_states, node_states, wait_ready
+from kube_actors.cluster.readiness import in_waves, master_states, node_states, wait_ready
 from kube_actors.cluster.store_administration import StoreAdministration
 from kube_actors.debug import REQUESTS, ChaosVerb, ClusterStatus, Nothing
 from kube_actors.dns import Resolve
@@ -261,7 +261,8 @@ class Cluster(Life):
                 self.system = system
                 self.actor = embedder
                 self.faults = Faults(root, network, self.app.faults)
-                self._start_machines(system, root, api_config(self.config, self.wiring, self.keys))
+                api = api_config(self.config, self.wiring, self.keys)
+                waves = self._start_machines(system, root, api)
                 self.client = Client(
                     embedder, self._every("apiserver"), user=ADMIN_USER, groups=(ADMIN_GROUP,)
                 )
@@ -278,6 +279,7 @@ class Cluster(Life):
                     self.health,
                     self.faults,
                     self.app,
+                    waves,
                     timeout_s=self._ready_timeout_s,
                     engine=self._engine is not None,
                 )
@@ -292,13 +294,18 @@ class Cluster(Life):
     def _every(self, part: str) -> tuple[Address, ...]:
         return tuple(Address(f"{part}/{n}") for n in range(1, self.config.masters + 1))
 
-    def _start_machines(self, system: ActorSystem, root: Supervisor, api: ApiServerConfig) -> None:
+    def _start_machines(
+        self, system: ActorSystem, root: Supervisor, api: ApiServerConfig
+    ) -> Iterator[None]:
+        """Start the masters and the first wave of nodes; return the waves that are left."""
         for number in range(1, self.config.masters + 1):
             self._start_master(system, root, number, api)
-        for number, spec in enumerate(self.config.nodes, 1):
-            self._start_node(system, root, number, spec)
+        nodes = enumerate(self.config.nodes, 1)
+        waves = in_waves([partial(self._start_node, system, root, *each) for each in nodes])
+        next(waves, None)
         if self._kwok:
             root.start(self._kwok)
+        return waves
 
     def _keys(self, hosts: tuple[str, ...], clock: Clock) -> ClusterKeys:
         entropy: Callable[[int], bytes] = (

@@ -4,8 +4,8 @@ Ready means: the store has a leader, every apiserver serves, every node is Ready
 when it cannot help, for a majority of the store's disks cannot be used.
 """
 
-from collections.abc import Callable, Collection
-from math import inf
+from collections.abc import Callable, Collection, Iterator, Sequence
+from math import ceil, inf
 
 import anyio
 
@@ -19,10 +19,26 @@ from kube_actors.debug import MasterState, NodeState
 
 READY_POLL_S = 0.02
 _TURNS = 10
+WAVE_MIN, WAVES_MAX = 16, 8
+_WAVE_TURNS = 32
+"""Turns of the loop in which a node has registered, about."""
 
 
 class NotReady(TimeoutError):
     """The cluster did not come up in time; the message says what was missing."""
+
+
+def in_waves(starts: Sequence[Callable[[], None]]) -> Iterator[None]:
+    """Start some of the nodes at each step.
+
+    One that registers takes as much memory again as it will keep; if all do so at once, the process
+    never gets rid of the holes that this leaves.
+    """
+    size = max(WAVE_MIN, ceil(len(starts) / WAVES_MAX))
+    for first in range(0, len(starts), size):
+        for start in starts[first : first + size]:
+            start()
+        yield
 
 
 async def wait_ready(
@@ -31,11 +47,14 @@ async def wait_ready(
     health: Health,
     faults: Faults,
     door: FrontDoor,
+    waves: Iterator[None],
     *,
     timeout_s: float,
     engine: bool,
 ) -> None:
     """Wait until everything serves; ``engine``: the store is not the embedded Raft group.
+
+    The ``waves`` of nodes that are left are started when the masters serve.
 
     Raises NotReady after ``timeout_s`` seconds, or at once when the store cannot be opened. Time in
     which this process starves does not count.
@@ -48,7 +67,12 @@ async def wait_ready(
             late_s = anyio.current_time() - began_s - READY_POLL_S
             # The questions that follow take some turns of the loop, each as late as this one.
             patience.deadline = deadline_s + (_TURNS * late_s if late_s > READY_POLL_S else 0)
-            missing = await _missing(config, client, health, faults, door, engine)
+            missing = await _masters_missing(config, health, door, engine)
+            if not missing:
+                for _ in waves:
+                    for _ in range(_WAVE_TURNS):
+                        await anyio.lowlevel.checkpoint()
+                missing = await _nodes_missing(config, client, faults)
             _check_disks(config, faults)
         return
     raise NotReady(f"not ready after {timeout_s:g} s: {missing}")
@@ -60,13 +84,8 @@ def _check_disks(config: ClusterConfig, faults: Faults) -> None:
         raise NotReady(f"the store cannot be opened: {'; '.join(troubles)}")
 
 
-async def _missing(
-    config: ClusterConfig,
-    client: Client,
-    health: Health,
-    faults: Faults,
-    door: FrontDoor,
-    engine: bool,
+async def _masters_missing(
+    config: ClusterConfig, health: Health, door: FrontDoor, engine: bool
 ) -> str:
     await health.refresh()
     if not health.leader:
@@ -76,6 +95,10 @@ async def _missing(
     serving = door.masters()
     if len(serving) < config.masters:
         return f"{len(serving)} of {config.masters} apiservers are serving"
+    return ""
+
+
+async def _nodes_missing(config: ClusterConfig, client: Client, faults: Faults) -> str:
     nodes = await node_states(client, faults.is_up)
     ready = {name for name, node in nodes.items() if node.ready}
     waiting = [spec.name for spec in config.nodes if spec.name not in ready]
