@@ -6,11 +6,12 @@ its pods, and may rest; news, a pod or a timer costs a task only while something
 Its mailbox answers ``ReadLog``, ``ReadPods``, ``ReadUsage``, ``ReadMetrics`` and ``ShutDown``.
 """
 
-from functools import partial
+from collections.abc import Awaitable
+from functools import cached_property
 
-from kube_actors.actor import Actor, Answering, Delivery, Metrics
+from kube_actors.actor import Actor, Answering, Delivery, Metrics, MetricsText
 from kube_actors.api import Object
-from kube_actors.client import Client, EventRecorder, Informer, Record, ShutDown
+from kube_actors.client import Client, Informer, Record, ShutDown
 from kube_actors.node.addresses import Addresses
 from kube_actors.node.config import KubeletConfig
 from kube_actors.node.evictor import Evictor
@@ -55,16 +56,14 @@ class Kubelet:
             groups=("system:nodes", "system:authenticated"),
             metrics=self._metrics,
         )
-        recorder = EventRecorder(self._client, "kubelet", actor.clock, host=config.node_name)
-        self._events = Events(recorder, tasks, normal=config.record_normal_events)
+        self._events = Events(
+            self._client, config.node_name, tasks, normal=config.record_normal_events
+        )
         self._pods: dict[str, PodEntry] = {}
         self._queue = PodQueue(self._pods, config.runtime, actor, tasks)
         self._addresses = Addresses(actor, config.proxy, config.pod_cidr)
-        self._metrics.before["node"] = partial(
-            tell_node, self._metrics, config.node_name, config.runtime, self._pods
-        )
         self._troubles: set[str] = set()
-        context = NodeContext(
+        self._context = context = NodeContext(
             config,
             actor.clock,
             self._client,
@@ -76,15 +75,28 @@ class Kubelet:
             self._troubles,
         )
         self._allocator = Allocator(context)
-        self._worker = PodWorker(context, self._addresses, self._allocator)
         self._reporter = NodeReporter(
             config, self._client, actor.clock, self._troubles, self._node_seen
         )
         self._usage = UsageMeter(config.runtime, self._pods, actor.clock)
         self._evictor = Evictor(context, self._usage)
-        self._server = LogServer(
-            actor, config.runtime, self._pods, tasks, self._metrics.message, self._usage
+
+    # Of thousands of nodes many never have a pod, and most are never asked anything.
+
+    @cached_property
+    def _worker(self) -> PodWorker:
+        return PodWorker(self._context, self._addresses, self._allocator)
+
+    @cached_property
+    def _server(self) -> LogServer:
+        return LogServer(
+            self._actor, self._runtime, self._pods, self._tasks, self._measured, self._usage
         )
+
+    def _measured(self) -> MetricsText:
+        self._context.numbers.show()
+        tell_node(self._metrics, self._config.node_name, self._runtime, self._pods)
+        return self._metrics.message()
 
     async def run(self) -> None:
         """Make the node's pods happen, and answer what is asked meanwhile."""
@@ -111,7 +123,10 @@ class Kubelet:
     async def _begin(self) -> None:
         """Decide on pods, now that it is known which are ours."""
         await self._clear_orphans()
-        self._queue.open(self._worker.step)
+        self._queue.open(self._step)
+
+    def _step(self, entry: PodEntry) -> Awaitable[None]:
+        return self._worker.step(entry)
 
     def close(self) -> None:
         """Hear no more of a runtime that goes on without this kubelet."""

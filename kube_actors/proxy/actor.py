@@ -72,9 +72,10 @@ class _Proxy:
         self._config = config
         self._addresses = PodAddresses(config.pod_cidr)
         self._metrics = Metrics(MEANINGS)
-        self._client = Client(
-            actor, config.apiservers, user=USER, groups=GROUPS, metrics=self._metrics
-        )
+
+    def _client(self, user: str, groups: tuple[str, ...]) -> Client:
+        apiservers = self._config.apiservers
+        return Client(self._actor, apiservers, user=user, groups=groups, metrics=self._metrics)
 
     async def run(self) -> None:
         await self._recover()
@@ -89,7 +90,7 @@ class _Proxy:
         Asked as the node, who may see its own pods only: a proxy may see none.
         """
         node = self._config.node
-        client = self._client.acting_as(f"system:node:{node}", NODE_GROUPS)
+        client = self._client(f"system:node:{node}", NODE_GROUPS)
         while True:
             try:
                 pods = await client.list("pods", field_selector=f"spec.nodeName={node}")
@@ -116,10 +117,10 @@ class _Proxy:
                 delivery.reply(self._metrics.message())
 
     async def _serve_services(self) -> None:
-        config = self._config
+        config, client = self._config, self._client(USER, GROUPS)
         kernel = Nftables(config.network) if config.network else None
-        table = RoutingTable(self._client, config.node, config.node_address, apart=bool(kernel))
-        events = EventRecorder(self._client, "kube-proxy", self._actor.clock)
+        table = RoutingTable(client, config.node, config.node_address, apart=bool(kernel))
+        events = EventRecorder(client, "kube-proxy", self._actor.clock)
 
         async with anyio.create_task_group() as tasks:
             tasks.start_soon(events.run)

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 
 from kube_actors.actor import Tasks
 from kube_actors.api import Object, container_statuses
-from kube_actors.client import EventRecorder
+from kube_actors.client import Client, EventRecorder
 from kube_actors.node.pods.entry import PodEntry
 
 _UNPULLED = {"ErrImageNeverPull": "ErrImageNeverPull", "InvalidImageName": "InspectFailed"}
@@ -16,13 +16,14 @@ _UNPULLED = {"ErrImageNeverPull": "ErrImageNeverPull", "InvalidImageName": "Insp
 
 
 class Events:
-    """The recorder's task begins with the first event: a silent node costs none."""
+    """The recorder and its task begin with the first event: a silent node costs neither."""
 
-    def __init__(self, recorder: EventRecorder, tasks: Tasks, *, normal: bool) -> None:
-        self._recorder = recorder
+    def __init__(self, client: Client, node: str, tasks: Tasks, *, normal: bool) -> None:
+        self._client = client
+        self._node = node
         self._tasks = tasks
         self._normal = normal
-        self._recording = False
+        self._recorder: EventRecorder | None = None
 
     def record(
         self, entry: PodEntry, kind: str, reason: str, message: str, container: str = ""
@@ -64,10 +65,11 @@ class Events:
         """Record an event about any object (an ``involvedObject``); ``kind``: Normal or Warning."""
         if kind != "Warning" and not self._normal:
             return
-        self._recorder.record(about, kind, reason, message)
-        if not self._recording:
-            self._recording = True
+        if self._recorder is None:
+            clock = self._client.actor.clock
+            self._recorder = EventRecorder(self._client, "kubelet", clock, host=self._node)
             self._tasks.start_soon(self._recorder.run)
+        self._recorder.record(about, kind, reason, message)
 
 
 def _waiting(reported: Object) -> Object:

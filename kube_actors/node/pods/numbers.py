@@ -21,6 +21,8 @@ _START_S = (
     *(0.5, 1.0, 2.0, 3.0, 4.0, 5.0, 6.0, 8.0, 10.0, 20.0, 30.0, 45.0, 60.0, 120.0),
     *(180.0, 240.0, 300.0, 360.0, 480.0, 600.0, 900.0, 1200.0, 1800.0, 2700.0, 3600.0),
 )
+_STARTS = ("kubelet_pod_start_duration_seconds", (), _START_S)
+_SYNCS = ("kubelet_pod_worker_duration_seconds", (("operation_type", "sync"),), _WORK_S)
 
 
 class PodNumbers:
@@ -28,9 +30,11 @@ class PodNumbers:
 
     def __init__(self, metrics: Metrics) -> None:
         self._metrics = metrics
-        self._starts = metrics.histogram("kubelet_pod_start_duration_seconds", bounds=_START_S)
-        sync = (("operation_type", "sync"),)
-        self._syncs = metrics.histogram("kubelet_pod_worker_duration_seconds", sync, _WORK_S)
+
+    def show(self) -> None:
+        """Have starts and syncs shown though there were none yet."""
+        self._metrics.histogram(*_STARTS)
+        self._metrics.histogram(*_SYNCS)
 
     def operated(self, action: Action, took_s: float) -> None:
         """The runtime has done what an action says, or refused it."""
@@ -43,8 +47,8 @@ class PodNumbers:
 
     def synced(self, took_s: float) -> None:
         """A pod was brought to where nothing is left to do for now."""
-        self._syncs.observe(took_s)
+        self._metrics.histogram(*_SYNCS).observe(took_s)
 
     def started(self, took_s: float) -> None:
         """A pod was reported as running for the first time."""
-        self._starts.observe(took_s)
+        self._metrics.histogram(*_STARTS).observe(took_s)
