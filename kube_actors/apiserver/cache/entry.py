@@ -1,8 +1,8 @@
 """One stored object in the cache: the store's own bytes, and what selectors need, lazily."""
 
 import sys
-from collections.abc import Callable, Mapping
-from functools import lru_cache
+from collections.abc import Mapping
+from operator import attrgetter
 from typing import Any
 
 import orjson
@@ -107,13 +107,21 @@ class Entry:
         self._phase = _text(obj.get("status"), "phase")
 
 
-_recent: Callable[..., Entry] = lru_cache(maxsize=1024)(Entry)
+_SAID = attrgetter("key", "value", "kind")
+_recent: list[Entry | None] = [None] * 1024
+"""A ring by revision, of which nearly each has one object: a cache's keys would weigh more."""
 
 
 def shared_entry(kind: errors.Named, namespace: str, name: str, kv: KeyValue) -> Entry:
     """Return an entry, the same to all masters of a process that hear of it at about one time."""
-    make = _recent if len(kv.value) <= SHARED_BYTES_MAX else Entry
-    return make(kind, kv.key, namespace, name, kv.value, kv.mod_revision)
+    revision = kv.mod_revision
+    known = _recent[at := revision % len(_recent)]
+    if known and known.revision == revision and _SAID(known) == (kv.key, kv.value, kind):
+        return known
+    entry = Entry(kind, kv.key, namespace, name, kv.value, revision)
+    if len(kv.value) <= SHARED_BYTES_MAX:
+        _recent[at] = entry
+    return entry
 
 
 def _text(part: Any, name: str) -> str:

@@ -158,14 +158,14 @@ class Keyspace:
     def put(self, key: bytes, value: Blob, lease: int) -> KeyValue | None:
         """Write one key in the revision being made; return what it replaced."""
         self.pace.done += 1
-        revision = self.revision + 1
+        revision, place = self.revision + 1, len(self._pending)
         history = self._history.get(key)
         previous: KeyValue | None = None
         size = len(key) + len(value)
         self.size_bytes += size
         self.live_bytes += size
         if history is None:
-            kv = shared(key, value, revision, revision, 1, lease)
+            kv = shared(place, key, value, revision, revision, 1, lease)
             self._history[kv.key] = [kv]
             self._names.live.add(kv.key)
         else:
@@ -173,11 +173,11 @@ class Keyspace:
             key = last.key
             assert last.mod_revision != revision, "a key changes once in a revision"
             if last.version:
-                previous = last
+                previous, created = last, last.create_revision
                 self.live_bytes -= len(key) + len(last.value)
-                kv = shared(key, value, last.create_revision, revision, last.version + 1, lease)
+                kv = shared(place, key, value, created, revision, last.version + 1, lease)
             else:
-                kv = shared(key, value, revision, revision, 1, lease)
+                kv = shared(place, key, value, revision, revision, 1, lease)
                 self._names.revive(key)
             history.append(kv)
         self._pending.append(kv)

@@ -6,7 +6,6 @@ one.
 
 from bisect import bisect_right
 from collections.abc import Sequence
-from functools import lru_cache
 from operator import attrgetter
 from zlib import crc32
 
@@ -20,15 +19,26 @@ SHARED_BYTES_MAX = 8192
 """Beside a larger value its version weighs nothing, and it would be kept beyond its compaction."""
 
 _MOD_REVISION = attrgetter("mod_revision")
-_recent = lru_cache(maxsize=1024)(KeyValue)
+_REST = attrgetter("key", "value", "create_revision", "version", "lease")
+_RECENT, _STRIDE = 1024, 129
+_recent = [KeyValue(b"", Blob(b""), 0, 0, 0)] * _RECENT
+"""A ring, by revision and place in it: a cache's keys would weigh more than the versions."""
 
 
 def shared(
-    key: bytes, value: Blob, created: int, revision: int, count: int, lease: int
+    place: int, key: bytes, value: Blob, created: int, revision: int, count: int, lease: int
 ) -> KeyValue:
-    """Return a version, the same to all members of a process that apply it at about one time."""
-    make = _recent if len(value) <= SHARED_BYTES_MAX else KeyValue
-    return make(key, value, created, revision, count, lease)
+    """Return a version, the same to all members of a process that apply it at about one
+    time. It is change number ``place`` of its revision.
+    """
+    at = (revision + place * _STRIDE) % _RECENT
+    kv = _recent[at]
+    if kv.mod_revision == revision and _REST(kv) == (key, value, created, count, lease):
+        return kv
+    kv = KeyValue(key, value, created, revision, count, lease)
+    if len(value) <= SHARED_BYTES_MAX:
+        _recent[at] = kv
+    return kv
 
 
 def upto(versions: Sequence[KeyValue], revision: int) -> int:
