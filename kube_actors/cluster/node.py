@@ -94,7 +94,10 @@ async def run_node(
             machine.supervisor = supervisor
             machine.shut_down = partial(actor.spawn, _shut_down, system, plan)
             try:
-                _start_actors(supervisor, plan, runtime)
+                name = plan.spec.name
+                supervisor.start(Child(f"proxy/{name}", partial(_run_proxy, plan), rests=True))
+                kubelet = partial(_run_kubelet, plan, runtime)
+                supervisor.start(Child(f"kubelet/{name}", kubelet, rests=True))
                 while True:
                     await actor.resting.wait()
             finally:
@@ -136,46 +139,42 @@ def _disk_size(directory: Path | None) -> str:
     return f"{shutil.disk_usage(there).total >> 10}Ki"
 
 
-def _start_actors(supervisor: Supervisor, plan: NodePlan, runtime: ContainerRuntime) -> None:
+async def _run_proxy(plan: NodePlan, actor: Actor) -> None:
+    config = ProxyConfig(
+        node=plan.spec.name,
+        pod_cidr=plan.pod_cidr,
+        apiservers=plan.apiservers,
+        node_address=plan.address,
+        bind=plan.real,
+        network=plan.network,
+    )
+    await run_proxy(actor, config)
+
+
+async def _run_kubelet(plan: NodePlan, runtime: ContainerRuntime, actor: Actor) -> None:
     spec, timings, ours = plan.spec, plan.timings, isinstance(runtime, ProcessRuntime)
-
-    async def proxy(actor: Actor) -> None:
-        config = ProxyConfig(
-            node=spec.name,
-            pod_cidr=plan.pod_cidr,
-            apiservers=plan.apiservers,
-            node_address=plan.address,
-            bind=plan.real,
-            network=plan.network,
-        )
-        await run_proxy(actor, config)
-
-    async def kubelet(actor: Actor) -> None:
-        config = KubeletConfig(
-            node_name=spec.name,
-            runtime=runtime,
-            apiservers=plan.apiservers,
-            pod_cidr=plan.pod_cidr,
-            node_ip=plan.address,
-            dual_stack=plan.dual_stack,
-            cluster_dns=plan.dns,
-            labels={CNI_LABEL: "true", **spec.labels} if spec.runtime == "cri" else spec.labels,
-            handlers=tuple(filter(runtime.handles, _HANDLERS)) if ours else (),
-            capacity={
-                "cpu": spec.cpu,
-                "memory": spec.memory,
-                "pods": str(spec.pods),
-                "ephemeral-storage": _disk_size(runtime.root_dir),
-            },
-            lease_duration_s=timings.node_lease_duration_s,
-            lease_renew_s=timings.node_heartbeat_s,
-            restart_backoff_s=timings.restart_backoff_s,
-            restart_backoff_max_s=timings.restart_backoff_max_s,
-        )
-        await run_kubelet(actor, config)
-
-    supervisor.start(Child(f"proxy/{spec.name}", proxy, rests=True))
-    supervisor.start(Child(f"kubelet/{spec.name}", kubelet, rests=True))
+    config = KubeletConfig(
+        node_name=spec.name,
+        runtime=runtime,
+        apiservers=plan.apiservers,
+        pod_cidr=plan.pod_cidr,
+        node_ip=plan.address,
+        dual_stack=plan.dual_stack,
+        cluster_dns=plan.dns,
+        labels={CNI_LABEL: "true", **spec.labels} if spec.runtime == "cri" else spec.labels,
+        handlers=tuple(filter(runtime.handles, _HANDLERS)) if ours else (),
+        capacity={
+            "cpu": spec.cpu,
+            "memory": spec.memory,
+            "pods": str(spec.pods),
+            "ephemeral-storage": _disk_size(runtime.root_dir),
+        },
+        lease_duration_s=timings.node_lease_duration_s,
+        lease_renew_s=timings.node_heartbeat_s,
+        restart_backoff_s=timings.restart_backoff_s,
+        restart_backoff_max_s=timings.restart_backoff_max_s,
+    )
+    await run_kubelet(actor, config)
 
 
 def stage_player(manifest: Any, apiservers: Sequence[Address], timings: Timings) -> Child:

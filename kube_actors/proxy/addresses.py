@@ -20,11 +20,13 @@ class PodAddresses:
     """Owned by one proxy; ``assign`` is idempotent per pod uid."""
 
     def __init__(self, cidr: str) -> None:
-        self.network = ipaddress.ip_network(cidr)
-        if self.network.num_addresses < 4:
+        network = ipaddress.ip_network(cidr)
+        # Not the network itself, which is half a kilobyte on each of thousands of nodes.
+        self._cidr, self._first, self._size = cidr, network.network_address, network.num_addresses
+        if self._size < 4:
             raise ValueError(f"pod CIDR {cidr} is too small: it needs at least 4 addresses")
         self._by_pod: dict[str, str] = {}
-        self._given: set[str] = set()
+        self._given: dict[str, None] = {}
         self._next = 2
 
     def __len__(self) -> int:
@@ -35,33 +37,32 @@ class PodAddresses:
         known = self._by_pod.get(pod_uid)
         if known is not None:
             return known
-        usable = self.network.num_addresses - 3
+        usable = self._size - 3
         for _ in range(usable):
-            address = str(self.network[self._next])
+            address = str(self._first + self._next)
             self._next += 1
-            if self._next >= self.network.num_addresses - 1:
+            if self._next >= self._size - 1:
                 self._next = 2
             if address not in self._given:
                 self._by_pod[pod_uid] = address
-                self._given.add(address)
+                self._given[address] = None
                 return address
-        raise AddressesExhausted(str(self.network))
+        raise AddressesExhausted(self._cidr)
 
     def remember(self, pod_uid: str, address: str) -> None:
         """Take over an assignment made before a restart; addresses of others are ignored."""
         if pod_uid in self._by_pod or address in self._given:
             return
         try:
-            inside = ipaddress.ip_address(address) in self.network
+            offset = int(ipaddress.ip_address(address)) - int(self._first)
         except ValueError:
             return
-        if inside:
+        if 0 <= offset < self._size:
             self._by_pod[pod_uid] = address
-            self._given.add(address)
+            self._given[address] = None
             # Go on behind the last one in use: those before it may have been released just now.
-            offset = int(ipaddress.ip_address(address)) - int(self.network.network_address)
             self._next = max(self._next, offset + 1)
-            if self._next >= self.network.num_addresses - 1:
+            if self._next >= self._size - 1:
                 self._next = 2
 
     def skip(self) -> None:
@@ -71,11 +72,11 @@ class PodAddresses:
         before a restart may be in use without a trace.
         """
         if self._by_pod:
-            usable = self.network.num_addresses - 3
+            usable = self._size - 3
             self._next = 2 + (self._next - 2 + usable // 2) % usable
 
     def release(self, pod_uid: str) -> None:
         """Take a pod's address back; nothing happens if it has none."""
         address = self._by_pod.pop(pod_uid, None)
         if address is not None:
-            self._given.discard(address)
+            del self._given[address]

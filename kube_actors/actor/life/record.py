@@ -6,7 +6,6 @@ supervisor's decision. This is the one place that catches whatever an actor rais
 
 import logging
 from collections.abc import Callable
-from functools import partial
 from typing import cast
 
 import anyio
@@ -42,6 +41,8 @@ class ChildRecord:
     alive: bool = False
     ended: anyio.Event | None = None
     """Set when it has ended; made by who waits for that."""
+    exited: Callable[["ChildRecord"], None] | None = None
+    """Who hears of the end of one that rests."""
     injected: bool = False
     stopping: bool = False
     revive: bool = False
@@ -85,24 +86,21 @@ class ChildRecord:
     def live_resting(self, home: TaskGroup, exited: Callable[["ChildRecord"], None]) -> None:
         """Begin an incarnation that rests; ``exited`` is told unless ``home`` is cancelled."""
         assert self.port is not None
-        self.scope = self.port.parking = resting = Resting(home, partial(self._rested, exited))
+        self.exited = exited
+        self.scope = self.port.parking = resting = Resting(home, self._rested)
         resting.begin(cast("Body", self.child.run(self.runtime.incarnate(self.port, resting))))
 
-    def _rested(
-        self,
-        exited: Callable[["ChildRecord"], None],
-        errors: tuple[Exception, ...],
-        from_above: bool,
-    ) -> None:
+    def _rested(self, errors: tuple[Exception, ...], from_above: bool) -> None:
         if errors:
             self.error = ExceptionGroup("the actor crashed", errors)
         assert self.port is not None
+        assert self.exited is not None
         try:
             self.runtime.close_port(self.port)
         finally:
             self._gone()
         if not from_above:
-            exited(self)
+            self.exited(self)
 
     def _gone(self) -> None:
         self.alive = False

@@ -7,7 +7,7 @@ task group. What the actor starts runs in a group above, and ends with it all th
 """
 
 import types
-from collections.abc import Awaitable, Callable, Coroutine, Generator, Iterator
+from collections.abc import Callable, Coroutine, Generator
 from inspect import CORO_CREATED, getcoroutinestate
 from typing import Any, Protocol
 
@@ -15,6 +15,8 @@ import anyio
 from anyio.abc import TaskGroup
 
 Body = Coroutine[Any, Any, None]
+_REST = object()
+"""Passes up to ``_until_rest`` the way of all that the event loop is asked for."""
 
 
 class Tasks(Protocol):
@@ -71,12 +73,13 @@ class Resting:
         self._woken = False
         self.wake()
 
-    async def wait(self) -> None:
+    @types.coroutine
+    def wait(self) -> Generator[Any, Any, None]:
         """Let the task end, and go on in another when woken."""
         if not self._cancelled:
-            await _REST
+            yield _REST
         if self._cancelled:
-            await anyio.sleep_forever()
+            yield from anyio.sleep_forever().__await__()
 
     def wake(self) -> None:
         """Have the function go on, if it waits here."""
@@ -126,16 +129,6 @@ class Resting:
         finally:
             if self._body is None:
                 self.cancel()
-
-
-class _Rest:
-    """Awaited, it passes up to ``_until_rest`` as what the event loop is asked for would."""
-
-    def __await__(self) -> Iterator["_Rest"]:
-        return iter((self,))
-
-
-_REST: Awaitable[None] = _Rest()  # type: ignore[assignment]
 
 
 @types.coroutine

@@ -6,7 +6,7 @@ times as much, and these are on the path of every message. Waking from another t
 by neither library and works in none: do not.
 """
 
-from collections.abc import Callable, Coroutine, Generator
+from collections.abc import Awaitable, Callable, Coroutine, Generator
 from typing import Any, Protocol
 
 
@@ -25,7 +25,7 @@ class Slot(Protocol):
 class Parking(Protocol):
     """Tasks waiting in the order of their arrival."""
 
-    async def wait(self) -> None:
+    def wait(self) -> Awaitable[None]:
         """Wait until woken; a wake that meets a cancelled task goes to the next one."""
 
     def wake(self) -> None:

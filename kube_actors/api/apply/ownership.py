@@ -107,7 +107,7 @@ def at_birth(kind: Kind, obj: Object) -> Fields:
     own["metadata"] = metadata
     if kind.has_status:
         own.pop("status", None)
-    if "ownerReferences" in metadata:
+    if any(owner.get("controller") for owner in metadata.get("ownerReferences") or ()):
         # What a controller makes, it makes again and again from one template.
         template = kept_json(own)
         if len(template) <= _TEMPLATE_BYTES_MAX:
