@@ -32,6 +32,8 @@ _SIZES = {
     "300": (1800, math.inf),
 }
 _AT_ONCE = 512
+_UNDER_WAY = 16
+"""It is in no hurry, and a write holds 30 kB while it is under way."""
 
 
 @frozen
@@ -69,7 +71,7 @@ def reconcile(state: Outdated, _round: Round) -> tuple[Effect, ...]:
     """Annotate some of them; what that changes brings on the next."""
     body = {"metadata": {"annotations": {ANNOTATION: state.ttl}}}
     patches = (Patch("Node", "", node.name, body, gone_ok=True) for node in state.nodes[:_AT_ONCE])
-    return (Together(tuple(patches)),)
+    return (Together(tuple(patches), at_most=_UNDER_WAY),)
 
 
 def _keys(_view: View, old: NodeTtl | None, new: NodeTtl | None) -> tuple[Key, ...]:
