@@ -15,6 +15,7 @@ from kube_actors.client.election import ElectionTimes, LeaderElector
 from kube_actors.client.event_recorder import EventRecorder
 from kube_actors.client.informer import Informer, Record
 from kube_actors.client.messages import (
+    STORED,
     AddressAssigned,
     ApiRefused,
     ApiRequest,
@@ -50,6 +51,7 @@ from kube_actors.client.work_queue import MEANINGS as QUEUE_MEANINGS
 from kube_actors.client.work_queue import WorkQueue
 
 __all__ = [
+    "STORED",
     "AddressAssigned",
     "ApiRefused",
     "ApiRequest",

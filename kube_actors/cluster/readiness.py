@@ -8,9 +8,12 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from math import ceil, inf
 
 import anyio
+import orjson
 
+from kube_actors.actor import ActorError
 from kube_actors.actor.loop import growing
-from kube_actors.client import Client
+from kube_actors.api import Object, StatusError
+from kube_actors.client import STORED, Client
 from kube_actors.cluster.config import ClusterConfig
 from kube_actors.cluster.faults import Faults
 from kube_actors.cluster.front_door import FrontDoor
@@ -99,7 +102,16 @@ async def _masters_missing(
 
 
 async def _nodes_missing(config: ClusterConfig, client: Client, faults: Faults) -> str:
-    nodes = await node_states(client, faults.is_up)
+    nodes: dict[str, NodeState] = {}
+    # No list: decoded at once, it is a quarter of all that the nodes take.
+    watch = client.watch("nodes", resource_version="0", initial_events=True, accept=STORED)
+    try:
+        async with watch:
+            while (event := await anext(watch)).type != "BOOKMARK":
+                node = orjson.loads(event.object)
+                nodes[node["metadata"]["name"]] = _state_of(node, faults.is_up)
+    except (StatusError, ActorError, StopAsyncIteration) as error:
+        return f"the nodes cannot be read: {error}"
     ready = {name for name, node in nodes.items() if node.ready}
     waiting = [spec.name for spec in config.nodes if spec.name not in ready]
     if not waiting:
@@ -128,16 +140,16 @@ async def node_states(client: Client, is_up: Callable[[str], bool]) -> dict[str,
 
     Raises StatusError and ActorError as a list does; a stale answer is as good.
     """
-    found: dict[str, NodeState] = {}
     listed = await client.list("nodes", resource_version="0")
-    for node in listed.get("items") or ():
-        conditions = (node.get("status") or {}).get("conditions") or ()
-        told = next((c for c in conditions if c["type"] == "Ready"), {"status": "Unknown"})
-        name = node["metadata"]["name"]
-        found[name] = NodeState(
-            ready=told["status"] == "True",
-            up=is_up(f"node/{name}"),
-            unschedulable=bool((node.get("spec") or {}).get("unschedulable")),
-            why="" if told["status"] == "True" else told.get("message", "it has not reported yet"),
-        )
-    return found
+    return {node["metadata"]["name"]: _state_of(node, is_up) for node in listed.get("items") or ()}
+
+
+def _state_of(node: Object, is_up: Callable[[str], bool]) -> NodeState:
+    conditions = (node.get("status") or {}).get("conditions") or ()
+    told = next((c for c in conditions if c["type"] == "Ready"), {"status": "Unknown"})
+    return NodeState(
+        ready=told["status"] == "True",
+        up=is_up(f"node/{node['metadata']['name']}"),
+        unschedulable=bool((node.get("spec") or {}).get("unschedulable")),
+        why="" if told["status"] == "True" else told.get("message", "it has not reported yet"),
+    )
