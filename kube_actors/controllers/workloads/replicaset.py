@@ -204,7 +204,7 @@ def _replica_effects(
     missing = replicaset.replicas - len(active)
     if missing > 0:
         names = pod_names(replicaset, state.owned, min(missing, BURST_REPLICAS), round_)
-        return create_pods(replicaset.reference, [_pod(replicaset, name) for name in names])
+        return create_pods(replicaset.reference, _pods(replicaset, names))
     if missing < 0:
         count = min(-missing, BURST_REPLICAS)
         doomed = choose_for_deletion(active, state.related_on_node, count, round_.now_s)
@@ -229,10 +229,12 @@ def pod_names(
     return names
 
 
-def _pod(replicaset: ReplicaSetRecord, name: str) -> Object:
+def _pods(replicaset: ReplicaSetRecord, names: Sequence[str]) -> list[Object]:
+    """Make pods that share all but their names: hundreds wait for their turn to be created."""
     template = orjson.loads(replicaset.template)
     base = f"{replicaset.name[: NAME_MAX - 1]}-"
-    return pod_from(template, replicaset.reference, name, generate_name=base)
+    pod = pod_from(template, replicaset.reference, "", generate_name=base)
+    return [{**pod, "metadata": {**pod["metadata"], "name": name}} for name in names]
 
 
 def _controller(name: str, kind: str) -> Controller[ReplicaSetState]:
