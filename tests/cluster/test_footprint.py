@@ -37,3 +37,19 @@ async def test_many_nodes_end_in_as_many_turns_of_the_loop_as_few() -> None:
                 tasks.start_soon(count, turns)
             tasks.cancel_scope.cancel()
     assert turns[1] < turns[0] + 30
+
+
+async def test_nodes_of_later_waves_wait_for_the_masters_and_are_ready_with_the_cluster() -> None:
+    cluster, waiting = simulated(40), []
+
+    async def count() -> None:
+        while "faults" not in vars(cluster):
+            await anyio.lowlevel.checkpoint()
+        waiting.append(sum(name.startswith("node/") for name in cluster.faults.machines))
+
+    async with anyio.create_task_group() as tasks:
+        tasks.start_soon(count)
+        async with cluster:
+            nodes = (await cluster.status())["nodes"]
+    assert waiting == [16]
+    assert [node["ready"] for node in nodes.values()] == [True] * 40
