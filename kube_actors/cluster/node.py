@@ -2,7 +2,7 @@
 
 import logging
 import shutil
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -81,17 +81,28 @@ async def run_node(
     system: ActorSystem,
     plan: NodePlan,
     machine: Machine,
-    open_runtime: "Callable[[], Awaitable[ContainerRuntime]]",
+    directory: Path,
+    images: Mapping[str, Image | tuple[str, ...]],
+    actor: Actor,
 ) -> None:
-    """Run the node's actors until cancelled; its containers die with the node, not before."""
-    runtime = await open_runtime()
+    """Run the node's actors until cancelled; its containers die with the node, not before.
+
+    Its files are below ``directory``. It may rest, as its actors do.
+    """
+    runtime = await _open_runtime(plan, actor, directory, images)
     try:
-        async with Supervisor(system, name=plan.name, intensity=20, window_s=30.0) as supervisor:
+        async with Supervisor(
+            system, name=plan.name, intensity=20, window_s=30.0, within=actor
+        ) as supervisor:
             machine.supervisor = supervisor
+            machine.shut_down = partial(actor.spawn, _shut_down, system, plan)
             try:
-                for child in _children(plan, runtime):
-                    supervisor.start(child)
-                await _until_shut_down(system, plan, machine)
+                name = plan.spec.name
+                supervisor.start(Child(f"proxy/{name}", partial(_run_proxy, plan), rests=True))
+                kubelet = partial(_run_kubelet, plan, runtime)
+                supervisor.start(Child(f"kubelet/{name}", kubelet, rests=True))
+                while True:
+                    await actor.resting.wait()
             finally:
                 machine.supervisor = machine.shut_down = None
     finally:
@@ -99,23 +110,14 @@ async def run_node(
             await runtime.aclose()
 
 
-async def _until_shut_down(system: ActorSystem, plan: NodePlan, machine: Machine) -> None:
-    asked, switches = system.library.parking(), []
-
-    def shut_down(switch_off: Callable[[], None]) -> None:
-        switches.append(switch_off)
-        asked.wake()
-
-    machine.shut_down = shut_down
-    await asked.wait()
+async def _shut_down(system: ActorSystem, plan: NodePlan, switch_off: Callable[[], None]) -> None:
     async with system.client(f"power/{plan.spec.name}") as actor:
         with suppress(ActorError):
             await actor.call(f"kubelet/{plan.spec.name}", ShutDown(), timeout_s=_SHUTDOWN_S)
-    switches[0]()
-    await anyio.sleep_forever()
+    switch_off()
 
 
-async def open_runtime(
+async def _open_runtime(
     plan: NodePlan, actor: Actor, directory: Path, images: Mapping[str, Image | tuple[str, ...]]
 ) -> ContainerRuntime:
     """Open what a node runs its containers with; its files are below ``directory``."""
@@ -140,46 +142,43 @@ def _disk_size(directory: Path | None) -> str:
     return f"{shutil.disk_usage(there).total >> 10}Ki"
 
 
-def _children(plan: NodePlan, runtime: ContainerRuntime) -> list[Child]:
+async def _run_proxy(plan: NodePlan, actor: Actor) -> None:
+    config = ProxyConfig(
+        node=plan.spec.name,
+        pod_cidr=plan.pod_cidr,
+        apiservers=plan.apiservers,
+        node_address=plan.address,
+        bind=plan.real,
+        network=plan.network,
+    )
+    await run_proxy(actor, config)
+
+
+async def _run_kubelet(plan: NodePlan, runtime: ContainerRuntime, actor: Actor) -> None:
     spec, timings, ours = plan.spec, plan.timings, isinstance(runtime, ProcessRuntime)
-
-    async def proxy(actor: Actor) -> None:
-        config = ProxyConfig(
-            node=spec.name,
-            pod_cidr=plan.pod_cidr,
-            apiservers=plan.apiservers,
-            node_address=plan.address,
-            bind=plan.real,
-            network=plan.network,
-        )
-        await run_proxy(actor, config)
-
-    async def kubelet(actor: Actor) -> None:
-        config = KubeletConfig(
-            node_name=spec.name,
-            runtime=runtime,
-            apiservers=plan.apiservers,
-            pod_cidr=plan.pod_cidr,
-            node_ip=plan.address,
-            dual_stack=plan.dual_stack,
-            cluster_dns=plan.dns,
-            labels={CNI_LABEL: "true", **spec.labels} if spec.runtime == "cri" else spec.labels,
-            handlers=tuple(filter(runtime.handles, _HANDLERS)) if ours else (),
-            capacity={
-                "cpu": spec.cpu,
-                "memory": spec.memory,
-                "pods": str(spec.pods),
-                "ephemeral-storage": _disk_size(runtime.root_dir),
-            },
-            thresholds=read_thresholds(spec.eviction_hard),
-            lease_duration_s=timings.node_lease_duration_s,
-            lease_renew_s=timings.node_heartbeat_s,
-            restart_backoff_s=timings.restart_backoff_s,
-            restart_backoff_max_s=timings.restart_backoff_max_s,
-        )
-        await run_kubelet(actor, config)
-
-    return [Child(f"proxy/{spec.name}", proxy), Child(f"kubelet/{spec.name}", kubelet)]
+    config = KubeletConfig(
+        node_name=spec.name,
+        runtime=runtime,
+        apiservers=plan.apiservers,
+        pod_cidr=plan.pod_cidr,
+        node_ip=plan.address,
+        dual_stack=plan.dual_stack,
+        cluster_dns=plan.dns,
+        labels={CNI_LABEL: "true", **spec.labels} if spec.runtime == "cri" else spec.labels,
+        handlers=tuple(filter(runtime.handles, _HANDLERS)) if ours else (),
+        capacity={
+            "cpu": spec.cpu,
+            "memory": spec.memory,
+            "pods": str(spec.pods),
+            "ephemeral-storage": _disk_size(runtime.root_dir),
+        },
+        thresholds=read_thresholds(spec.eviction_hard),
+        lease_duration_s=timings.node_lease_duration_s,
+        lease_renew_s=timings.node_heartbeat_s,
+        restart_backoff_s=timings.restart_backoff_s,
+        restart_backoff_max_s=timings.restart_backoff_max_s,
+    )
+    await run_kubelet(actor, config)
 
 
 def stage_player(manifest: Any, apiservers: Sequence[Address], timings: Timings) -> Child:

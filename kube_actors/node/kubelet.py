@@ -1,19 +1,17 @@
 """The actor ``kubelet/<node>``: makes the pods bound to its node happen, and reports on them.
 
 It owns the node's pods in memory and nothing else: the runtime outlives it, so an actor that
-crashes and starts again finds its containers running and goes on. Its one task keeps the view of
-its pods; a message, a pod or a timer costs a task only while something is being done for it.
+crashes and starts again finds its containers running and goes on. Its function keeps the view of
+its pods, and may rest; news, a pod or a timer costs a task only while something is done for it.
 Its mailbox answers ``ReadLog``, ``ReadPods``, ``ReadUsage``, ``ReadMetrics`` and ``ShutDown``.
 """
 
-from functools import partial
+from collections.abc import Awaitable
+from functools import cached_property
 
-import anyio
-from anyio.abc import TaskGroup
-
-from kube_actors.actor import Actor, Answering, Delivery, Metrics
+from kube_actors.actor import Actor, Answering, Delivery, Metrics, MetricsText
 from kube_actors.api import Object
-from kube_actors.client import Client, EventRecorder, Informer, Record, ShutDown
+from kube_actors.client import Client, Informer, Record, ShutDown
 from kube_actors.node.addresses import Addresses
 from kube_actors.node.config import KubeletConfig
 from kube_actors.node.evictor import Evictor
@@ -35,22 +33,21 @@ from kube_actors.node.serving import LogServer, UsageMeter
 
 async def run_kubelet(actor: Actor, config: KubeletConfig) -> None:
     """Run one node until cancelled. Crashes only by a programmer's error, never by the world."""
-    async with anyio.create_task_group() as tasks:
-        kubelet = Kubelet(actor, config, tasks)
-        try:
-            await kubelet.run()
-        finally:
-            kubelet.close()
+    kubelet = Kubelet(actor, config)
+    try:
+        await kubelet.run()
+    finally:
+        kubelet.close()
 
 
 class Kubelet:
     """The node's pods in memory, and what has each decided on in its turn."""
 
-    def __init__(self, actor: Actor, config: KubeletConfig, tasks: TaskGroup) -> None:
+    def __init__(self, actor: Actor, config: KubeletConfig) -> None:
         self._actor = actor
         self._config = config
         self._runtime = config.runtime
-        self._tasks = tasks
+        self._tasks = tasks = actor.tasks
         self._clock = actor.clock
         self._metrics = Metrics(MEANINGS)
         self._client = Client(
@@ -60,16 +57,14 @@ class Kubelet:
             groups=("system:nodes", "system:authenticated"),
             metrics=self._metrics,
         )
-        recorder = EventRecorder(self._client, "kubelet", actor.clock, host=config.node_name)
-        self._events = Events(recorder, tasks, normal=config.record_normal_events)
+        self._events = Events(
+            self._client, config.node_name, tasks, normal=config.record_normal_events
+        )
         self._pods: dict[str, PodEntry] = {}
         self._queue = PodQueue(self._pods, config.runtime, actor, tasks)
         self._addresses = Addresses(actor, config.proxy, config.pod_cidr)
-        self._metrics.before["node"] = partial(
-            tell_node, self._metrics, config.node_name, config.runtime, self._pods
-        )
         self._troubles: set[str] = set()
-        context = NodeContext(
+        self._context = context = NodeContext(
             config,
             actor.clock,
             self._client,
@@ -81,15 +76,28 @@ class Kubelet:
             self._troubles,
         )
         self._allocator = Allocator(context)
-        self._worker = PodWorker(context, self._addresses, self._allocator)
         self._reporter = NodeReporter(
             config, self._client, actor.clock, self._troubles, self._node_seen
         )
         self._usage = UsageMeter(config.runtime, self._pods, actor.clock)
         self._evictor = Evictor(context, self._usage)
-        self._server = LogServer(
-            actor, config.runtime, self._pods, tasks, self._metrics.message, self._usage
+
+    # Of thousands of nodes many never have a pod, and most are never asked anything.
+
+    @cached_property
+    def _worker(self) -> PodWorker:
+        return PodWorker(self._context, self._addresses, self._allocator)
+
+    @cached_property
+    def _server(self) -> LogServer:
+        return LogServer(
+            self._actor, self._runtime, self._pods, self._tasks, self._measured, self._usage
         )
+
+    def _measured(self) -> MetricsText:
+        self._context.numbers.show()
+        tell_node(self._metrics, self._config.node_name, self._runtime, self._pods)
+        return self._metrics.message()
 
     async def run(self) -> None:
         """Make the node's pods happen, and answer what is asked meanwhile."""
@@ -103,7 +111,7 @@ class Kubelet:
                 self._client, "pods", field_selector=f"spec.nodeName={self._config.node_name}"
             )
             view.subscribe(self._seen)
-            await view.run(synced=self._synced)
+            await view.run(self._synced, self._actor.resting)
 
     async def _register(self) -> None:
         await self._reporter.register()
@@ -118,9 +126,12 @@ class Kubelet:
     async def _begin(self) -> None:
         """Decide on pods, now that it is known which are ours."""
         await self._clear_orphans()
-        self._queue.open(self._worker.step)
+        self._queue.open(self._step)
         if self._runtime.uses_files and (root := self._runtime.root_dir):
             await self._evictor.watch_machine(root)
+
+    def _step(self, entry: PodEntry) -> Awaitable[None]:
+        return self._worker.step(entry)
 
     def close(self) -> None:
         """Hear no more of a runtime that goes on without this kubelet."""

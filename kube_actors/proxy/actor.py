@@ -62,7 +62,7 @@ class ProxyConfig:
 
 
 async def run_proxy(actor: Actor, config: ProxyConfig) -> None:
-    """Serve addresses and services of one node; never returns."""
+    """Serve addresses and services of one node; never returns. It may rest."""
     await _Proxy(actor, config).run()
 
 
@@ -72,18 +72,17 @@ class _Proxy:
         self._config = config
         self._addresses = PodAddresses(config.pod_cidr)
         self._metrics = Metrics(MEANINGS)
-        self._client = Client(
-            actor, config.apiservers, user=USER, groups=GROUPS, metrics=self._metrics
-        )
+
+    def _client(self, user: str, groups: tuple[str, ...]) -> Client:
+        apiservers = self._config.apiservers
+        return Client(self._actor, apiservers, user=user, groups=groups, metrics=self._metrics)
 
     async def run(self) -> None:
         await self._recover()
-        if not self._config.bind:
-            await self._serve_addresses()
-            return
-        async with anyio.create_task_group() as tasks:
-            tasks.start_soon(self._serve_addresses)
-            tasks.start_soon(self._serve_services)
+        if self._config.bind:
+            self._actor.spawn(self._serve_services)
+        while True:
+            self._answer(await self._actor.receive())
 
     async def _recover(self) -> None:
         """Learn what a proxy before this one gave out, so that no address is given twice.
@@ -91,7 +90,7 @@ class _Proxy:
         Asked as the node, who may see its own pods only: a proxy may see none.
         """
         node = self._config.node
-        client = self._client.acting_as(f"system:node:{node}", NODE_GROUPS)
+        client = self._client(f"system:node:{node}", NODE_GROUPS)
         while True:
             try:
                 pods = await client.list("pods", field_selector=f"spec.nodeName={node}")
@@ -104,10 +103,6 @@ class _Proxy:
                     self._addresses.remember(pod["metadata"]["uid"], address)
             self._addresses.skip()
             return
-
-    async def _serve_addresses(self) -> None:
-        while True:
-            self._answer(await self._actor.receive())
 
     def _answer(self, delivery: Delivery) -> None:
         match delivery.message:
@@ -122,10 +117,10 @@ class _Proxy:
                 delivery.reply(self._metrics.message())
 
     async def _serve_services(self) -> None:
-        config = self._config
+        config, client = self._config, self._client(USER, GROUPS)
         kernel = Nftables(config.network) if config.network else None
-        table = RoutingTable(self._client, config.node, config.node_address, apart=bool(kernel))
-        events = EventRecorder(self._client, "kube-proxy", self._actor.clock)
+        table = RoutingTable(client, config.node, config.node_address, apart=bool(kernel))
+        events = EventRecorder(client, "kube-proxy", self._actor.clock)
 
         async with anyio.create_task_group() as tasks:
             tasks.start_soon(events.run)

@@ -5,14 +5,18 @@ supervisor's decision. This is the one place that catches whatever an actor rais
 """
 
 import logging
+from collections.abc import Callable
+from typing import cast
 
 import anyio
 import attrs
+from anyio.abc import TaskGroup
 
 from kube_actors.actor.errors import OutsideTrouble
 from kube_actors.actor.event_log import event_of
 from kube_actors.actor.life.actor import Runtime
 from kube_actors.actor.life.child import Child, ChildStatistics, State
+from kube_actors.actor.life.resting import Body, Resting
 from kube_actors.actor.loop import Timer, only, shortage
 from kube_actors.actor.talk import Mailbox, Port
 
@@ -31,12 +35,14 @@ class ChildRecord:
     runtime: Runtime
     state: State = State.ENDED
     port: Port | None = None
-    scope: anyio.CancelScope | None = None
+    scope: anyio.CancelScope | Resting | None = None
     timer: Timer | None = None
     """Starts it again after its backoff."""
     alive: bool = False
     ended: anyio.Event | None = None
     """Set when it has ended; made by who waits for that."""
+    exited: Callable[["ChildRecord"], None] | None = None
+    """Who hears of the end of one that rests."""
     injected: bool = False
     stopping: bool = False
     revive: bool = False
@@ -75,11 +81,33 @@ class ChildRecord:
             if rest is not None:
                 raise rest from None
         finally:
-            self.alive = False
-            self.scope = None
-            if self.ended is not None:
-                self.ended.set()
-                self.ended = None
+            self._gone()
+
+    def live_resting(self, home: TaskGroup, exited: Callable[["ChildRecord"], None]) -> None:
+        """Begin an incarnation that rests; ``exited`` is told unless ``home`` is cancelled."""
+        assert self.port is not None
+        self.exited = exited
+        self.scope = self.port.parking = resting = Resting(home, self._rested)
+        resting.begin(cast("Body", self.child.run(self.runtime.incarnate(self.port, resting))))
+
+    def _rested(self, errors: tuple[Exception, ...], from_above: bool) -> None:
+        if errors:
+            self.error = ExceptionGroup("the actor crashed", errors)
+        assert self.port is not None
+        assert self.exited is not None
+        try:
+            self.runtime.close_port(self.port)
+        finally:
+            self._gone()
+        if not from_above:
+            self.exited(self)
+
+    def _gone(self) -> None:
+        self.alive = False
+        self.scope = None
+        if self.ended is not None:
+            self.ended.set()
+            self.ended = None
 
     def _entered(self, scope: anyio.CancelScope) -> None:
         self.scope = scope
