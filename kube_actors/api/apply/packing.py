@@ -22,9 +22,7 @@ SET_BYTES_MAX = 4096
 _OPEN = b'"managedFields":[['
 # No other text of metadata can have this: within a string the quote would be escaped.
 _CLOSE = b'."]]'
-_KNOWN_MAX = 48
-"""For templates. Each node, Lease and running pod has a set of its own, of a kilobyte: more of them
-than any cache holds, and unpacked in 6 µs."""
+_KNOWN_MAX = 1024
 _USUAL_BYTES = 1024
 _ALPHABET = (string.digits + string.ascii_uppercase + string.ascii_lowercase).encode()
 _DIGITS = bytes.maketrans(_ALPHABET + b"!#$%&()*+-;<=>?@^_`{|}~", bytes(range(85)))
@@ -67,7 +65,7 @@ def _entries(stored: bytes) -> bytes:
 
 
 # What was just written is read by everybody who watches.
-_usual_entries = lru_cache(_KNOWN_MAX)(_entries)
+_usual_entries = lru_cache(128)(_entries)
 
 
 def _entry(given: list[str]) -> bytes:
@@ -88,7 +86,8 @@ def _around_time(
     return orjson.dumps(before)[:-1] + b",", orjson.dumps(after)[1:]
 
 
-@lru_cache(_KNOWN_MAX)
+# For templates. A running pod has a set of its own, by its address, of a kilobyte.
+@lru_cache(128)
 def _compressed(tree: bytes) -> str:
     making = zlib.compressobj(9, zlib.DEFLATED, -15, zdict=_typical())
     return base64.b85encode(making.compress(tree) + making.flush()).decode() + "."
