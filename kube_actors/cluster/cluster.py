@@ -61,6 +61,7 @@ from kube_actors.node.images import Image
 from kube_actors.scheduler import SchedulerConfiguration
 from kube_actors.store import Disk, Store, StoreClient, disks_from_snapshot
 
+_REPORTING_MAX = 64
 RESTARTS_MAX = 1000
 """Machines fail alone: one that cannot live is tried for ever, and never ends the others."""
 
@@ -235,8 +236,10 @@ class Cluster(Life):
 
     @asynccontextmanager
     async def _live(self) -> AsyncIterator["Cluster"]:
-        beating = len(self.config.nodes) // HEARTBEAT_SLOTS
-        with cluster_directory(self.config.data_dir) as self._files, serving(beating):
+        # Heartbeats come in slots; in a rollout many nodes report at the same time.
+        nodes = len(self.config.nodes)
+        at_once = max(nodes // HEARTBEAT_SLOTS, min(nodes, _REPORTING_MAX))
+        with cluster_directory(self.config.data_dir) as self._files, serving(at_once):
             if self._keeps_store:
                 keep_masters(self.config.data_dir, self.config.masters)
             listener, host, port = await listen(self.config.listen)
