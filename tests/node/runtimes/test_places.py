@@ -10,6 +10,7 @@ import sys
 import time
 from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 
 import pytest
 from attrs import evolve
@@ -221,6 +222,7 @@ def test_it_needs_no_privilege(tmp_path: Path) -> None:
 _UNPRIVILEGED = """
 import sys, anyio
 from pathlib import Path
+from typing import Any
 from kube_actors.node.runtimes import Mount
 from tests.node.runtimes.test_places import open_bench, said
 async def main():
@@ -282,3 +284,43 @@ async def test_no_program_begins_beside_a_holder_that_has_not_given_up_the_machi
             with pytest.raises(RuntimeRefused, match="Invalid argument: 'its namespaces'"):
                 await bench.start("sleep", "100")
         assert await said(bench, "echo well", attempt=1) == ["well"]
+
+
+@pytest.mark.usefixtures("isolated")
+async def test_a_run_has_its_pods_ipc_though_its_holder_has_not_come_to_join_that(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    ask = launching.Launcher.ask
+
+    def slow(self: launching.Launcher, order: dict[str, object], given: list[int]) -> list[int]:
+        if "holds" in order:
+            order, given = {**order, "join": []}, given[:5]
+        return ask(self, order, given)
+
+    async with open_bench(tmp_path) as bench:
+        first = await said(bench, "readlink /proc/self/ns/ipc")
+        with monkeypatch.context() as patched:
+            patched.setattr(launching.Launcher, "ask", slow)
+            assert await said(bench, "readlink /proc/self/ns/ipc", attempt=1) == first
+
+
+@pytest.mark.usefixtures("isolated")
+async def test_a_holder_that_is_refused_leaves_no_pipe_of_its_container(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    begin, begun = launching.Launcher.begin, []
+
+    def failing(self: launching.Launcher, order: dict[str, object], *more: Any) -> Any:
+        group, process = begin(self, order, *more)
+        begun.append(os.readlink(f"/proc/self/fd/{process._report}"))
+        if "holds" in order:
+            assert not process.refusal()
+            monkeypatch.setattr(process, "refusal", lambda: "no")
+        return group, process
+
+    async with open_bench(tmp_path) as bench:
+        monkeypatch.setattr(launching.Launcher, "begin", failing)
+        with pytest.raises(RuntimeRefused, match="no"):
+            await bench.start("sleep", "100")
+        assert len(begun) == 2
+        assert not {*begun} & {*held_here()}

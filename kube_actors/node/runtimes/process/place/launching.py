@@ -105,6 +105,7 @@ class Launcher:
             group.close()
             process.kill()
             process.wait()
+            process.refusal()
             raise RuntimeRefused("RunContainerError", refusal)
         return group
 
@@ -192,7 +193,7 @@ class LaunchedProcess:
         self._report, self._refusal = report, ""
 
     def refusal(self) -> str:
-        """Wait until it is ready; say why it will not be, "" if it is."""
+        """Wait until it is ready, and close its report; say why it will not be, "" if it is."""
         report, self._report = self._report, -1
         if report >= 0:
             with open(report, "rb", buffering=0) as lines:

@@ -34,7 +34,7 @@ class PodNamespaces:
         self.launcher, self._config, self._network = launcher, config, network
         self.has_pids = "pid" in launcher.can and "pid" not in config.of_node
         self._ipc = ("ipc",) * ("ipc" not in config.of_node)
-        self._held = (*self._ipc, *("pid",) * self.has_pids)
+        self._pid = ("pid",) * self.has_pids
         self._in_network = {"network": network} if network else {}
         self._holders: dict[str, ProcessGroup] = {}
         self._ipc_descriptor = -1
@@ -89,7 +89,8 @@ class PodNamespaces:
             name, living = "", self._living("")
         holder, new = (living, None) if living else self._hold(name)
         try:
-            joined = ((holder.pidfd, self._held),)
+            # Not the holder's IPC: a new one may still be in the machine's.
+            joined = ((self._ipc_descriptor, self._ipc), (holder.pidfd, self._pid))
             return self.launcher.start(order | self._in_network, stdin, joined, new)
         except (OSError, RuntimeRefused):
             if new and new.refusal():
@@ -103,7 +104,8 @@ class PodNamespaces:
 
     def beside(self, running: ProcessGroup) -> Joined:
         """Return what a program joins that is to run beside a container's own."""
-        return ((running.pidfd, ("mnt", "uts", *self._held, *("net",) * bool(self._network))),)
+        net = ("net",) * bool(self._network)
+        return ((running.pidfd, ("mnt", "uts", *self._ipc, *self._pid, *net)),)
 
     def end(self, config: ContainerConfig | None = None) -> None:
         """Kill whatever is left of a run, or of the whole pod."""
@@ -137,7 +139,7 @@ class PodNamespaces:
             "holds": str(self._empty),
             "directory": "/",
             "no_new_privileges": True,
-            "new": (*self._ipc * is_first, *("pid",) * self.has_pids),
+            "new": (*self._ipc * is_first, *self._pid),
             "sysctls": self._sysctls() * is_first,
             **self._in_network,
         }
@@ -154,9 +156,10 @@ class PodNamespaces:
             try:
                 self._ipc_descriptor = os.open(f"/proc/{holder.pid}/ns/ipc", os.O_RDONLY)
             except OSError:
-                holder.kill()
+                # First: until it is ready it may have no group to be killed by.
                 if new:
                     new.refusal()
+                holder.kill()
                 raise
         self._holders = {n: h for n, h in self._holders.items() if h.pidfd >= 0} | {name: holder}
         return holder, new
