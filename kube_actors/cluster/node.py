@@ -111,7 +111,10 @@ async def run_node(
 
 
 async def _shut_down(system: ActorSystem, plan: NodePlan, switch_off: Callable[[], None]) -> None:
-    async with system.client(f"power/{plan.spec.name}") as actor:
+    address = Address(f"power/{plan.spec.name}")
+    if address in system.ports:
+        return  # It is under way.
+    async with system.client(address) as actor:
         with suppress(ActorError):
             await actor.call(f"kubelet/{plan.spec.name}", ShutDown(), timeout_s=_SHUTDOWN_S)
     switch_off()

@@ -212,3 +212,10 @@ async def test_rules_at_the_door_end_with_their_block_or_with_everything_else() 
         cluster.chaos("heal", [])
         assert not cluster.app.faults.standing
         await works(cluster, "a")
+
+
+async def test_a_node_that_is_told_twice_to_shut_down_stays_down() -> None:
+    async with simulated() as cluster:
+        cluster.chaos("shutdown", ["node/node-1", "node/node-1"])
+        await anyio.sleep(5)
+        assert not cluster.faults.is_up("node/node-1")
