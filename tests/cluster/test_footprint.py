@@ -1,9 +1,13 @@
 """What a simulated node takes of the event loop: counted, not weighed."""
 
+import asyncio
+from typing import Any
+
 import anyio
 import pytest
 
 from kube_actors import Cluster
+from kube_actors.cluster import NotReady, readiness
 
 pytestmark = pytest.mark.anyio
 
@@ -53,3 +57,29 @@ async def test_nodes_of_later_waves_wait_for_the_masters_and_are_ready_with_the_
             nodes = (await cluster.status())["nodes"]
     assert waiting == [16]
     assert [node["ready"] for node in nodes.values()] == [True] * 40
+
+
+async def test_the_time_that_waves_keep_the_process_busy_does_not_count(
+    anyio_backend: tuple[str, dict[str, Any]], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    start = Cluster._start_node
+
+    def slow(*given: Any) -> None:
+        start(*given)
+        if anyio_backend[0] == "trio":
+            anyio_backend[1]["clock"].jump(0.2)
+        else:
+            asyncio.get_running_loop()._virtual_s += 0.2  # type: ignore[attr-defined]
+
+    monkeypatch.setattr(Cluster, "_start_node", slow)
+    async with Cluster(1, 80, runtime="simulated", listen=None, ready_timeout_s=5):
+        pass
+
+
+async def test_time_that_runs_out_while_nodes_are_read_says_so(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(readiness, "_nodes_missing", lambda *_: anyio.sleep_forever())
+    with pytest.raises(NotReady, match="30 s: the nodes"):
+        async with simulated(1):
+            pass
