@@ -108,8 +108,8 @@ class Watch:
     ``timed`` remembers when each object's ``heartbeat`` was last seen to change, or it went.
     ``updated``: the controller's role may update the kind and not patch it, so a ``Patch`` goes out
     as an update of what the view shows. A ``lazy`` watch begins when the controller first looks
-    into it, and nothing is decided until it is complete: only for a kind whose events mean nothing
-    before that.
+    into it: only for a kind whose events mean nothing before that. Nothing is decided until it is
+    complete, unless it is ``piecemeal``: what is decided on a part of it is right too.
     """
 
     kind: str
@@ -122,6 +122,7 @@ class Watch:
     timed: bool = False
     updated: bool = False
     lazy: bool = False
+    piecemeal: bool = False
 
 
 @frozen

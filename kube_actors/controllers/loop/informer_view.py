@@ -26,22 +26,24 @@ class InformerView:
         self.kinds = BUILTIN
         self._changed_s: dict[tuple[str, str, str], float] = {}
         self._deleted: OrderedDict[str, None] = OrderedDict()
-        self._unasked: dict[str, Callable[[], object]] = {}
+        self._unasked: dict[str, tuple[Callable[[], object], bool]] = {}
         self._begun: list[Informer[Any]] = []
 
-    def defer(self, kind: str, begin: Callable[[], object]) -> None:
+    def defer(self, kind: str, begin: Callable[[], object], *, piecemeal: bool) -> None:
         """Have ``begin`` start the kind's informer when it is first looked into."""
-        self._unasked[kind] = begin
+        self._unasked[kind] = begin, piecemeal
 
     def incomplete(self) -> Informer[Any] | None:
-        """Give an informer that was looked into before it had heard of everything."""
+        """Give an informer that was looked into, and must hear of everything first."""
         return next((each for each in self._begun if not each.synced), None)
 
     def _asked(self, kind: str) -> Informer[Any]:
         informer = self._informers[kind]
         if kind in self._unasked:
-            self._unasked.pop(kind)()
-            self._begun.append(informer)
+            begin, piecemeal = self._unasked.pop(kind)
+            begin()
+            if not piecemeal:
+                self._begun.append(informer)
         return informer
 
     def add(self, resource: str, informer: Informer[Any]) -> None:

@@ -203,7 +203,8 @@ async def run_controller(
     async with anyio.create_task_group() as group:
         for watch in controller.watches:
             if watch.lazy:
-                view.defer(watch.kind, partial(group.start_soon, informers[watch.kind].run))
+                begin = partial(group.start_soon, informers[watch.kind].run)
+                view.defer(watch.kind, begin, piecemeal=watch.piecemeal)
         eager = {each.kind: informers[each.kind] for each in controller.watches if not each.lazy}
         first = controller.idle_without
         if first:

@@ -156,7 +156,10 @@ def node_lifecycle(grace: Grace) -> Controller[NodeState]:
                 namespace=LEASE_NAMESPACE,
                 timed=True,
             ),
-            Watch("pods", pod_record, _pod_keys, {"ready_on": _ready_on}, lazy=True),
+            # It begins when a node is lost, and then API servers may be too: no verdict waits.
+            Watch(
+                "pods", pod_record, _pod_keys, {"ready_on": _ready_on}, lazy=True, piecemeal=True
+            ),
         ),
         gather=gather,
         reconcile=reconcile,

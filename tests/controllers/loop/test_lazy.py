@@ -6,10 +6,10 @@ import anyio
 import pytest
 
 from kube_actors.actor import Child, Metrics
-from kube_actors.client import QUEUE_MEANINGS, REQUEST_MEANINGS
+from kube_actors.client import QUEUE_MEANINGS, REQUEST_MEANINGS, Informer
 from kube_actors.controllers import ControllersConfig
 from kube_actors.controllers.loop import Controller, Watch, own_key, run_controller, whole
-from tests.controllers.objects import config_map, deployment
+from tests.controllers.objects import condition, config_map, deployment, node
 from tests.controllers.plane import Kubelet, plane
 
 pytestmark = pytest.mark.anyio
@@ -55,3 +55,19 @@ async def test_without_services_and_lost_nodes_their_controllers_hear_of_no_pod(
     assert "controller/replicaset/1" in hearing
     spared = ("endpoints", "endpointslice", "node-lifecycle", "taint-eviction")
     assert not hearing & {f"controller/{name}/1" for name in spared}
+
+
+async def test_silent_nodes_are_declared_dead_and_tainted_while_pods_cannot_be_read(monkeypatch):
+    run = Informer.run
+    monkeypatch.setattr(
+        Informer, "run", lambda self: anyio.sleep_forever() if self._kind == "pods" else run(self)
+    )
+    async with plane() as p:
+        p.start_controllers(only=("node-lifecycle",))
+        for name in "ab":
+            await p.client.create(node(name))
+            await anyio.sleep(120)
+        for each in (await p.client.list("nodes"))["items"]:
+            assert condition(each, "Ready")["status"] == "Unknown"
+            keys = [taint["key"] for taint in each["spec"]["taints"]]
+            assert "node.kubernetes.io/unreachable" in keys
