@@ -3,7 +3,8 @@
 A task that waits in a task group costs 7 kB, a function that is suspended a few hundred bytes. So
 the function is put aside when it waits here, its task ends, and a new one goes on with it when it
 is woken or cancelled. A cancel scope belongs to its task: none may be open at that moment, and no
-task group. What the actor starts runs in a group above, and ends with it all the same.
+task group, or the task's end raises RuntimeError past every supervisor. What the actor starts runs
+in a group above, and ends with it all the same.
 """
 
 import types

@@ -133,6 +133,21 @@ async def test_a_crash_loop_of_its_child_is_its_crash_and_its_own_escalates() ->
         await story()
 
 
+@pytest.mark.parametrize("backend", ["asyncio", "trio"])
+def test_to_rest_with_a_scope_open_fails_loudly(backend: str) -> None:
+    async def careless(actor: Actor) -> None:
+        with anyio.CancelScope():
+            await actor.receive()
+
+    async def story() -> None:
+        async with ActorSystem() as system, Supervisor(system, name="root") as supervisor:
+            supervisor.start(Child("a/1", careless, rests=True))
+            await anyio.wait_all_tasks_blocked()
+
+    with pytest.raises(RuntimeError, match="ancel scope"):
+        anyio.run(story, backend=backend)
+
+
 # So it is with every task of anyio's that a loop drops; a later test shall not hear of it.
 @pytest.mark.filterwarnings("ignore:coroutine .* was never awaited")
 def test_a_loop_that_ends_with_a_task_of_it_not_begun_ends_it_all_the_same() -> None:
