@@ -125,8 +125,12 @@ class ChildRecord:
         try:
             self.cut_off()
         finally:
-            if self.scope is not None:
-                self.scope.cancel()
+            self.cancel()
+
+    def cancel(self) -> None:
+        """Let its tasks end, if it has begun."""
+        if self.scope is not None:
+            self.scope.cancel()
 
     def cut_off(self) -> None:
         """Close its port and forget its restart; its task goes on until it is cancelled."""

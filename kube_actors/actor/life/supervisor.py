@@ -112,16 +112,18 @@ class Supervisor:
             self._tasks.cancel_scope.cancel()
         try:
             for record in self._records.values():
-                if isinstance(record.scope, Resting):
-                    record.scope.cancel()
-            for record in self._records.values():
                 record.cut_off()
         except Exception as broken:
             # The tasks must be waited for all the same, or nothing after them could end.
             if error is None:
                 kind, error, traceback = type(broken), broken, broken.__traceback__
+        stop = await self._end_resting()
+        if stop and (error is None or isinstance(error, anyio.get_cancelled_exc_class())):
+            kind, error, traceback = type(stop), stop, stop.__traceback__
         if isinstance(self._tasks, Resting):
-            return await self._outlive_all(error)
+            if error is not None:
+                raise error
+            return False
         try:
             return await self._tasks.__aexit__(kind, error, traceback)
         except BaseExceptionGroup as group:
@@ -239,14 +241,25 @@ class Supervisor:
             record.end(State.ENDED)
             await record.wait_gone()
 
-    async def _outlive_all(self, error: BaseException | None) -> bool:
-        """Do what leaving a task group does: wait for all, whatever comes, and then raise."""
-        with anyio.CancelScope(shield=True):
-            for record in list(self._records.values()):
-                await record.wait_gone()
-        if error is not None:
-            raise error
-        return False
+    async def _end_resting(self) -> BaseException | None:
+        """Cancel those who rest and wait for them, whatever comes; return what came.
+
+        No shield holds off an asyncio loop that ends, and that drops tasks which have not begun:
+        so they are cancelled anew.
+        """
+        came = None
+        while left := [r for r in self._records.values() if isinstance(r.scope, Resting)]:
+            try:
+                for record in left:
+                    record.cancel()
+                with anyio.CancelScope(shield=True):
+                    for record in left:
+                        await record.wait_gone()
+            except (anyio.get_cancelled_exc_class(), KeyboardInterrupt) as stop:
+                came = stop
+            except Exception as broken:
+                return broken
+        return came
 
     async def _govern(self) -> None:
         """Take the ends of children one by one; it runs only while there are some."""

@@ -2,6 +2,7 @@
 
 import asyncio
 import gc
+from functools import partial
 from types import CoroutineType
 
 import anyio
@@ -150,7 +151,11 @@ def test_to_rest_with_a_scope_open_fails_loudly(backend: str) -> None:
 
 # So it is with every task of anyio's that a loop drops; a later test shall not hear of it.
 @pytest.mark.filterwarnings("ignore:coroutine .* was never awaited")
-def test_a_loop_that_ends_with_a_task_of_it_not_begun_ends_it_all_the_same() -> None:
+@pytest.mark.parametrize("turns", range(5))
+@pytest.mark.parametrize("killed", [True, False])
+def test_a_loop_that_ends_with_a_task_of_it_not_begun_ends_it_all_the_same(
+    killed: bool, turns: int
+) -> None:
     machine = Machine()
 
     async def live(started: asyncio.Future[Supervisor]) -> None:
@@ -164,11 +169,15 @@ def test_a_loop_that_ends_with_a_task_of_it_not_begun_ends_it_all_the_same() -> 
         loop = asyncio.get_running_loop()
         started: asyncio.Future[Supervisor] = loop.create_future()
         task = loop.create_task(live(started))
-        loop.call_soon((await started).kill, "machine/1")
+        supervisor = await started
+        loop.call_soon(partial(supervisor.kill, "machine/1") if killed else task.cancel)
+        for _ in range(turns):
+            await anyio.lowlevel.checkpoint()
         return task
 
     asyncio.run(main())
     for each in gc.get_objects():
         if type(each) is CoroutineType and each.__qualname__ == "Resting._run":
             each.close()
+    assert "-part/1" in machine.lives.log
     assert machine.lives.log[-1] == "off"
