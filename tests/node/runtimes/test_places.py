@@ -222,7 +222,6 @@ def test_it_needs_no_privilege(tmp_path: Path) -> None:
 _UNPRIVILEGED = """
 import sys, anyio
 from pathlib import Path
-from typing import Any
 from kube_actors.node.runtimes import Mount
 from tests.node.runtimes.test_places import open_bench, said
 async def main():
