@@ -2,6 +2,7 @@
 
 import asyncio
 import gc
+from functools import partial
 from types import CoroutineType
 
 import anyio
@@ -133,9 +134,28 @@ async def test_a_crash_loop_of_its_child_is_its_crash_and_its_own_escalates() ->
         await story()
 
 
+@pytest.mark.parametrize("backend", ["asyncio", "trio"])
+def test_to_rest_with_a_scope_open_fails_loudly(backend: str) -> None:
+    async def careless(actor: Actor) -> None:
+        with anyio.CancelScope():
+            await actor.receive()
+
+    async def story() -> None:
+        async with ActorSystem() as system, Supervisor(system, name="root") as supervisor:
+            supervisor.start(Child("a/1", careless, rests=True))
+            await anyio.wait_all_tasks_blocked()
+
+    with pytest.raises(RuntimeError, match="ancel scope"):
+        anyio.run(story, backend=backend)
+
+
 # So it is with every task of anyio's that a loop drops; a later test shall not hear of it.
 @pytest.mark.filterwarnings("ignore:coroutine .* was never awaited")
-def test_a_loop_that_ends_with_a_task_of_it_not_begun_ends_it_all_the_same() -> None:
+@pytest.mark.parametrize("turns", range(5))
+@pytest.mark.parametrize("killed", [True, False])
+def test_a_loop_that_ends_with_a_task_of_it_not_begun_ends_it_all_the_same(
+    killed: bool, turns: int
+) -> None:
     machine = Machine()
 
     async def live(started: asyncio.Future[Supervisor]) -> None:
@@ -149,11 +169,15 @@ def test_a_loop_that_ends_with_a_task_of_it_not_begun_ends_it_all_the_same() -> 
         loop = asyncio.get_running_loop()
         started: asyncio.Future[Supervisor] = loop.create_future()
         task = loop.create_task(live(started))
-        loop.call_soon((await started).kill, "machine/1")
+        supervisor = await started
+        loop.call_soon(partial(supervisor.kill, "machine/1") if killed else task.cancel)
+        for _ in range(turns):
+            await anyio.lowlevel.checkpoint()
         return task
 
     asyncio.run(main())
     for each in gc.get_objects():
         if type(each) is CoroutineType and each.__qualname__ == "Resting._run":
             each.close()
+    assert "-part/1" in machine.lives.log
     assert machine.lives.log[-1] == "off"
