@@ -115,7 +115,7 @@ class StatusWriter:
         entry.acknowledged, entry.acknowledged_on = hash(wanted), version
         if entry.wanted is wanted:
             entry.wanted = None
-            if _runs_on(written):
+            if _runs_on(written) and entry.record.resource_version <= version:
                 return
         self._written(entry.uid)
 

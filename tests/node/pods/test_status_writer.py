@@ -5,6 +5,7 @@ from typing import Any
 import anyio
 import orjson
 import pytest
+from attrs import evolve
 
 from kube_actors.actor import Blob
 from kube_actors.api import Object
@@ -47,11 +48,16 @@ async def test_after_a_conflict_it_asks_only_what_a_node_may_ask_of_a_pod_that_i
 
 @pytest.mark.anyio
 @pytest.mark.parametrize(
-    ("phase", "withdrawn", "again"),
-    [("Running", False, False), ("Running", True, True), ("Succeeded", False, True)],
+    ("phase", "meanwhile", "again"),
+    [
+        ("Running", "", False),
+        ("Running", "withdrawn", True),
+        ("Running", "changed", True),
+        ("Succeeded", "", True),
+    ],
 )
 async def test_a_written_status_is_news_unless_the_pod_runs_on_as_it_says(
-    phase: str, withdrawn: bool, again: bool
+    phase: str, meanwhile: str, again: bool
 ) -> None:
     pod = {"metadata": {"name": "p", "uid": "u", "resourceVersion": "1"}}
     entry = PodEntry("u", "", "p", record_of(pod, Blob(orjson.dumps(pod))), 0.0)
@@ -61,8 +67,10 @@ async def test_a_written_status_is_news_unless_the_pod_runs_on_as_it_says(
             return self
 
         async def update_status(self, given: Object) -> Any:
-            if withdrawn:
+            if meanwhile == "withdrawn":
                 writer.withdraw(entry)
+            if meanwhile == "changed":
+                entry.seen(evolve(entry.record, resource_version=2))
             return orjson.loads(orjson.dumps(given))
 
     told: list[str] = []

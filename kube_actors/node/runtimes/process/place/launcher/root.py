@@ -201,13 +201,9 @@ def _source(path: str, volume: str, read_only: bool, propagation: str) -> int:
 
 
 def _make(path: str, is_directory: bool) -> None:
-    try:
-        os.mkdir(path) if is_directory else os.mknod(path, stat.S_IFREG | 0o644)
-    except FileNotFoundError:
-        os.makedirs(os.path.dirname(path))
-        _make(path, is_directory)
-    except FileExistsError:
-        pass
+    os.makedirs(path if is_directory else os.path.dirname(path), exist_ok=True)
+    if not is_directory and not os.path.lexists(path):
+        os.close(os.open(path, os.O_CREAT | os.O_WRONLY, 0o644))
 
 
 def _is_directory(tree: int) -> bool:
