@@ -62,7 +62,7 @@ async def wait_ready(
     Raises NotReady after ``timeout_s`` seconds, or at once when the store cannot be opened. Time in
     which this process starves does not count.
     """
-    missing = "the store has no leader"
+    missing, of_nodes = "the store has no leader", "the nodes have not been read yet"
     with anyio.move_on_after(timeout_s) as patience, growing():
         while missing:
             began_s, deadline_s, patience.deadline = anyio.current_time(), patience.deadline, inf
@@ -72,9 +72,10 @@ async def wait_ready(
             patience.deadline = deadline_s + (_TURNS * late_s if late_s > READY_POLL_S else 0)
             missing = await _masters_missing(config, health, door, engine)
             if not missing:
-                missing = "the nodes have not been read yet"
+                # Time may run out while they are read again.
+                missing = of_nodes
                 await _start_all(waves, patience)
-                missing = await _nodes_missing(config, client, faults)
+                missing = of_nodes = await _nodes_missing(config, client, faults)
             _check_disks(config, faults)
         return
     raise NotReady(f"not ready after {timeout_s:g} s: {missing}")

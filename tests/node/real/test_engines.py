@@ -4,6 +4,7 @@ import os
 import subprocess
 import sys
 from pathlib import Path
+from types import ModuleType
 
 import pytest
 
@@ -19,7 +20,10 @@ NOBODY = ("unshare", "--map-user=1000", "--map-group=1000")
 @pytest.mark.timeout(1800)
 @pytest.mark.skipif(os.geteuid() != 0 or bool(CHOSEN), reason="root tries these, once")
 @pytest.mark.parametrize("chosen", ["cri loopback", "process loopback", "runc namespaces"])
-def test_the_contract_with_containerd_and_without_root(chosen: str, tmp_path: Path) -> None:
+@pytest.mark.parametrize("suite", [test_contract, test_stock], ids=["contract", "stock"])
+def test_the_contract_with_containerd_and_without_root(
+    suite: ModuleType, chosen: str, tmp_path: Path
+) -> None:
     around = (*APART.split(), FURNISHED, "sh") if "cri" in chosen else NOBODY
     probe = ("sh", "-c", "containerd -v && ls /usr/lib/cni" if "cri" in chosen else "runc -v")
     if (tried := subprocess.run([*around, *probe], capture_output=True, check=False)).returncode:
@@ -28,8 +32,7 @@ def test_the_contract_with_containerd_and_without_root(chosen: str, tmp_path: Pa
         sys.executable,
         "-m",
         "pytest",
-        test_contract.__file__,
-        test_stock.__file__,
+        str(suite.__file__),
         "-q",
         "-p",
         "no:cacheprovider",
