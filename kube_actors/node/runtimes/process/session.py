@@ -21,6 +21,14 @@ from kube_actors.node.runtimes.protocol import RuntimeRefused
 
 BEHIND_BYTES_MAX = 1 << 20
 _END_OF_INPUT = b"\x04"
+_WIDE_BYTES = 1 << 18
+
+
+def _widen(pipe: int) -> None:
+    """Let a pipe that was full hold more: a message costs the same, whatever it carries."""
+    # A terminal is no pipe, and a user may have only so much in all of his.
+    with contextlib.suppress(OSError):
+        fcntl.fcntl(pipe, fcntl.F_SETPIPE_SZ, _WIDE_BYTES)
 
 
 class Keyboard:
@@ -38,6 +46,7 @@ class Keyboard:
             try:
                 return os.write(self._end, data)
             except BlockingIOError:
+                _widen(self._end)
                 await anyio.wait_writable(self._end)
             except OSError:
                 break
@@ -107,13 +116,15 @@ class CommandSession(Keyboard):
 
     def _read(self, end: int) -> bytes:
         try:
-            data = os.read(end, READ_BYTES)
+            data = os.read(end, _WIDE_BYTES)
         except BlockingIOError:
             return b""
         except OSError:
             # A terminal that nobody has open any more.
             data = b""
-        if not data:
+        if len(data) == READ_BYTES:
+            _widen(end)
+        elif not data:
             with contextlib.suppress(FileNotFoundError):
                 self._poller.unregister(end)
         return data
