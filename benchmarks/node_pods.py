@@ -28,6 +28,8 @@ apiVersion: v1
 kind: Pod
 metadata: {name: web, labels: {app: web}}
 spec:
+  # This process asks a Service from the first node, and a pod from the pod's: the same way to both.
+  nodeName: node-1
   containers:
   - {name: c, image: "kube-actors/web:1", readinessProbe: {httpGet: {port: 8080}, periodSeconds: 1}}
 ---
