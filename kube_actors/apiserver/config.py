@@ -39,9 +39,11 @@ class ApiServerConfig:
     Of the HTTP door: ``seats`` requests are worked on at once, those of exempt levels aside, and
     priority levels share them (kube-apiserver's ``max-requests-inflight`` and
     ``max-mutating-requests-inflight`` in one); ``bodies_bytes_max`` is held of all their bodies,
-    ``answers_bytes_max`` of all answers that are being sent, each shared fairly among users. What
-    is too much is a 429. A body is at most ``body_bytes_max``, at most ``anonymous_body_bytes_max``
-    of who is nobody. Bounds of one connection: ``http.Limits``.
+    ``answers_bytes_max`` of all answers that are being sent, and ``long_running_max`` watches,
+    logs, sessions and proxied requests are open (fewer than there is room for connections; exempt
+    levels get more), each shared fairly among users. What is too much is a 429. A body is at most
+    ``body_bytes_max``, at most ``anonymous_body_bytes_max`` of who is nobody. Bounds of one
+    connection: ``http.Limits``.
 
     Of each resource the last ``watch_ring_max`` changes are kept for watches that come back, and a
     watch may fall ``watch_buffer_max`` changes behind; neither holds more than ``watch_bytes_max``.
@@ -73,6 +75,7 @@ class ApiServerConfig:
     answers_bytes_max: int = attrs.field(default=256 * 1024 * 1024, validator=gt(0))
     in_flight_max: int = attrs.field(default=1000, validator=gt(0))
     node_streams_max: int = attrs.field(default=10_000, validator=gt(0))
+    long_running_max: int = attrs.field(default=9000, validator=gt(0))
     seats: int = attrs.field(default=600, validator=gt(0))
     watch_ring_max: int = attrs.field(default=2000, validator=gt(0))
     watch_buffer_max: int = attrs.field(default=4000, validator=gt(0))

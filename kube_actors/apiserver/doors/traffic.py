@@ -1,8 +1,8 @@
 """What all requests of one HTTP door may cost together: bytes brought, work, bytes carried away.
 
 A body is counted once the pipeline knows whose it is and that he may, before anything of it is
-read. When it is whole the request waits for its turn. What is too much is a 429 that asks to come
-again.
+read. When it is whole the request waits for its turn. One that may last, such as a watch, keeps no
+seat but a connection: those are counted too. What is too much is a 429 that asks to come again.
 """
 
 from collections.abc import Awaitable, Callable, Mapping
@@ -21,6 +21,7 @@ from kube_actors.apiserver.target import Target
 Receive = Callable[[], Awaitable[dict[str, Any]]]
 
 _FULL = "the server holds too many bytes of requests, please try again later"
+_LASTING = "the server has too many watches and other long requests open, please try again later"
 _STALLED = "the server holds too many bytes of answers, please try again later"
 
 
@@ -33,6 +34,7 @@ class Traffic:
         self.pace = Pace()
         self.bodies = Shares(config.bodies_bytes_max)
         self.answers = Shares(config.answers_bytes_max)
+        self.lasting = Shares(config.long_running_max)
 
 
 class Visit:
@@ -42,6 +44,7 @@ class Visit:
         "_answer",
         "_body",
         "_flow",
+        "_lasts",
         "_length",
         "_method",
         "_receive",
@@ -64,6 +67,7 @@ class Visit:
         self._flow = ""
         self._body = 0
         self._answer = 0
+        self._lasts = False
         # What every answer to it says.
         self.headers: tuple[tuple[bytes, bytes], ...] = ()
 
@@ -75,6 +79,10 @@ class Visit:
         self.who = user.name
         flow = traffic.reception.flow(user, target)
         self.headers = flow.headers
+        if target.is_long_running:
+            self._lasts = traffic.lasting.take(self.who, owed=flow.level == EXEMPT)
+            if not self._lasts:
+                raise errors.too_many_requests(_LASTING)
         if self._method not in ("GET", "HEAD"):
             limit = traffic.config.body_bytes_max
             if user.name == ANONYMOUS.name:
@@ -135,6 +143,9 @@ class Visit:
     def leave(self) -> None:
         """Give back whatever is still held."""
         self.answered()
+        if self._lasts:
+            self._traffic.lasting.give_back(self.who)
+            self._lasts = False
         if self._answer:
             self._traffic.answers.give_back(self.who, self._answer)
             self._answer = 0

@@ -1,7 +1,7 @@
 """The HTTP door over real sockets: who asks is known before a body is read, and all is bounded."""
 
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import AsyncExitStack, asynccontextmanager
 from typing import Any
 
 import anyio
@@ -19,7 +19,7 @@ pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
 MAPS = "/api/v1/namespaces/default/configmaps"
 FLOW_CONTROL = "/apis/flowcontrol.apiserver.k8s.io/v1"
 TOKENS = {name: StaticToken(name, ("system:masters",)) for name in "abc"}
-TOKENS["plain"] = StaticToken("plain", ("system:authenticated",))
+TOKENS |= {name: StaticToken(name, ("system:authenticated",)) for name in ("plain", "other")}
 
 
 def open_to_all() -> tuple[str, dict[str, Any]]:
@@ -151,6 +151,40 @@ async def test_who_sends_or_reads_slowly_keeps_no_seat() -> None:
         assert found[9:12] == b"200"
         for stream, _ in held:
             await stream.aclose()
+
+
+async def test_who_watches_as_much_as_he_can_leaves_room_for_the_others() -> None:
+    upgrade = (
+        "Connection: Upgrade",
+        "Upgrade: websocket",
+        "Sec-WebSocket-Version: 13",
+        "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==",
+    )
+    async with (
+        site(limits={"connections_max": 16}, long_running_max=12) as s,
+        AsyncExitStack() as stack,
+    ):
+        await s.world.ok("POST", *open_to_all())
+        opened: list[SocketStream] = []
+
+        async def status(token: str, *fields: str, path: str = f"{MAPS}?watch=1") -> int:
+            opened.append(await stack.enter_async_context(await dial(s.port)))
+            await opened[-1].send(head("GET", path, token, *fields))
+            return int((await until(opened[-1], lambda data: b"\r\n\r\n" in data))[9:12] or 0)
+
+        assert [await status("plain") for _ in range(20)] == [200] * 9 + [429] * 11
+        assert await status("plain", *upgrade) == 429
+        assert await status("plain", path="/api/v1/namespaces/default/pods/p/log") == 429
+        assert await status("plain", path=MAPS) == 200
+        assert await status("other", *upgrade) == 101
+        await opened[-1].aclose()
+        # Administrators are exempt.
+        assert [await status("a") for _ in range(5)] == [200] * 5
+        for stream in opened:
+            await stream.aclose()
+        with anyio.fail_after(10):
+            while await status("plain") != 200:
+                pass
 
 
 async def test_a_level_may_go_while_a_body_comes() -> None:
