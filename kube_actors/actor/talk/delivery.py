@@ -223,10 +223,11 @@ class StreamWriter:
         flow, port = self._flow, self._port
         if flow.sent >= flow.limit:
             raise anyio.WouldBlock
-        frame = encode(message)
-        if may_be_lost := port.network.lossy or port.paused:
+        frame, size_bytes = encode(message), 0
+        if port.network.lossy or port.paused:
+            size_bytes = sum(map(len, frame.blobs), len(frame.header))
             self._insist()
-        self._delivery.answer(ITEM, frame, flow.add(frame, may_be_lost))
+        self._delivery.answer(ITEM, frame, flow.add(frame, size_bytes))
 
     def close(self, error: ActorError | None = None) -> None:
         """End the stream after what was sent, or fail it; no-op when it has ended."""

@@ -14,7 +14,11 @@ AGAIN_S = 0.05
 AGAIN_S_MAX = 0.5
 """After how long an end asks again over a link that loses; twice as long each time, up to this."""
 KEPT_MAX = 1024
-"""Items that a writer keeps, whatever its reader allows: a loss further back breaks the stream."""
+KEPT_BYTES_MAX = 32 << 20
+"""What a writer keeps, whatever its reader allows: a loss further back breaks the stream.
+
+The last item is kept however large it is.
+"""
 AGAIN_FREE = 8
 """Items that are sent again to a reader who asks although nothing has moved since it last did."""
 
@@ -22,20 +26,27 @@ AGAIN_FREE = 8
 class Outflow(Generic[T]):
     """The writer's end; the reader's first ``credit`` is the window for good."""
 
-    __slots__ = ("_moved", "_window", "kept", "limit", "sent")
+    __slots__ = ("_kept_bytes", "_kept_max", "_moved", "_window", "kept", "limit", "sent")
 
     def __init__(self, credit: int) -> None:
         self._window = self.limit = credit
-        self.sent = self._moved = 0
-        self.kept: dict[int, T] = {}
+        self._kept_max = min(credit, KEPT_MAX)
+        self.sent = self._moved = self._kept_bytes = 0
+        self.kept: dict[int, tuple[T, int]] = {}
 
-    def add(self, item: T, may_be_lost: bool) -> int:
-        """Return the place of one more; the caller has seen that it is within ``limit``."""
+    def add(self, item: T, size_bytes: int) -> int:
+        """Return the place of one more; the caller has seen that it is within ``limit``.
+
+        One that cannot be lost is given no size, and is not kept.
+        """
         self.sent += 1
-        if may_be_lost:
-            self.kept[self.sent] = item
+        if size_bytes:
+            kept = self.kept
+            self._kept_bytes += size_bytes
             # An honest reader has what lies a window back; another may allow all and confirm none.
-            self.kept.pop(self.sent - min(self._window, KEPT_MAX), None)
+            while kept and (len(kept) >= self._kept_max or self._kept_bytes > KEPT_BYTES_MAX):
+                self._kept_bytes -= kept.pop(next(iter(kept)))[1]
+            kept[self.sent] = item, size_bytes
         return self.sent
 
     def allow(self, limit: int) -> bool:
@@ -55,10 +66,12 @@ class Outflow(Generic[T]):
         """
         self._forget(received)
         before, self._moved = self._moved, 2 * self.sent - len(self.kept)
-        return list(islice(self.kept.items(), AGAIN_FREE + 2 * (self._moved - before)))
+        again = islice(self.kept.items(), AGAIN_FREE + 2 * (self._moved - before))
+        return [(place, item) for place, (item, _) in again]
 
     def _forget(self, received: int) -> None:
-        self.kept = {place: item for place, item in self.kept.items() if place > received}
+        self.kept = {place: each for place, each in self.kept.items() if place > received}
+        self._kept_bytes = sum(size_bytes for _, size_bytes in self.kept.values())
 
 
 class Inflow(Generic[T]):

@@ -129,6 +129,24 @@ async def test_a_reader_that_allows_all_and_confirms_nothing_fills_no_writer(
         assert len(reader.heard) == kept
 
 
+@pytest.mark.parametrize("credit", [64, 10**9])
+@pytest.mark.parametrize(("megabytes", "kept"), [(1, 31), (40, 1)])
+async def test_what_is_kept_for_a_reader_is_bounded_in_bytes(
+    credit: int, megabytes: int, kept: int
+) -> None:
+    load = Load(Blob(bytes(megabytes << 20)))
+    async with hostile() as reader:
+        writer = (await reader.open(1, credit, Items())).open()
+        for sent in (100, 200):
+            reader.say(CREDIT, 1, sent)
+            for _ in range(100):
+                writer.send_nowait(load)
+            reader.heard.clear()
+            reader.say(ACK, 1, 0)
+            assert [each.amount for each in reader.heard] == [*range(sent - kept + 1, sent + 1)]
+            reader.say(ACK, 1, sent - 5)
+
+
 @pytest.mark.parametrize("step", [0, 1])
 async def test_a_reader_that_says_again_and_again_what_it_lacks_gets_little_for_it(
     step: int,

@@ -22,7 +22,7 @@ class Ends:
         writer, reader, way = self.writer, self.reader, self.under_way
         if verb == "write" and writer.sent < writer.limit:
             item = -writer.sent
-            way.append(("item", writer.add(item, True), item))
+            way.append(("item", writer.add(item, 1), item))
         elif verb == "read" and reader.items:
             self.read.append(reader.take())
             if reader.is_due:
@@ -66,7 +66,7 @@ def test_items_are_read_once_in_order_within_the_window_and_one_sound_round_brin
 def test_a_large_window_that_was_lost_twice_comes_in_rounds_that_double() -> None:
     writer: Outflow[int] = Outflow(1000)
     for item in range(1000):
-        writer.add(item, True)
+        writer.add(item, 1)
     assert len(writer.confirm(0)) == 1000
     received, rounds = 0, []
     while again := writer.confirm(received):
