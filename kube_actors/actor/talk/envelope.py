@@ -45,6 +45,9 @@ KINDS: Final = (
 UNKNOWN: Final = -1.0
 """As the amount of END: whoever has this address holds no such stream."""
 
+LONG_AGO_S: Final = 1e12
+"""As the amount of DOUBT about a CALL: no incarnation is old enough to be asked again."""
+
 EMPTY: Final = Frame(b"", ())
 
 

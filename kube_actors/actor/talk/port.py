@@ -27,10 +27,12 @@ from kube_actors.actor.talk.delivery import Delivery
 from kube_actors.actor.talk.envelope import (
     CALL,
     CANCEL,
+    DOUBT,
     END,
     FAIL,
     ITEM,
     KEEPALIVE,
+    LONG_AGO_S,
     STREAM,
     UNHEARD,
     UNKNOWN,
@@ -80,6 +82,7 @@ class Port:
         self._numbers = host.numbers
         self.parking = host.library.parking()
         self._calls: dict[int, Call] = {}
+        self._last_seen = 0
         self._requests = Requests(self)
         self._operations_left = OPERATIONS_AT_ONCE
         self._held_in: list[Envelope] | None = None
@@ -109,9 +112,10 @@ class Port:
 
         Raises DeadlineExceeded then; the ActorError that the other side failed with; Unreachable
         when nobody has the address; Overloaded when its mailbox is full; ActorCrashed when it
-        ended or was cut off before it answered, or when this port is closed already; and
-        MalformedMessage when the message, or the answer, breaks its annotations. A port that
-        closes meanwhile does not end the waiting: its tasks are being cancelled anyway.
+        ended or was cut off before it answered, when ``keep_alive`` finds that the call or its
+        answer was lost, or when this port is closed already; and MalformedMessage when the
+        message, or the answer, breaks its annotations. A port that closes meanwhile does not end
+        the waiting: its tasks are being cancelled anyway.
         """
         frame = encode(message)
         if self.closed:
@@ -274,7 +278,9 @@ class Port:
         for reader in self.readers.values():
             reader.wake()
         for envelope in arrived:
-            self.deliver(envelope)
+            # To disown a call would overtake its answer, which is still held.
+            if (envelope.kind, envelope.amount) != (DOUBT, LONG_AGO_S):
+                self.deliver(envelope)
         for envelope in leaving:
             self.send(envelope)
         if len(self.mailbox):
@@ -283,10 +289,14 @@ class Port:
     def keep_alive(self, silent_since_s: float) -> bool:
         """Let the other ends of streams know that this one lives; give up the silent ones.
 
-        Says whether there are streams left.
+        A call that was open the last time too is doubted: who does not hold it fails it, for it
+        was lost or its answer was. None is ever sent again. Says whether there are streams left.
         """
         if self.paused:
             return True
+        for call in [each for each in self._calls.values() if each.number <= self._last_seen]:
+            self.send(Envelope(DOUBT, self.address, call.target, call.number, amount=LONG_AGO_S))
+        self._last_seen = max(self._calls, default=0)
         streams = bool(self.readers)
         for reader in list(self.readers.values()):
             if reader.heard_s < silent_since_s:

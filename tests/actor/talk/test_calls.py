@@ -9,10 +9,12 @@ from kube_actors.actor import (
     Actor,
     ActorCrashed,
     ActorSystem,
+    Address,
     Child,
     DeadlineExceeded,
     Delivery,
     MalformedMessage,
+    MemoryNetwork,
     Restart,
     Supervisor,
     Unreachable,
@@ -236,3 +238,51 @@ async def test_answered_calls_leave_no_timers_behind() -> None:
         for _ in range(2000):
             await actor.call("a", Ask())
         assert len(system.timers) < 600
+
+
+@pytest.mark.parametrize(
+    ("link", "times_heard"), [(("client", "a"), 0), (("a", "client"), 1)], ids=["call", "answer"]
+)
+async def test_a_loss_is_noticed_before_the_deadline_and_nothing_is_said_twice(
+    link: tuple[str, str], times_heard: int
+) -> None:
+    network, came = MemoryNetwork(), list[Delivery]()
+
+    async def run_answering(actor: Actor) -> None:
+        while True:
+            came.append(await actor.receive())
+            came[-1].reply(Ask())
+
+    async with (
+        ActorSystem(network) as system,
+        Supervisor(system, name="root") as root,
+        system.client("client/1") as actor,
+    ):
+        root.start(Child("a", run_answering))
+        system.stream_opened()
+        network.partition(*link, both=False)
+        system.timers.after(0.1, network.heal)
+        began = anyio.current_time()
+        with pytest.raises(ActorCrashed):
+            await actor.call("a", Ask(), timeout_s=30)
+        assert anyio.current_time() - began <= 2 * system.keepalive_s + 0.01
+        await anyio.sleep(30)
+        assert len(came) == times_heard
+
+
+@pytest.mark.parametrize("paused", ["", "a", "client/1"])
+async def test_an_answer_that_is_only_late_is_waited_for(paused: str) -> None:
+    network, came = MemoryNetwork(), list[Delivery]()
+    async with (
+        ActorSystem(network) as system,
+        Supervisor(system, name="root") as root,
+        system.client("client/1") as actor,
+    ):
+        root.start(Child("a", keep(came)))
+        system.stream_opened()
+        network.set_fault("", "", delay_s=1.0)
+        if paused:
+            system.timers.after(2, system.ports[Address(paused)].pause)
+            system.timers.after(25, system.ports[Address(paused)].resume)
+        system.timers.after(19.5, lambda: came[0].reply(Ask(7)))
+        assert await actor.call("a", Ask(), timeout_s=30) == Ask(7)

@@ -7,10 +7,11 @@ from pathlib import Path
 
 import anyio
 import pytest
+from attrs import evolve
 
 from kube_actors.actor import Actor, ActorCrashed, Blob, Child, Delivery, Supervisor, Unreachable
 from tests.actor.talk.wire_messages import Leaf, Node, Refused
-from tests.actor.tcp.worlds import Certificates, End, process, until
+from tests.actor.tcp.worlds import PATIENT, Certificates, End, process, until
 from tests.polling import eventually
 from tests.proxy.sockets import open_sockets
 
@@ -176,3 +177,28 @@ async def test_left_at_any_moment_it_leaves_no_socket(checkpoints: int) -> None:
             for _ in range(checkpoints):
                 await anyio.lowlevel.checkpoint()
         assert open_sockets() == before
+
+
+async def test_an_answer_that_did_not_fit_the_queue_is_missed_and_the_connection_stays() -> None:
+    async with (
+        process("b", config=evolve(PATIENT, queue_max=1)) as b,
+        process("a", peers={"b": b.endpoint}) as a,
+        a.system.client("client/a") as client,
+        b.system.client("client/b") as asked,
+        anyio.create_task_group() as tasks,
+    ):
+
+        async def answer_behind_another() -> None:
+            delivery = await asked.receive()
+            asked.tell("client/a", Leaf())
+            delivery.reply(Leaf())
+
+        await a.network.wait_for(asked.address)
+        await b.network.wait_for(client.address)
+        tasks.start_soon(answer_behind_another)
+        a.system.keepalive_s = 0.05
+        a.system.stream_opened()
+        with pytest.raises(ActorCrashed):
+            await client.call("client/b", Leaf(), timeout_s=30)
+        assert b.network.statistics().overflowed
+        assert (a.network.connected, a.network.statistics().connected) == (("b",), 1)
