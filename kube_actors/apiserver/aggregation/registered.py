@@ -1,9 +1,11 @@
 """Which group versions are served elsewhere, as the stored APIServices say."""
 
 import base64
+import math
 from collections.abc import Iterable, Iterator
 from typing import Any
 
+import anyio
 import attrs
 
 from kube_actors.api import Kind, Kinds
@@ -49,14 +51,24 @@ class Remote:
         return cls(spec["group"], spec["version"], reference, bundle, verified, available)
 
 
+@attrs.define
+class Heard:
+    """What the other servers add to OpenAPI v2, and when they said it; who asks has the lock."""
+
+    parts: tuple[bytes, ...] = ()
+    at_s: float = -math.inf
+    lock: anyio.Lock = attrs.field(factory=anyio.Lock)
+
+
 class ApiServices:
-    """Follows the APIServices."""
+    """Follows the APIServices; ``openapi_v2`` is an empty one after every change of them."""
 
     def __init__(self, cache: WatchCache) -> None:
         self._entries = cache.resource(GROUP, PLURAL)
         self._remotes: dict[tuple[str, str], Remote] = {}
         self._listed: dict[Remote, tuple[Kind, ...]] = {}
         self._known: tuple[Kinds, Kinds] | None = None
+        self.openapi_v2 = Heard()
         self._entries.follow(self)
 
     @property
@@ -97,7 +109,7 @@ class ApiServices:
             remote = Remote.of(entry)
             if remote is not None:
                 self._remotes[remote.group, remote.version] = remote
-        self._known = None
+        self._known, self.openapi_v2 = None, Heard()
 
     def learn(self, remote: Remote, resources: list[dict[str, Any]]) -> None:
         """Keep what a server says of its resources, for discovery."""

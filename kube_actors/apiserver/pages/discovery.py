@@ -98,6 +98,8 @@ async def openapi_index(server: Server, request: Request) -> Answer:
 
 _AGGREGATOR = User("system:aggregator", ("system:authenticated",))
 _PATIENCE_S = 5.0
+_FRESH_S = 60.0
+"""How long what other servers said is believed, as in kube-aggregator."""
 _PARTS = ("paths", "definitions")
 _V2_PROTOBUF = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"
 
@@ -110,8 +112,13 @@ async def openapi_v2(server: Server, request: Request) -> Answer:
     """
     await server.read_index.wait()
     binary = "proto-openapi.spec.v2" in request.accept
-    others = await _v2_of_others(server)
-    body = await server.side_thread.run(partial(_v2, server.kinds, others, binary=binary))
+    heard = server.api_services.openapi_v2
+    async with heard.lock:
+        if server.clock.monotonic() - heard.at_s >= _FRESH_S:
+            others = await _v2_of_others(server)
+            heard.parts = await server.side_thread.run(partial(_parts, others)) if others else ()
+            heard.at_s = server.clock.monotonic()
+    body = await server.side_thread.run(partial(_v2, server.kinds, heard.parts, binary=binary))
     return Answer(200, body, _V2_PROTOBUF if binary else JSON)
 
 
@@ -130,9 +137,12 @@ async def _v2_of_others(server: Server) -> dict[str, bytes]:
     return found
 
 
-def _v2(kinds: Kinds, others: dict[str, bytes], *, binary: bool) -> bytes:
-    parts = (_usable(path, body) for path, body in sorted(others.items()))
-    found = swagger(kinds, tuple(filter(None, parts)))
+def _parts(others: dict[str, bytes]) -> tuple[bytes, ...]:
+    return tuple(filter(None, (_usable(path, body) for path, body in sorted(others.items()))))
+
+
+def _v2(kinds: Kinds, parts: tuple[bytes, ...], *, binary: bool) -> bytes:
+    found = swagger(kinds, parts)
     return _binary(found) if binary else found
 
 

@@ -14,6 +14,7 @@ import pytest
 import websocket
 
 from kube_actors.apiserver import create_app
+from kube_actors.apiserver.pages import discovery
 from kube_actors.apiserver.who import (
     create_authority,
     create_key,
@@ -162,8 +163,24 @@ async def test_its_kinds_are_in_openapi_v2_and_its_rubbish_is_not(tmp_path: Path
 
         broken = {"get": {"responses": {}, "tags": [1], "parameters": [{"in": "body"}]}}
         for other.swagger in ([], {"paths": 1}, {"paths": {ROOT: broken}}):
+            touched = {"metadata": {"annotations": {"says": str(other.swagger)}}}
+            await s.world.ok("PATCH", SERVICE, touched, content_type=MERGE)
             assert f"{ROOT}/flavors" not in (await s.world.ok("GET", "/openapi/v2"))["paths"]
         assert "KIND:" in await s.kubectl("explain", "pods", *old)
+
+
+async def test_its_openapi_v2_is_asked_for_once_a_minute_however_many_want_ours(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with site(tmp_path, **options()) as s, flavors(s) as other:
+        async with anyio.create_task_group() as tasks:
+            for _ in range(3):
+                tasks.start_soon(s.world.ok, "GET", "/openapi/v2")
+        other.swagger = []
+        assert f"{ROOT}/flavors" in (await s.world.ok("GET", "/openapi/v2"))["paths"]
+        assert [path for path, _ in other.asked].count("/openapi/v2") == 1
+        monkeypatch.setattr(discovery, "_FRESH_S", 0.0)
+        assert f"{ROOT}/flavors" not in (await s.world.ok("GET", "/openapi/v2"))["paths"]
 
 
 async def test_who_may_not_is_refused_before_it_gets_there(tmp_path: Path) -> None:
