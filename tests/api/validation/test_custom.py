@@ -273,3 +273,21 @@ def test_of_an_update_only_what_it_changes_is_refused() -> None:
     assert refused(name="abc") == []
     assert refused(name="abc", color="pink") == ["spec.color"]
     assert refused(name="a") == ["spec.name"]
+
+
+@pytest.mark.parametrize(
+    ("schema", "wanted"),
+    [
+        ({"type": "integer"}, "integer"),
+        ({"type": "integer", "format": "int64", "maximum": 1e30}, "integer"),
+        ({"x-kubernetes-int-or-string": True}, "integer,string"),
+    ],
+)
+def test_an_integer_is_what_go_can_hold_as_one(schema: dict[str, Any], wanted: str) -> None:
+    """As kube-apiserver 1.34 answered."""
+    refusal = f'x: Invalid value: "number": x in body must be of type {wanted}: "number"'
+    for value in (2**63, 2**64 - 1, -(2**63) - 1, 1e30, 1e18, 2.0**53):
+        assert said(schema, value) == [refusal]
+        assert said({"type": "number"}, value) == []
+    for value in (2**63 - 1, -(2**63), 2.0**53 - 1):
+        assert said(schema, value) == []

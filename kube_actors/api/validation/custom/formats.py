@@ -12,6 +12,8 @@ from urllib.parse import urlsplit
 Check = Callable[[str], bool]
 _NUMBERS = {"integer": ("int32", "int64"), "number": ("float", "double")}
 _INT32, _FLOAT = 1 << 31, 3.4028234663852886e38
+INT64 = range(-(2**63), 2**63)
+"""Go reads any other whole number of a JSON text as a float."""
 
 
 def _matches(pattern: str, flags: int = 0) -> Check:

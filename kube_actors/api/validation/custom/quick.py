@@ -10,7 +10,7 @@ from typing import Any
 
 from kube_actors.api.kinds import Definition, Object
 from kube_actors.api.patterns import MalformedPattern, TooMuchWork, compile_pattern
-from kube_actors.api.validation.custom.formats import has_format, in_range, known_format
+from kube_actors.api.validation.custom.formats import INT64, has_format, in_range, known_format
 
 Schema = Mapping[str, Any]
 Fits = Callable[[Any], bool]
@@ -34,6 +34,10 @@ def _never(value: Any) -> bool:
     return False
 
 
+def _int_or_string(value: Any) -> bool:
+    return type(value) is str or (type(value) is int and value in INT64)
+
+
 def _fits(schema: Schema) -> Fits:
     if any(schema.get(key) for key in _OTHERS) and not schema.get("x-kubernetes-int-or-string"):
         return _never
@@ -53,7 +57,7 @@ def _by_type(schema: Schema) -> Fits:
     if schema.get("x-kubernetes-int-or-string"):
         bounded = any(schema.get(key) is not None for key in (*_BOUNDS, "pattern", "format"))
         others = any(key in schema for key in ("oneOf", "not", "minLength", "maxLength"))
-        return _never if bounded or others else lambda value: type(value) in (int, str)
+        return _never if bounded or others else _int_or_string
     if type_ == "object" or (type_ is None and schema.get("properties")):
         return _object(schema)
     if type_ == "array":
@@ -98,8 +102,8 @@ def _number(schema: Schema) -> Fits:
     low, high = schema.get("minimum"), schema.get("maximum")
     if schema.get("multipleOf"):
         return _never
-    least = float("-inf") if low is None else low
-    most = float("inf") if high is None else high
+    least = INT64[0] if low is None else max(low, INT64[0])
+    most = INT64[-1] if high is None else min(high, INT64[-1])
     if schema.get("exclusiveMinimum") or schema.get("exclusiveMaximum"):
         return lambda value: type(value) in types and least < value < most
     if checked not in ("int32", "float"):

@@ -13,7 +13,7 @@ from attrs import define, field
 from kube_actors.api.causes import Cause, quote, show
 from kube_actors.api.patches import same
 from kube_actors.api.patterns import MalformedPattern, TooMuchWork, compile_pattern
-from kube_actors.api.validation.custom.formats import has_format, in_range, known_format
+from kube_actors.api.validation.custom.formats import INT64, has_format, in_range, known_format
 
 Schema = Mapping[str, Any]
 NOTHING = object()
@@ -49,7 +49,14 @@ def type_of(value: Any) -> str:
     """Return JSON schema's name for a value's type."""
     if value is None:
         return "null"
+    if type(value) is int and value not in INT64:
+        return "number"
     return "boolean" if isinstance(value, bool) else _NAMES[type(value)]
+
+
+def _is_whole(value: float) -> bool:
+    """Beyond 53 bits a float stands for several integers."""
+    return value.is_integer() and abs(value) < 2**53
 
 
 def _format(schema: Schema) -> str:
@@ -104,7 +111,7 @@ class _Checker:
                 self._mismatch(",".join(wanted), found, path, result)
             return
         fits = found in wanted or (found == "integer" and "number" in wanted)
-        fits = fits or ("integer" in wanted and isinstance(value, float) and value.is_integer())
+        fits = fits or ("integer" in wanted and isinstance(value, float) and _is_whole(value))
         if fits or not (wanted or format_):
             result.matches += 1
             return
