@@ -48,7 +48,8 @@ class MasterPlan:
     ``places`` are the masters that were named to this one, beyond the founders. Over
     ``quota_bytes`` the store takes nothing more. ``commit_notice_s`` is how long the store's leader
     waits for the next write to take word of the last one along. An ``engine`` takes the place of
-    the Raft group: the master then runs no store member.
+    the Raft group: the master then runs no store member. Once ``joined`` is set the group has other
+    masters, and a scheduler that was told to hold no election holds one all the same.
     """
 
     number: int
@@ -64,6 +65,7 @@ class MasterPlan:
     quota_bytes: int = QUOTA_BYTES
     commit_notice_s: float = 0.0
     scheduler: SchedulerConfiguration = attrs.field(factory=SchedulerConfiguration)
+    joined: anyio.Event | None = None
 
     @property
     def name(self) -> str:
@@ -163,16 +165,28 @@ def _token_signer(api: ApiServerConfig) -> SignToken | None:
 def _scheduler_config(plan: MasterPlan) -> SchedulerConfig:
     asked = plan.scheduler.election
     times = ElectionTimes(*asked.times_s) if asked.times_s else plan.timings.election
+    held = asked.held or (plan.joined is not None and plan.joined.is_set())
     return SchedulerConfig(
         identity=f"master-{plan.number}",
         apiservers=plan.apiservers,
         profiles=plan.scheduler.profiles,
         queue_times=plan.scheduler.queue_times,
         extenders=plan.scheduler.extenders,
-        election=times if asked.held else None,
+        election=times if held else None,
         lease=asked.lease,
         rate=plan.scheduler.rate,
     )
+
+
+async def _schedule(actor: Actor, plan: MasterPlan) -> None:
+    """Run the scheduler; one without an election ends for company, and is started again."""
+    config = _scheduler_config(plan)
+    if config.election is not None or plan.joined is None:
+        await run_scheduler(actor, config)
+    else:
+        actor.spawn(run_scheduler, actor, config, name="alone")
+        await plan.joined.wait()
+        logger.warning("%s: there is another master now, so it stands for election", actor.address)
 
 
 def _children(plan: MasterPlan, machine: Machine, door: FrontDoor) -> list[Child]:
@@ -208,12 +222,9 @@ def _children(plan: MasterPlan, machine: Machine, door: FrontDoor) -> list[Child
         )
         await run_controllers(actor, config)
 
-    async def scheduler(actor: Actor) -> None:
-        await run_scheduler(actor, scheduling)
-
     return [
         *([] if plan.engine else [Child(f"store/{number}", store, restart=Restart.TRANSIENT)]),
         Child(f"apiserver/{number}", apiserver),
         Child(f"controllers/{number}", controllers),
-        Child(f"scheduler/{number}", scheduler),
+        Child(f"scheduler/{number}", partial(_schedule, plan=plan)),
     ]

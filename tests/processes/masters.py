@@ -185,7 +185,7 @@ class Masters:
     ``prefix`` puts a master's command behind another, e.g. into a network namespace.
     """
 
-    names = ("m1", "m2", "m3")
+    names: tuple[str, ...] = ("m1", "m2", "m3")
 
     def __init__(
         self,
@@ -201,9 +201,9 @@ class Masters:
         self.processes: dict[str, Process] = {}
         self._prefix = prefix
         self._backend = backend
-        ports = free_ports(6)
-        self._mesh = dict(zip(self.names, ports[:3], strict=True))
-        self._api = dict(zip(self.names, ports[3:], strict=True))
+        ports = free_ports(2 * len(self.names))
+        self._mesh = dict(zip(self.names, ports[::2], strict=True))
+        self._api = dict(zip(self.names, ports[1::2], strict=True))
         claim = claim_block(ports[0])
         claim.close()
         now_s = time.time()

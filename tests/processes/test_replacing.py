@@ -18,6 +18,7 @@ from tests.processes.masters import (
     configmap,
     free_ports,
 )
+from tests.scheduler.test_configuration import HEAD
 
 pytestmark = pytest.mark.real_time
 
@@ -123,4 +124,25 @@ def test_a_master_joins_and_takes_the_place_of_one_that_is_removed(tmp_path: Pat
         assert len(status["masters"]) == 4
         assert "master/4" in status["masters"]
         own.close()
+        api.close()
+
+
+def test_a_master_that_scheduled_alone_stands_for_election_when_another_is_added(
+    tmp_path: Path,
+) -> None:
+    (path := tmp_path / "scheduler").write_bytes(HEAD + b"leaderElection: {leaderElect: false}")
+
+    class Alone(Masters):
+        names = ("m1",)
+
+        def start(self, name: str, *options: str) -> Process:
+            return super().start(name, f"--scheduler-config={path}")
+
+    with Alone(tmp_path) as masters:
+        api = masters.api("m1")
+        lease = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/kube-scheduler"
+        assert api.ask("GET", lease).status == 404
+        assert "m2 is member 2" in store(masters, "m1", "add", "m2").stdout
+        masters.processes["m1"].wait_line("scheduler/1 leader-elected")
+        assert api.read(lease).body["spec"]["holderIdentity"] == "master-1"
         api.close()

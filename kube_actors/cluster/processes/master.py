@@ -116,6 +116,7 @@ class MasterProcess:
         self.url = ""
         self.removed = anyio.Event()
         """The group has removed this master: it has nothing more to do."""
+        self._joined = anyio.Event()
         self._machine = Machine(f"master/{self.number}")
         self._keys: ClusterKeys
         self._wiring: Wiring
@@ -255,6 +256,7 @@ class MasterProcess:
             quota_bytes=self.options.quota_bytes,
             commit_notice_s=COMMIT_NOTICE_S,
             scheduler=self.options.scheduler,
+            joined=self._joined,
         )
 
         async def run(actor: Actor) -> None:
@@ -265,6 +267,8 @@ class MasterProcess:
     def _follow(self, places: tuple[int, ...]) -> None:
         self.health.follow(places)
         self._administration.follow(places)
+        if len(places) > 1:
+            self._joined.set()
 
     def _api_config(self) -> ApiServerConfig:
         host, port = self.url.removeprefix("https://").rsplit(":", 1)
