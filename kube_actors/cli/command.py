@@ -147,6 +147,9 @@ def _runtime(command: Any) -> Any:
     runtimes = click.Choice(["process", "simulated", "oci", "runc", "crun", "cri"])
     for name, kind, default, meaning in (
         ("cri-socket", str, "/run/containerd/containerd.sock", "Where the runtime cri listens."),
+        ("eviction-max-pod-grace-period", int, 0, "Seconds that pods have in a soft eviction."),
+        ("eviction-soft-grace-period", str, "", "How long each must last: 'pid.available=1m30s'."),
+        ("eviction-soft", str, "", "Thresholds like the hard ones, which must last a while."),
         ("eviction-hard", str, "", "As a kubelet's: 'nodefs.available<10%,pid.available<100'."),
         ("isolation", click.Choice(["auto", "none"]), "auto", "Namespaces for processes, if any."),
         ("runtime", runtimes, "process", "Processes, nothing, images by runc or crun, containerd."),

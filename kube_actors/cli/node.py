@@ -24,6 +24,9 @@ def run_node_process(*, backend: str, **given: Any) -> None:
             cri_socket=given["cri_socket"],
             isolation=given["isolation"],
             eviction_hard=given["eviction_hard"],
+            eviction_soft=given["eviction_soft"],
+            eviction_soft_grace_period=given["eviction_soft_grace_period"],
+            eviction_max_pod_grace_period=given["eviction_max_pod_grace_period"],
             timings=Timings.quick() if given["quick"] else Timings(),
         )
         node = NodeProcess(options)

@@ -66,6 +66,9 @@ async def _up(options: dict[str, Any]) -> None:
         isolation=options["isolation"],
         cri_socket=options["cri_socket"],
         eviction_hard=options["eviction_hard"],
+        eviction_soft=options["eviction_soft"],
+        eviction_soft_grace_period=options["eviction_soft_grace_period"],
+        eviction_max_pod_grace_period=options["eviction_max_pod_grace_period"],
     )
     count = options["nodes"]
     cluster = Cluster(

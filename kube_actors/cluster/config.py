@@ -13,7 +13,7 @@ from kube_actors.apiserver.audit import AuditConfig
 from kube_actors.apiserver.oidc import TokenIssuer
 from kube_actors.client import ElectionTimes
 from kube_actors.controllers import NODE_MONITOR_GRACE_S, NODE_MONITOR_PERIOD_S
-from kube_actors.node import Script, read_thresholds
+from kube_actors.node import Script, Threshold, read_soft_thresholds, read_thresholds
 from kube_actors.node.images import Image
 from kube_actors.node.runtimes.process import oci_program
 from kube_actors.scheduler import SchedulerConfiguration
@@ -169,7 +169,9 @@ class NodeSpec:
     ``script`` says how the containers of a simulated node behave, ``image_scripts`` how those of
     some images do, with or without a tag; a pod's annotations win over both.
     Pods are evicted when together they use more than ``memory``; for want of the machine's disk or
-    process numbers only by ``eviction_hard``, a kubelet's flag: "nodefs.available<10%,…".
+    process numbers only by ``eviction_hard``, a kubelet's flag: "nodefs.available<10%,…"; or by
+    ``eviction_soft``, once that has lasted its ``eviction_soft_grace_period``
+    ("nodefs.available=1m30s,…"), with at most ``eviction_max_pod_grace_period`` seconds to end.
     """
 
     runtime: str = "process"
@@ -185,10 +187,23 @@ class NodeSpec:
     )
     cri_socket: str = attrs.field(default=CRI_SOCKET, validator=_is("a path as text", str))
     eviction_hard: str = attrs.field(default="", validator=_thresholds)
+    eviction_soft: str = attrs.field(default="", validator=_thresholds)
+    eviction_soft_grace_period: str = attrs.field(default="", validator=_is("a text", str))
+    eviction_max_pod_grace_period: int = attrs.field(default=0, validator=_is("seconds", int))
+
+    def thresholds(self) -> tuple[Threshold, ...]:
+        """Return those of eviction, the hard ones first; raises InvalidConfig."""
+        periods, pod_grace_s = self.eviction_soft_grace_period, self.eviction_max_pod_grace_period
+        taken(pod_grace_s >= 0, "eviction_max_pod_grace_period", "seconds", pod_grace_s)
+        try:
+            soft = read_soft_thresholds(self.eviction_soft, periods, pod_grace_s)
+        except ValueError as error:
+            raise InvalidConfig(f"eviction_soft_grace_period: {error}") from None
+        return read_thresholds(self.eviction_hard) + soft
 
     def check_machine(self) -> None:
         """Raise InvalidConfig if this machine lacks what its runtime takes."""
-        if self.eviction_hard and self.runtime == "simulated":
+        if self.thresholds() and self.runtime == "simulated":
             raise InvalidConfig("a simulated node has no disk and no processes to evict for")
         if self.runtime in ("oci", "runc", "crun") and oci_program(self.runtime) is None:
             wanted = self.runtime.replace("oci", "runc or crun")

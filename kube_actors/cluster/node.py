@@ -18,7 +18,7 @@ from kube_actors.cluster.addresses import SIMULATED_PLAN, Wiring, pods_dns
 from kube_actors.cluster.config import InvalidConfig, NodeSpec, Timings
 from kube_actors.cluster.faults import Machine
 from kube_actors.network import NodeNetwork
-from kube_actors.node import KubeletConfig, read_thresholds, run_kubelet
+from kube_actors.node import KubeletConfig, run_kubelet
 from kube_actors.node.images import Image
 from kube_actors.node.runtimes import ContainerRuntime, ProcessRuntime, SimulatedRuntime
 from kube_actors.proxy import ProxyConfig, run_proxy
@@ -175,7 +175,7 @@ async def _run_kubelet(plan: NodePlan, runtime: ContainerRuntime, actor: Actor) 
             "pods": str(spec.pods),
             "ephemeral-storage": _disk_size(runtime.root_dir),
         },
-        thresholds=read_thresholds(spec.eviction_hard),
+        thresholds=spec.thresholds(),
         lease_duration_s=timings.node_lease_duration_s,
         lease_renew_s=timings.node_heartbeat_s,
         restart_backoff_s=timings.restart_backoff_s,

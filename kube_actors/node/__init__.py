@@ -17,7 +17,7 @@ from kube_actors.node.runtimes import (
     SimulatedRuntime,
     Stage,
 )
-from kube_actors.node.thresholds import read_thresholds
+from kube_actors.node.thresholds import Threshold, read_soft_thresholds, read_thresholds
 
 __all__ = [
     "BUILTIN_IMAGES",
@@ -31,6 +31,8 @@ __all__ = [
     "Script",
     "SimulatedRuntime",
     "Stage",
+    "Threshold",
+    "read_soft_thresholds",
     "read_thresholds",
     "run_kubelet",
 ]

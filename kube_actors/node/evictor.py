@@ -24,6 +24,7 @@ from kube_actors.node.lifecycle import (
 )
 from kube_actors.node.pods import NodeContext, PodEntry
 from kube_actors.node.serving import UsageMeter, left_of, written_in
+from kube_actors.node.thresholds import Threshold
 
 _LOOK_S = 10.0
 _ENDED_POLL_S = 0.1
@@ -42,6 +43,7 @@ class Evictor:
         self._usage = usage
         self._looks_at = context.clock.now() + _LOOK_S
         self._pressed_until: dict[str, float] = {}
+        self._short_since: dict[Threshold, float] = {}
 
     def relieve(self) -> None:
         """Evict one pod if all together use more memory than the node has; at most every 10 s."""
@@ -70,13 +72,14 @@ class Evictor:
             with suppress(OSError):
                 lack = await self._lack(root)
                 evicted = await self._hold_to_limits(root) or await self._make_up(lack, root)
+            graces_s = [each.eviction.grace_s for each in evicted if each.eviction]
             # Or the next one would go for what these are about to give back.
-            with anyio.move_on_after(_RECLAIM_S):
+            with anyio.move_on_after(_RECLAIM_S + max(graces_s, default=0.0)):
                 while any(each.busy or runtime.sandbox(each.uid) for each in evicted):  # noqa: ASYNC110
                     await anyio.sleep(_ENDED_POLL_S)
 
-    async def _lack(self, root: Path) -> tuple[str, str] | None:
-        """Note the pressures; return the first resource that is short, and the words for it."""
+    async def _lack(self, root: Path) -> tuple[Threshold, str] | None:
+        """Note the pressures; return the first that has lasted long enough, with its words."""
         thresholds, lacks = self._context.config.thresholds, []
         for each in thresholds:
             left, capacity = await _in_thread(left_of, each.resource, root)
@@ -84,7 +87,9 @@ class Evictor:
                 lacks.append((each, f"Threshold quantity: {least}, available: {left}. "))
         for condition in {each.condition for each in thresholds}:
             self._note(condition, short=any(each.condition == condition for each, _ in lacks))
-        return next(((each.resource, numbers) for each, numbers in lacks), None)
+        now = self._context.clock.monotonic()
+        since = self._short_since = {each: self._short_since.get(each, now) for each, _ in lacks}
+        return next((lack for lack in lacks if now - since[lack[0]] >= lack[0].after_s), None)
 
     async def _hold_to_limits(self, root: Path) -> list[PodEntry]:
         """Evict all that have written more than they said they would."""
@@ -97,11 +102,12 @@ class Evictor:
                 evicted.append(entry)
         return evicted
 
-    async def _make_up(self, lack: tuple[str, str] | None, root: Path) -> list[PodEntry]:
+    async def _make_up(self, lack: tuple[Threshold, str] | None, root: Path) -> list[PodEntry]:
         """Evict one pod for what the machine lacks, if it lacks anything."""
         if lack is None:
             return []
-        resource, numbers = lack
+        threshold, numbers = lack
+        resource = threshold.resource
         if resource == "pids":
             stats = self._usage.stats().items()
             used = {uid: sum(each.tasks for each in its.values()) for uid, its in stats}
@@ -109,7 +115,8 @@ class Evictor:
             written = (await self._written(self._evictable(), root)).items()
             used = {uid: w.size_bytes if resource == STORAGE else w.inodes for uid, w in written}
         if victim := self._first(resource, used):
-            self._expel(victim, f"The node was low on resource: {resource}. {numbers}")
+            text = f"The node was low on resource: {resource}. {numbers}"
+            self._expel(victim, text, threshold.pod_grace_s)
         return [victim] if victim else []
 
     async def _written(self, pods: list[PodEntry], root: Path) -> dict[str, Written]:
@@ -139,9 +146,11 @@ class Evictor:
     def _evictable(self) -> list[PodEntry]:
         return [each for each in self._living(critical=False) if each.eviction is None]
 
-    def _expel(self, entry: PodEntry, text: str, *, disruption: bool = True) -> None:
+    def _expel(
+        self, entry: PodEntry, text: str, grace_s: float = 0.0, *, disruption: bool = True
+    ) -> None:
         self._context.events.record(entry, "Warning", "Evicted", text)
-        self._evict(entry, Eviction("Evicted", text, 0.0, disruption))
+        self._evict(entry, Eviction("Evicted", text, grace_s, disruption))
 
     async def shut_down(self) -> None:
         """End every pod, and return when the API knows it or their time is over."""

@@ -1,4 +1,4 @@
-"""When a node is short of disk or of process numbers: a kubelet's ``--eviction-hard``. Pure.
+"""When a node is short of disk or of process numbers: a kubelet's ``--eviction-…``. Pure.
 
 There is none unless it is asked for: the machine is somebody's own, and may be nearly full for
 reasons that no pod's end would change.
@@ -6,9 +6,10 @@ reasons that no pod's end would change.
 
 import re
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from kube_actors.api import is_quantity, parse_quantity
+from kube_actors.api.schedules import duration_s
 
 SIGNALS = {
     "nodefs.available": ("ephemeral-storage", "DiskPressure"),
@@ -21,12 +22,17 @@ _PERCENT = re.compile(r"(100|[0-9]{1,2}(\.[0-9]+)?)%")
 
 @frozen
 class Threshold:
-    """Less than ``amount`` (bytes, pieces) is too little, and less than a ``share`` of all."""
+    """Less than ``amount`` (bytes, pieces) is too little, and less than a ``share`` of all.
+
+    A pod is evicted when that has lasted ``after_s``, and has at most ``pod_grace_s`` to end.
+    """
 
     resource: str
     condition: str
     amount: int = 0
     share: float = 0.0
+    after_s: float = 0.0
+    pod_grace_s: float = 0.0
 
     def least(self, capacity: int) -> int:
         """Return what must be left of ``capacity``."""
@@ -48,3 +54,17 @@ def read_thresholds(text: str) -> tuple[Threshold, ...]:
         else:
             raise ValueError(f"{signal} takes a percentage or a quantity above 0, not {least!r}")
     return tuple(found)
+
+
+def read_soft_thresholds(text: str, periods: str, pod_grace_s: float) -> tuple[Threshold, ...]:
+    """Read the same, each with its period of ``nodefs.available=1m30s,…``; raises ValueError."""
+    after_s = {}
+    for each in periods.split(",") if periods else ():
+        signal, _, period = (word.strip() for word in each.partition("="))
+        if signal not in SIGNALS or (seconds := duration_s(period)) < 0:
+            raise ValueError(f"{each!r} is not SIGNAL=PERIOD with one of {', '.join(SIGNALS)}")
+        after_s[SIGNALS[signal][0]] = seconds
+    found = read_thresholds(text)
+    if any(each.resource not in after_s for each in found):
+        raise ValueError(f"each of {text!r} needs a grace period, such as nodefs.available=1m30s")
+    return tuple(evolve(t, after_s=after_s[t.resource], pod_grace_s=pod_grace_s) for t in found)

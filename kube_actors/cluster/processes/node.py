@@ -51,6 +51,9 @@ class NodeOptions:
     cri_socket: str = attrs.field(default=CRI_SOCKET, kw_only=True)
     isolation: str = "auto"
     eviction_hard: str = ""
+    eviction_soft: str = ""
+    eviction_soft_grace_period: str = ""
+    eviction_max_pod_grace_period: int = 0
     timings: Timings = attrs.field(factory=Timings)
 
 
@@ -143,6 +146,9 @@ class NodeProcess:
             isolation=options.isolation,
             cri_socket=options.cri_socket,
             eviction_hard=options.eviction_hard,
+            eviction_soft=options.eviction_soft,
+            eviction_soft_grace_period=options.eviction_soft_grace_period,
+            eviction_max_pod_grace_period=options.eviction_max_pod_grace_period,
         )
         spec.check_machine()
         real = options.runtime != "simulated"

@@ -1,6 +1,7 @@
 """Who is evicted for want of disk or process numbers, and for having written too much."""
 
 import os
+import time
 from pathlib import Path
 from typing import Any
 
@@ -125,3 +126,38 @@ async def test_of_the_least_important_the_greediest_goes_and_is_enough(
         )
         for name in ("modest", "important"):
             await until(cluster, name, "phase", "Running")
+
+
+@pytest.mark.parametrize("periods", ["", "nodefs.available=1s", "pid.available=-1s", "pid=1s", "="])
+def test_a_soft_threshold_needs_its_grace_period(periods: str) -> None:
+    with pytest.raises(InvalidConfig, match="eviction_soft_grace_period"):
+        Cluster(1, [NodeSpec(eviction_soft="pid.available<1", eviction_soft_grace_period=periods)])
+
+
+@pytest.mark.anyio
+@pytest.mark.real_time
+async def test_a_soft_threshold_evicts_when_it_has_lasted_and_leaves_time_to_end(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    short_s: list[float] = []
+
+    def short_but_for_the_third_look(_: str, root: Path) -> tuple[int, int]:
+        if not list(root.glob("pods/*/volumes/v/done")):
+            return 50, 100
+        short_s.append(time.monotonic())
+        return (50 if len(short_s) == 3 else 1), 100
+
+    monkeypatch.setattr(evictor, "left_of", short_but_for_the_third_look)
+    node = NodeSpec(
+        eviction_soft="pid.available<10%",
+        eviction_soft_grace_period="pid.available=1500ms",
+        eviction_max_pod_grace_period=20,
+    )
+    async with Cluster(1, [node], listen=None, timings=Timings(node_heartbeat_s=0.2)) as cluster:
+        script = "trap 'sleep 3; exit 7' TERM; touch done; while :; do sleep 0.1; done"
+        await cluster.client.create(doing("slow", script))
+        await cluster.wait_for("node/node-1", "PIDPressure")
+        evicted = await until(cluster, "slow", "phase", "Failed")
+        assert time.monotonic() - short_s[3] >= 1.4 + 3
+        assert evicted["status"]["reason"] == "Evicted"
+        assert evicted["status"]["containerStatuses"][0]["state"]["terminated"]["exitCode"] == 7
