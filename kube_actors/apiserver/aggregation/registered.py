@@ -55,7 +55,7 @@ class Remote:
 class Heard:
     """What the other servers add to OpenAPI v2, and when they said it; who asks has the lock."""
 
-    parts: tuple[bytes, ...] = ()
+    parts: tuple[bytes, ...] = attrs.field(default=(), repr=False)
     at_s: float = -math.inf
     lock: anyio.Lock = attrs.field(factory=anyio.Lock)
 
