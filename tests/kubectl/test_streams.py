@@ -151,7 +151,8 @@ def test_run_with_a_terminal_is_a_shell_in_a_pod_of_its_own(kubectl: Kubectl) ->
         seen.type("echo $((40+2)) $POD_NAME\n")
         seen.until("42 shell")
         seen.type("exit 5\n")
-        seen.until('pod "shell" deleted')
+        # A program's exit code is no failure of attach: kubectl would show the whole log again.
+        assert "falling back" not in seen.until('pod "shell" deleted')
         assert seen.ended() == 5
 
 

@@ -54,7 +54,7 @@ class SessionOutput:
 
 @message("kubelet.session_ended")
 class SessionEnded:
-    """The program's exit code; ``problem`` says why it did not even run, or is not heard."""
+    """A command's exit code; ``problem`` says why it did not even run, or is not heard."""
 
     exit_code: int
     problem: str = ""

@@ -19,7 +19,7 @@ _PIECE_BYTES = 1 << 18
 
 
 class PodStream(ByteStream):
-    """What was received last came from ``source``; ``exit_code`` is known at the end."""
+    """What was received last came from ``source``; a command's ``exit_code`` at the end."""
 
     def __init__(self, items: StreamReader, door: Door, number: int) -> None:
         self._items, self._number = items, number

@@ -24,7 +24,7 @@ class Session(Protocol):
 
     @property
     def exit_code(self) -> int:
-        """The program's exit code, once ``output`` has ended."""
+        """A command's exit code, once ``output`` has ended; who attaches gets 0, as in CRI."""
 
     def output(self) -> AsyncGenerator[tuple[str, bytes], None]:
         """Give ``stdout`` or ``stderr`` with bytes of it, until the program has ended.

@@ -153,7 +153,7 @@ class ProcessContainer:
         )
         self.pid_file.unlink(missing_ok=True)
         for session in self.attached:
-            session.ended(exit_code)
+            session.ended()
 
     def remove(self) -> None:
         """End the log and take the container's root and log files off the disk."""

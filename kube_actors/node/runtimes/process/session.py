@@ -140,6 +140,8 @@ class CommandSession(Keyboard):
 class AttachedSession(Keyboard):
     """The container's own program, from now on; ``once`` is its ``stdinOnce``."""
 
+    exit_code = 0
+
     def __init__(self, group: ProcessGroup, *, once: bool) -> None:
         super().__init__(group)
         self._once = once
@@ -147,14 +149,13 @@ class AttachedSession(Keyboard):
         self._size = 0
         self._news = anyio.Event()
         self._over = False
-        self.exit_code = -1
 
     def end_input(self) -> None:
         """End the program's input if that was for one only; else leave it, as with containerd."""
         if self._once:
             super().end_input()
         else:
-            self.ended(0)
+            self.ended()
 
     def hear(self, stream: str, data: bytes) -> None:
         """Keep what the program wrote until it is read."""
@@ -163,9 +164,9 @@ class AttachedSession(Keyboard):
             self._size += len(data)
         self._news.set()
 
-    def ended(self, code: int) -> None:
+    def ended(self) -> None:
         """Note the program's end."""
-        self.exit_code, self._over = code, True
+        self._over = True
         self._news.set()
 
     async def output(self) -> AsyncGenerator[tuple[str, bytes], None]:

@@ -334,10 +334,10 @@ class SimulatedRuntime:
         script = container.script
         if config.command:
             said = scripted(script.exec_output)
-            yield SimulatedSession(said, lambda: script.exec_exit_code)
+            yield SimulatedSession(said, script.exec_exit_code)
         else:
             said = self.read_log(container_id, LogQuery(follow=True))
-            yield SimulatedSession(said, lambda: container.status.exit_code)
+            yield SimulatedSession(said, 0)
         await said.aclose()
 
     # Fault verbs

@@ -1,21 +1,16 @@
 """Talking to a program that is not there: it says what its script says, and takes all input."""
 
-from collections.abc import AsyncGenerator, Callable
+from collections.abc import AsyncGenerator
 
 import anyio
 
 
 class SimulatedSession:
-    """``exit_code`` is asked once ``said`` has ended."""
+    """It ends with ``exit_code`` once ``said`` has ended."""
 
-    def __init__(self, said: AsyncGenerator[bytes, None], exit_code: Callable[[], int]) -> None:
+    def __init__(self, said: AsyncGenerator[bytes, None], exit_code: int) -> None:
         self._said = said
-        self._exit_code = exit_code
-
-    @property
-    def exit_code(self) -> int:
-        """The code of the script."""
-        return self._exit_code()
+        self.exit_code = exit_code
 
     async def output(self) -> AsyncGenerator[tuple[str, bytes], None]:
         """Give it as stdout."""
