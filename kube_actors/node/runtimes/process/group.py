@@ -156,9 +156,13 @@ class ProcessGroup:
 
     def signal(self, number: int) -> None:
         """Send a signal to the whole group; no-op when it is gone."""
-        for group in (*(_children(self.pid) if self.stands_in else ()), self.pid):
+        for child in _children(self.pid) if self.stands_in else ():
             with contextlib.suppress(ProcessLookupError, PermissionError):
-                os.killpg(group, number)
+                # A command that crun starts does not lead its group.
+                if (group := os.getpgid(child)) != self.pid:
+                    os.killpg(group, number)
+        with contextlib.suppress(ProcessLookupError, PermissionError):
+            os.killpg(self.pid, number)
 
     def kill(self) -> None:
         """Kill the group, unless it is reaped: its number may be another's by then."""

@@ -27,6 +27,7 @@ from kube_actors.node.runtimes.security import CAPABILITIES, MASKED_PATHS, READ_
 
 _WITHOUT_CGROUPS = {"runc": "--rootless=true", "crun": "--cgroup-manager=disabled"}
 _PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+_RUN = ("--log", "log", "--log-format", "json", "run", "--no-new-keyring")
 # The container counts as running while the runtime is still making it.
 _ONCE_MADE = ("sh", "-c", 'until [ -e pid ]; do sleep 0.01; done; exec "$@"', "sh")
 _USUAL = (
@@ -87,9 +88,7 @@ class BundlePlace:
         """Write the bundle and start the runtime, behind its gate."""
         spec = self._spec() | {"process": self._process(argv, env, stdin)}
         (self._directory / "config.json").write_bytes(orjson.dumps(spec))
-        order = self._order(
-            "--log", "log", "run", "--no-new-keyring", "--pid-file", "pid", "container"
-        )
+        order = self._order(*_RUN, "--pid-file", "pid", "container")
         order |= {
             "bundle": str(self._directory),
             "image": str(self._image.root),
@@ -114,8 +113,10 @@ class BundlePlace:
         (staged := self._directory / f"{threading.get_ident()}.new").write_bytes(process)
         staged.replace(self._directory / name)
         terminal = ("--tty",) * (stdin is Stdin.TERMINAL)
-        order = self._order("exec", *terminal, "--process", name, "container")
+        # With a log of its own runc says what went wrong without time and level.
+        order = self._order("--log", os.devnull, "exec", *terminal, "--process", name, "container")
         order["argv"][:0] = _ONCE_MADE
+        order["detached"] = not terminal
         joined = (*self._pod.beside(running), (running.pidfd, ("user",) * self._rootless))
         group = self._pod.launcher.start(order, stdin, joined)
         group.stands_in = True
@@ -131,9 +132,10 @@ class BundlePlace:
 
     def failure(self) -> str:
         """Say, once the runtime has ended, why it could not start the program; "" if it could."""
-        with suppress(OSError, IndexError):
+        with suppress(OSError, LookupError, ValueError):
             if not (self._directory / "pid").exists():
-                return (self._directory / "log").read_text(errors="replace").splitlines()[-1]
+                last = (self._directory / "log").read_text(errors="replace").splitlines()[-1]
+                return str(orjson.loads(last)["msg"])
         return ""
 
     def remove(self) -> None:

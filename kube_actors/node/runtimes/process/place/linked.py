@@ -50,11 +50,6 @@ class LinkedPlace:
     ) -> ProcessGroup:
         """Start it in the working directory. Raises RuntimeRefused when there is no such one."""
         program = find_program(argv[0], self._root, self._directory, env)
-        if program is None:
-            where = "no such file or directory" if "/" in argv[0] else (
-                "executable file not found in $PATH"
-            )  # fmt: skip
-            raise RuntimeRefused("RunContainerError", f'exec: "{argv[0]}": {where}')
         return ProcessGroup(behind_shell([program, *argv[1:]], self._directory, env), stdin)
 
     def start_beside(
@@ -129,12 +124,15 @@ def inside(root: Path, path: str) -> Path:
         raise RuntimeRefused("CreateContainerError", str(error)) from None
 
 
-def find_program(name: str, root: Path, directory: Path, env: Mapping[str, str]) -> str | None:
-    """Return what to execute for ``argv[0]``: a mounted file goes before the host's."""
-    if "/" not in name:
-        return shutil.which(name, path=env.get("PATH", os.defpath))
-    places = (inside(root, name), Path(name)) if name.startswith("/") else (directory / name,)
-    for place in places:
-        if place.is_file() and os.access(place, os.X_OK):
-            return str(place)
-    return None
+def find_program(name: str, root: Path, directory: Path, env: Mapping[str, str]) -> str:
+    """Return what to execute: a mounted file goes before the host's. Raises RuntimeRefused."""
+    if "/" in name:
+        places = (inside(root, name), Path(name)) if name.startswith("/") else (directory / name,)
+        found = next(filter(None, map(shutil.which, map(str, places))), None)
+        why = "permission denied" if any(map(Path.exists, places)) else "no such file or directory"
+    else:
+        found = shutil.which(name, path=env.get("PATH", os.defpath))
+        why = "executable file not found in $PATH"
+    if found is None:
+        raise RuntimeRefused("RunContainerError", f'exec: "{name}": {why}')
+    return found

@@ -81,6 +81,16 @@ def clone_tree(path: str, read_only: bool = False, propagation: str = "HostToCon
     """Clone a mount with all that is mounted below; it is nowhere until it is moved."""
     flags = _OPEN_TREE_CLONE | _AT_RECURSIVE | os.O_CLOEXEC
     tree = check(libc.syscall(_SYS_OPEN_TREE, _AT_FDCWD, path.encode(), flags), path)
+    return _adjusted(tree, path, read_only, propagation)
+
+
+def bind_tree(path: str, place: str, read_only: bool, propagation: str) -> int:
+    """Clone it, to lie at ``place`` until it is moved: what is nowhere hears of no new mount."""
+    mount(path, place, "", MS_REC | MS_BIND)
+    return _adjusted(os.open(place, os.O_PATH), path, read_only, propagation)
+
+
+def _adjusted(tree: int, path: str, read_only: bool, propagation: str) -> int:
     wanted = (ctypes.c_uint64 * 4)(MS_RDONLY * read_only, 0, _PROPAGATIONS[propagation], 0)
     flags = _AT_EMPTY_PATH | _AT_RECURSIVE
     check(libc.syscall(_SYS_MOUNT_SETATTR, tree, b"", flags, wanted, 32), path)

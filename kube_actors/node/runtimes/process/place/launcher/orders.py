@@ -7,6 +7,7 @@ import os
 import signal
 from typing import Any, NoReturn
 
+from kube_actors.node.runtimes.process.place.launcher.detached import run_detached
 from kube_actors.node.runtimes.process.place.launcher.kernel import (
     MS_NODEV,
     MS_NOSUID,
@@ -157,7 +158,8 @@ def _become(order: dict[str, Any], received: list[int], heirs: int | None) -> No
         program = _find(order["argv"][0], order["env"])
         os.write(report, b"+")
         if os.read(gate, 1):
-            os.execve(program, order["argv"], order["env"])
+            run = run_detached if order.get("detached") else os.execve
+            run(program, order["argv"], order["env"])
     except BaseException as error:
         text = error.strerror if isinstance(error, Refused) else str(error)
         try:
@@ -236,5 +238,6 @@ def _find(name: str, env: dict[str, str]) -> str:
     for place in places:
         if os.path.isfile(place) and os.access(place, os.X_OK):
             return place
-    why = "no such file or directory" if "/" in name else "executable file not found in $PATH"
+    why = "permission denied" if os.path.exists(name) else "no such file or directory"
+    why = why if "/" in name else "executable file not found in $PATH"
     raise Refused(0, f'exec: "{name}": {why}')

@@ -10,9 +10,8 @@ from kube_actors.node.runtimes.process.place.launcher.kernel import (
     MS_NODEV,
     MS_NOSUID,
     MS_RDONLY,
-    MS_REC,
-    MS_SLAVE,
     Refused,
+    bind_tree,
     check,
     clone_tree,
     libc,
@@ -35,7 +34,7 @@ def furnish(order: dict[str, Any]) -> None:
     root: str = order["root"]
     private: tuple[str, ...] = order["private"]
     check(libc.sethostname(order["hostname"].encode(), len(order["hostname"].encode())))
-    mounts = _volumes(order)
+    mounts = _volumes(order, order["layers"])
     host = [each for each in os.scandir("/") if each.name not in (*private, "lost+found")]
     trees = [
         (f"/{e.name}", clone_tree(e.path, True)) for e in host if e.is_dir(follow_symlinks=False)
@@ -102,7 +101,7 @@ def _guard(order: dict[str, Any]) -> None:
 def lay_bundle(order: dict[str, Any]) -> None:
     """Give an OCI runtime the root and the volumes that its bundle names."""
     bundle, image = order["bundle"], order["image"]
-    mounts = _volumes(order)
+    mounts = _volumes(order, bundle)
     _own_processes(order)
     for number, (_, tree) in enumerate(mounts):
         _attach(tree, f"{bundle}/mounts/{number}")
@@ -123,11 +122,10 @@ def lay_bundle(order: dict[str, Any]) -> None:
     move_tree(clone_tree("/sys", True), "/sys")
 
 
-def _volumes(order: dict[str, Any]) -> list[tuple[str, int]]:
-    """Clone them; from then on a mount gets out only through a Bidirectional one."""
-    mounts = [(path, _source(*source)) for path, *source in order["mounts"]]
-    mount("none", "/", "", MS_REC | MS_SLAVE)
-    return mounts
+def _volumes(order: dict[str, Any], aside: str) -> list[tuple[str, int]]:
+    """Clone them; those that are to hear of new mounts wait below ``aside``."""
+    numbered = enumerate(order["mounts"])
+    return [(path, _source(f"{aside}/waiting/{n}", *source)) for n, (path, *source) in numbered]
 
 
 def _own_processes(order: dict[str, Any]) -> None:
@@ -183,7 +181,7 @@ def _add_layer(above: str, layer: str, place: str) -> None:
 _ESCAPES = {ord(each): f"\\{each}" for each in "\\:,"}
 
 
-def _source(path: str, volume: str, read_only: bool, propagation: str) -> int:
+def _source(aside: str, path: str, volume: str, read_only: bool, propagation: str) -> int:
     """Clone what is to be mounted, unless a link planted in the volume leads out of it."""
     inside = volume and f"{os.path.realpath(volume)}/"
     if volume and not os.path.lexists(path) and os.path.realpath(path).startswith(inside):
@@ -195,7 +193,10 @@ def _source(path: str, volume: str, read_only: bool, propagation: str) -> int:
         real = os.readlink(f"/proc/self/fd/{found}")
         if volume and not f"{real}/".startswith(inside):
             raise Refused(0, f"{os.path.relpath(path, volume)!r} leads out of its volume")
-        return clone_tree(f"/proc/self/fd/{found}", read_only, propagation)
+        if propagation == "None":
+            return clone_tree(f"/proc/self/fd/{found}", read_only, propagation)
+        _make(aside, _is_directory(found))
+        return bind_tree(f"/proc/self/fd/{found}", aside, read_only, propagation)
     finally:
         os.close(found)
 

@@ -1,0 +1,77 @@
+"""Commands beside a container's program, and containers beside each other, in our own runtimes."""
+
+import anyio
+import pytest
+
+from kube_actors.api import StatusError
+from tests.node.real.site import Site, box
+from tests.node.real.test_contract import MODES, VOLUME
+
+SLEEPERS = "ps -o args | grep -oE '(777|888)$'"
+
+
+@pytest.fixture(scope="module", params=[each for each in MODES if each != "process namespaces"])
+def mode(request: pytest.FixtureRequest) -> str:
+    return str(request.param)
+
+
+def test_a_command_ends_whoever_still_holds_its_output(site: Site) -> None:
+    site.running("a")
+    apart = "setsid sh -c 'touch /tmp/apart; exec sleep 777'"
+    script = f"sleep 888 & {apart} & until [ -e /tmp/apart ]; do sleep 0.01; done; echo x; exit 3"
+
+    async def run() -> tuple[int, bytes]:
+        with anyio.fail_after(30):
+            done = await site.client.exec(site.namespace, "a", ["busybox", "sh", "-c", script])
+        return done.returncode, done.stdout
+
+    assert site.cluster.run(run) == (3, b"x\n")
+    site.comes(lambda: site.exec("a", SLEEPERS), "777")
+
+
+def test_a_command_ends_with_its_client(site: Site) -> None:
+    site.running("a")
+
+    async def shell(script: str) -> None:
+        await site.client.exec(site.namespace, "a", ["busybox", "sh", "-c", script])
+
+    async def leave() -> None:
+        async with anyio.create_task_group() as tasks:
+            tasks.start_soon(shell, "sleep 888 & touch /tmp/begun; exec sleep 777")
+            await shell("until [ -e /tmp/begun ]; do sleep 0.01; done")
+            tasks.cancel_scope.cancel()
+
+    site.cluster.run(leave)
+    site.comes(lambda: site.exec("a", SLEEPERS), "")
+
+
+def test_what_cannot_be_run_is_told_in_plain_words(site: Site) -> None:
+    site.running("a", "touch /tmp/text; exec sleep 999")
+    site.comes(lambda: site.exec("a", "ls /tmp/text"), "/tmp/text")
+    site.pod("b", "", "command: [nothing]")
+    try:
+        said = str(site.cluster.run(site.client.exec, site.namespace, "a", ["/tmp/text"]).stderr)
+    except StatusError as error:
+        said = str(error)
+    assert "permi" in said.lower()
+    assert "nothing" in (message := site.ended("b")["message"])
+    assert "level=" not in said + message
+
+
+def test_a_container_that_is_starting_misses_no_mount(site: Site) -> None:
+    site.needs_root()
+    mighty = "securityContext: {privileged: true}, " + VOLUME.replace(
+        "/v", "/v, mountPropagation: %s"
+    )
+    mount = "for n in `seq 400`; do [ -e stop ] || { mkdir m$n; mount -t tmpfs marked m$n; }; done"
+    count = "until [ -e done ]; do sleep 0.1; done; expr `ls -d m* | wc -l` - `grep -c ^marked $0`"
+    ways = {"d": "HostToContainer", "e": "Bidirectional", "f": "HostToContainer"}
+    others = [
+        box(name, f"cd /v; {'touch stop;' * (name == 'f')} {count}", mighty % way)
+        | {"args": ["/proc/mounts"]}
+        for name, way in ways.items()
+    ]
+    script = f"cd /v; mkdir m; mount -t tmpfs marked m; {mount}; touch done"
+    site.pod("a", script, mighty % "Bidirectional", "volumes: [{name: v, emptyDir: {}}]", *others)
+    site.ended("a")
+    assert [site.log("a", name) for name in ways] == ["0", "0", "0"]
