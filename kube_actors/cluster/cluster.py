@@ -54,6 +54,7 @@ from kube_actors.cluster.master import Engine, MasterPlan, api_config, run_maste
 from kube_actors.cluster.node import plan_node, run_node, stage_player
 from kube_actors.cluster.readiness import in_waves, master_states, node_states, wait_ready
 from kube_actors.cluster.store_administration import StoreAdministration
+from kube_actors.cluster.talking import Talking
 from kube_actors.debug import REQUESTS, ChaosVerb, ClusterStatus, Nothing
 from kube_actors.dns import Resolve
 from kube_actors.node import HEARTBEAT_SLOTS
@@ -66,7 +67,7 @@ RESTARTS_MAX = 1000
 """Machines fail alone: one that cannot live is tried for ever, and never ends the others."""
 
 
-class Cluster(Life):
+class Cluster(Life, Talking):
     """Masters, nodes and everything between them: ``async with`` it, or ``start`` and ``stop`` it.
 
     ``masters`` is 1, 3 or 5. ``nodes`` is a count or ``NodeSpec``s; ``runtime`` ("process": real

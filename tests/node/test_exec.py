@@ -1,13 +1,16 @@
 """``Client.exec``: commands in real containers and in simulated ones, without any socket."""
 
 import random
+from contextlib import aclosing
 
 import anyio
+import httpx
 import pytest
 
 from kube_actors import Cluster
 from kube_actors.actor import MemoryNetwork
 from kube_actors.api import StatusError
+from kube_actors.apiserver.who.pki import client_context
 from tests.node.whole import cluster_of, container, pod, run
 
 pytestmark = pytest.mark.anyio
@@ -59,5 +62,40 @@ async def test_a_simulated_pod_answers_by_its_script_and_refusals_are_the_apis()
         with pytest.raises(TypeError, match="list of words"):
             await cluster.client.exec("default", "a", "ls -l")
         cluster.chaos("kill", "node/node-1")
-        with pytest.raises(StatusError, match="error dialing backend"):
+        with pytest.raises(StatusError, match="error dialing backend: nobody answers at"):
             await cluster.client.exec("default", "a", ["ls"])
+
+
+async def test_a_cluster_talks_to_its_pods_as_its_client_does() -> None:
+    async with cluster_of() as cluster:
+        await run(cluster, pod("a", script={"exec-output": "hi"}))
+        assert (await cluster.exec("default", "a", ["anything"])).stdout.strip() == b"hi"
+        assert await cluster.logs("default", "a") == await cluster.client.logs("default", "a")
+        with pytest.raises(StatusError, match="it has no ports"):
+            async with cluster.port_forward("default", "a", 80) as stream:
+                await stream.receive()
+        async with cluster.attach("default", "a") as stream:
+            cluster.chaos("kill", "node/node-1")
+            with pytest.raises(StatusError, match="kubelet/node-1 ended, or was cut off"):
+                async for _ in stream:
+                    pass
+
+
+@pytest.mark.real_time
+async def test_a_log_that_is_cut_with_its_node_is_no_fault_of_the_server(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    async with Cluster(masters=1, nodes=1) as cluster:
+        await run(cluster, pod("a", container(command=["sh", "-c", "echo hi; exec sleep 1000"])))
+        context = client_context(cluster.keys.authority.certificate_pem, cluster.keys.admin)
+        url = f"{cluster.url}/api/v1/namespaces/default/pods/a/log?follow=true"
+        async with (
+            httpx.AsyncClient(verify=context, timeout=120, trust_env=False) as http,
+            http.stream("GET", url) as response,
+            aclosing(response.aiter_raw()) as chunks,
+        ):
+            assert await anext(chunks) == b"hi\n"
+            cluster.chaos("kill", "kubelet/node-1")
+            with pytest.raises(httpx.TransportError):
+                await anext(chunks)
+    assert [each.message for each in caplog.records if each.exc_info] == []

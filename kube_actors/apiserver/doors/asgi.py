@@ -307,7 +307,7 @@ async def _take_steps(
 
 
 async def _send_stream(answer: StreamAnswer, visit: Visit, gone: Departure, send: Send) -> None:
-    started = False
+    started = cut = False
     try:
         async with gone:
             async with answer.chunks as chunks:
@@ -320,10 +320,11 @@ async def _send_stream(answer: StreamAnswer, visit: Visit, gone: Departure, send
                 await _start(send, answer, visit)
             await send({"type": "http.response.body", "body": b""})
     except* errors.StatusError as group:
-        if started:
-            raise
-        error = group.exceptions[0]
+        error, cut = group.exceptions[0], started
         assert isinstance(error, errors.StatusError)
-        await _send(send, answer_error(error), visit)
+        if not started:
+            await _send(send, answer_error(error), visit)
     except* OSError:
         pass
+    if cut:
+        raise ConnectionAbortedError("the stream's source broke off")

@@ -51,5 +51,5 @@ def refusal(kubelet: str, error: ActorError, what: str) -> errors.StatusError:
             return errors.bad_request(error.text)
         return errors.internal(error.text)
     if isinstance(error, Unreachable | DeadlineExceeded):
-        return errors.internal(f"the kubelet {kubelet} does not answer: {error!r}")
-    return errors.internal(f"{what} failed: {error!r}")
+        return errors.internal(f"{kubelet} does not answer: {error}")
+    return errors.internal(f"{what} failed: {error}")

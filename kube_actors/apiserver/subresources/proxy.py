@@ -170,7 +170,7 @@ async def _ask_kubelet(call: Call, node: str, path: str) -> Answer:
         asked = ReadPods() if lists else ReadMetrics()
         told = await call.server.ask(f"kubelet/{node}", asked, timeout_s=_ASK_S)
     except ActorError as error:
-        text = f"error trying to reach service: {error!r}"
+        text = f"error trying to reach service: {error}"
         raise errors.service_unavailable(text) from None
     if lists:
         return Answer(200, told.body)

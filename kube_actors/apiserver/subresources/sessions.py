@@ -134,7 +134,7 @@ async def _talk(server: Server, kubelet: str, message: OpenSession) -> AsyncIter
         raise errors.StatusError(code, reason, error.text, None) from error
     except ActorError as error:
         # The words are kube-apiserver's, for a kubelet that it cannot connect to.
-        text = f"error dialing backend: {kubelet}: {error!r}"
+        text = f"error dialing backend: {error}"
         raise errors.StatusError(500, "", text, None) from error
 
 
