@@ -41,6 +41,8 @@ def remove(name: str) -> None:
 
     try:
         ImageStore().remove(name)
+    except FileNotFoundError:
+        raise click.ClickException(f"{name}: there is no such image: see `images list`") from None
     except OSError as error:
-        raise click.ClickException(f"{name}: {error.strerror}: see `images list`") from None
+        raise click.ClickException(f"{name}: {error.strerror}") from None
     click.echo(f"removed {name}")

@@ -68,20 +68,26 @@ def _thresholds(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> Non
 
 
 def _labels(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> None:
-    right = isinstance(value, Mapping) and all(
-        isinstance(text, str) for pair in value.items() for text in pair
+    taken(_maps_texts(value, str), attribute.name, "a dict of texts", value)
+
+
+def _maps_texts(value: Any, *to: type) -> bool:
+    return isinstance(value, Mapping) and all(
+        isinstance(name, str) and isinstance(each, to) for name, each in value.items()
     )
-    taken(right, attribute.name, "a dict of texts", value)
 
 
 def _commands(value: Any) -> dict[str, Image | tuple[str, ...]]:
     """Read a catalogue of images; a command is several texts, for no shell takes it apart."""
     words = "a dict of image names and their commands, such as {'mine': ('python', '-m', 'mine')}"
     taken(isinstance(value, Mapping), "images", words, value)
-    for each in value.values():
-        for argv in (each.entrypoint, each.arguments) if isinstance(each, Image) else (each,):
+    for name, each in value.items():
+        image = each if isinstance(each, Image) else Image(each)
+        for argv in ((name, image.working_dir), image.entrypoint, image.arguments):
             right = isinstance(argv, Sequence) and not isinstance(argv, str | bytes)
             taken(right and all(isinstance(one, str) for one in argv), "images", words, value)
+        right = _maps_texts(image.env, str) and _maps_texts(image.directories, str, Path)
+        taken(right, "images", f"{words}, with env and directories as dicts of texts", name)
     return {name: each if isinstance(each, Image) else tuple(each) for name, each in value.items()}
 
 
@@ -190,7 +196,10 @@ class NodeSpec:
         """Raise InvalidConfig if this machine lacks what its runtime takes."""
         if self.eviction_hard and self.runtime == "simulated":
             raise InvalidConfig("a simulated node has no disk and no processes to evict for")
-        if self.runtime in ("oci", "runc", "crun") and oci_program(self.runtime) is None:
+        has_images = self.runtime in ("oci", "runc", "crun")
+        if has_images and self.isolation == "none":
+            raise InvalidConfig(f"{self.runtime} runs images in namespaces: leave isolation auto")
+        if has_images and oci_program(self.runtime) is None:
             wanted = self.runtime.replace("oci", "runc or crun")
             raise InvalidConfig(f"the runtime {self.runtime} needs {wanted}: install it")
         if self.runtime == "cri" and find_spec("h2") is None:

@@ -159,6 +159,7 @@ async def _run_proxy(plan: NodePlan, actor: Actor) -> None:
 
 async def _run_kubelet(plan: NodePlan, runtime: ContainerRuntime, actor: Actor) -> None:
     spec, timings, ours = plan.spec, plan.timings, isinstance(runtime, ProcessRuntime)
+    handlers = ("process",) if spec.isolation == "none" else _HANDLERS
     config = KubeletConfig(
         node_name=spec.name,
         runtime=runtime,
@@ -168,7 +169,7 @@ async def _run_kubelet(plan: NodePlan, runtime: ContainerRuntime, actor: Actor) 
         dual_stack=plan.dual_stack,
         cluster_dns=plan.dns,
         labels={CNI_LABEL: "true", **spec.labels} if spec.runtime == "cri" else spec.labels,
-        handlers=tuple(filter(runtime.handles, _HANDLERS)) if ours else (),
+        handlers=tuple(filter(runtime.handles, handlers)) if ours else (),
         capacity={
             "cpu": spec.cpu,
             "memory": spec.memory,

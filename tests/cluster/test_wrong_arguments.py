@@ -6,7 +6,7 @@ from typing import Any
 import anyio
 import pytest
 
-from kube_actors import Cluster, InvalidConfig, NodeSpec
+from kube_actors import Cluster, Image, InvalidConfig, NodeSpec
 from kube_actors.actor import ActorEnded
 from kube_actors.api import StatusError
 
@@ -45,10 +45,17 @@ def test_a_node_that_cannot_be(options: dict[str, Any]) -> None:
         NodeSpec(**options)
 
 
-@pytest.mark.parametrize("command", ["sh -c x", 3, [3]])
+@pytest.mark.parametrize(
+    "command", ["sh -c x", 3, [3], Image(env={"A": 1}), Image(directories={"/a": None})]
+)  # type: ignore[dict-item]
 def test_an_image_is_a_command_in_several_texts(command: Any) -> None:
     with pytest.raises(InvalidConfig, match="images takes a dict of image names"):
         Cluster(images={"mine": command})
+
+
+def test_images_are_not_run_without_namespaces() -> None:
+    with pytest.raises(InvalidConfig, match="crun runs images in namespaces"):
+        NodeSpec("crun", isolation="none").check_machine()
 
 
 Ask = Callable[[Cluster], Awaitable[Any]]

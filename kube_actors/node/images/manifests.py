@@ -6,6 +6,7 @@ import tarfile
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack
 from functools import partial
+from itertools import filterfalse
 from pathlib import Path
 from typing import IO, Any
 
@@ -67,8 +68,10 @@ def load(store: ImageStore, path: Path, name: str = "") -> list[str]:
 
 
 def _names(given: Sequence[str]) -> list[str]:
-    if not given or not all(map(spelling.is_image, given)):
+    if not given:
         raise BadImage("it has no name that a pod could say: give it one, as in --name app:1")
+    for wrong in filterfalse(spelling.is_image, given):
+        raise BadImage(f"{wrong[:200]!r} is no name that a pod could say, as --name app:1 is")
     return list(map(full_name, given))
 
 

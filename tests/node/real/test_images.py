@@ -179,12 +179,13 @@ def test_the_command_takes_every_form_and_what_is_in_use_stays(
     )
     assert images("load", docker) == "loaded docker.io/me/y:2\n"
     assert images("load", tmp_path, "--name", "z") == "loaded docker.io/library/z:latest\n"
+    assert "'A b' is no name" in images("load", tmp_path, "--name", "A b")
     assert images("load", tmp_path / "index.json").startswith("error: ")
     with closing(store.open("z")) as used:
         assert images("list").count(used.id[:19]) == 2
         assert (images("remove", "z") + images("remove", "me/y:2")).count("removed") == 2
         assert (used.root / "a").exists()
-    assert "see `images list`" in images("remove", "z")
+    assert "z: there is no such image: see `images list`" in images("remove", "z")
     assert not used.root.exists()
 
 

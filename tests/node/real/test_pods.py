@@ -9,6 +9,7 @@ import pytest
 
 from kube_actors.api import parse_quantity
 from kube_actors.node.runtimes.process import oci_program
+from kube_actors.testing import BlockingCluster
 from tests.clients.test_websockets import opened
 from tests.node.real.site import IMAGE, Site, box, parsed
 from tests.node.real.test_containers import state
@@ -142,3 +143,5 @@ def test_a_node_offers_what_the_machine_has(site: Site) -> None:
     )
     there = [each for each in ("runc", "crun") if oci_program(each)]
     assert [each["name"] for each in status["runtimeHandlers"]] == ["process", *there]
+    with BlockingCluster(1, 1, isolation="none", listen=None) as plain:
+        assert plain.get("nodes", "node-1")["status"]["runtimeHandlers"] == [{"name": "process"}]
