@@ -1,9 +1,12 @@
 """Commands beside a container's program, and containers beside each other, in our own runtimes."""
 
+from pathlib import Path
+
 import anyio
 import pytest
 
 from kube_actors.api import StatusError
+from kube_actors.node.runtimes.process.place.bundle import oci_program, oci_version
 from tests.node.real.site import Site, box
 from tests.node.real.test_contract import MODES, VOLUME
 
@@ -26,7 +29,9 @@ def test_a_command_ends_whoever_still_holds_its_output(site: Site) -> None:
         return done.returncode, done.stdout
 
     assert site.cluster.run(run) == (3, b"x\n")
-    site.comes(lambda: site.exec("a", SLEEPERS), "777")
+    # With images as in Kubernetes, where hooks start daemons so.
+    staying = ["777"] if site.mode.startswith("process") else ["777", "888"]
+    site.comes(lambda: sorted(site.exec("a", SLEEPERS).split()), staying)
 
 
 def test_a_command_ends_with_its_client(site: Site) -> None:
@@ -75,3 +80,13 @@ def test_a_container_that_is_starting_misses_no_mount(site: Site) -> None:
     site.pod("a", script, mighty % "Bidirectional", "volumes: [{name: v, emptyDir: {}}]", *others)
     site.ended("a")
     assert [site.log("a", name) for name in ways] == ["0", "0", "0"]
+
+
+@pytest.mark.skipif(not oci_program("crun"), reason="there is no crun")
+def test_to_ask_a_runtime_for_its_version_leaves_nothing(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("XDG_RUNTIME_DIR", str(tmp_path))
+    oci_version.cache_clear()
+    assert oci_version("crun")
+    assert not list(tmp_path.iterdir())

@@ -49,7 +49,9 @@ def oci_version(handler: str) -> str:
     """Ask a handler's program for its version; "" if there is none, or it does not say."""
     if program := oci_program(handler):
         with suppress(OSError, IndexError, subprocess.SubprocessError):
-            return subprocess.check_output([program, "--version"], text=True, timeout=5).split()[2]
+            # Even for this crun makes the directory of its state, unless that is there.
+            asked = [program, "--root", "/", "--version"]
+            return subprocess.check_output(asked, text=True, timeout=5).split()[2]
     return ""
 
 

@@ -1,11 +1,9 @@
 """Stands in for a command that runc or crun starts in a container and then leaves to itself.
 
-In the foreground they would leave behind what the command began, and runc would not end before all
-of that has closed its output.
+In the foreground runc would not end before all that the command began has closed its output.
 """
 
 import os
-import signal
 from typing import NoReturn
 
 from kube_actors.node.runtimes.process.place.launcher.kernel import call_itself, check, libc
@@ -15,7 +13,7 @@ _PR_SET_CHILD_SUBREAPER = 36
 
 
 def run_detached(program: str, argv: list[str], env: dict[str, str]) -> NoReturn:
-    """End as the command does, and end its group; ``argv`` ends with the container's name."""
+    """End as the command does; ``argv`` ends with the container's name."""
     call_itself("exec")
     check(libc.prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0))
     noted = f"{os.getpid()}.command"
@@ -26,9 +24,6 @@ def run_detached(program: str, argv: list[str], env: dict[str, str]) -> NoReturn
     with open(noted) as file:
         command = int(file.read())
     os.unlink(noted)
-    # Until it is reaped, its group's number is no other's. With crun it does not lead that.
-    os.waitid(os.P_PID, command, os.WEXITED | os.WNOWAIT)
-    os.killpg(os.getpgid(command), signal.SIGKILL)
     os._exit(_exit_code(command))
 
 
