@@ -36,8 +36,10 @@ DICTIONARY = b"".join(len(word).to_bytes(4) + word for word in _WORDS.split(b","
 
 _HEAD = struct.Struct("!II")
 _CONTROL, _VERSION_3 = 0x8000_0000, 0x8003_0000
-_SYN_STREAM, _SYN_REPLY, _RST_STREAM, _PING, _HEADERS = 1, 2, 3, 6, 8
+_SYN_STREAM, _SYN_REPLY, _RST_STREAM, _SETTINGS, _PING, _HEADERS = 1, 2, 3, 4, 6, 8
 _FIN, _REFUSED_STREAM = 1 << 24, 3
+NO_SETTINGS = _HEAD.pack(_VERSION_3 | _SETTINGS, 4) + bytes(4)
+"""A frame that changes nothing and is not answered."""
 
 
 class NotSpdy(ValueError):

@@ -12,7 +12,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from kube_actors.apiserver.doors.talks.line import AHEAD_BYTES_MAX, Line
-from kube_actors.apiserver.doors.talks.multiplexing import Stream, Streams
+from kube_actors.apiserver.doors.talks.multiplexing import Channels, Stream, Streams
 from kube_actors.client.talks import spdy
 
 
@@ -70,3 +70,29 @@ async def test_a_client_is_read_no_further_ahead_of_a_program_than_the_bound() -
         assert next(asked) == 9
         assert [await anext(opened[0]) for _ in range(20)] == [piece] * 20
         tasks.cancel_scope.cancel()
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize("kind", ["upgrade", "websocket"])
+async def test_a_client_that_is_not_read_is_missed_when_it_is_gone(kind: str) -> None:
+    asked, piece, sent = count(), bytes(AHEAD_BYTES_MAX), []
+
+    async def receive() -> dict[str, Any]:
+        framed = spdy.data_frame(1, piece) if next(asked) else opening()
+        return {"type": f"{kind}.receive", "bytes": framed if kind == "upgrade" else piece}
+
+    async def send(message: dict[str, Any]) -> None:
+        if anyio.current_time() > gone_at:
+            raise BrokenPipeError
+        sent.append(message["bytes"])
+
+    gone_at = anyio.current_time() + 60
+    with anyio.CancelScope() as scope:
+        line = Line(kind, receive, send, scope)
+        await (
+            Streams(line).listen(lambda _: None)
+            if kind == "upgrade"
+            else Channels(line, 2, 1).listen()
+        )
+    assert 0 < anyio.current_time() - gone_at <= 10
+    assert list(spdy.Framer().feed(sent[-1])) == [None] if kind == "upgrade" else sent[-1] == b"\1"

@@ -23,7 +23,7 @@ async def by_channels(
     line: Line, tasks: TaskGroup, _: TalkAnswer, talk: Talk, *, in_words: bool = False
 ) -> None:
     """Carry a conversation over a WebSocket; version 1 tells only of a failure, ``in_words``."""
-    channels = Channels(line, len(_CHANNELS))
+    channels = Channels(line, len(_CHANNELS), _CHANNELS.index("stdout"))
     lanes = dict(zip(_CHANNELS, channels.lanes, strict=True))
     tasks.start_soon(channels.listen)
     # Clients take the first message, whatever it is, for the sign that all is connected.

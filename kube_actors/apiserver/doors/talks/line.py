@@ -17,6 +17,7 @@ IDLE_S = 4 * 3600.0
 """How long nobody need say anything, as long as a kubelet's ``streamingConnectionIdleTimeout``."""
 AHEAD_BYTES_MAX = 2 << 20
 """What a client may send before programs read it; its pings are heard meanwhile."""
+_UNREAD_S = 5.0
 _JOINED_BYTES, _JOINED_MAX = 256 << 10, 256
 _FRAMES_AT_ONCE = 32
 _PIECE_BYTES = 64
@@ -41,16 +42,26 @@ class Line:
     async def say(self, data: bytes) -> None:
         """Send one message, as fast as the client reads."""
         self._used()
+        await self._pass_on(data)
+
+    async def _pass_on(self, data: bytes) -> None:
         try:
             await self._send({"type": f"{self._kind}.send", "bytes": data})
         except OSError:
             await self.hang_up()
 
-    async def hear(self) -> bytes:
-        """Return the next message, once the lanes have room for it."""
+    async def hear(self, nothing: bytes) -> bytes:
+        """Return the next message, once the lanes have room for it.
+
+        Until then the client is sent ``nothing`` now and then, a message that means nothing to it:
+        its end waits behind what is not read, so only a write finds out that it is gone.
+        """
         while self._ahead > AHEAD_BYTES_MAX:
             self._room = anyio.Event()
-            await self._room.wait()
+            with anyio.move_on_after(_UNREAD_S):
+                await self._room.wait()
+            if not self._room.is_set():
+                await self._pass_on(nothing)
         try:
             message = await self._receive()
         except OSError:

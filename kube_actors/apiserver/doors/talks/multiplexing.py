@@ -17,16 +17,19 @@ _CLOSE = 255
 
 
 class Channels:
-    """Each message begins with the number of its lane; since version 5 a client can end one."""
+    """Each message begins with the number of its lane; since version 5 a client can end one.
 
-    def __init__(self, line: Line, count: int) -> None:
-        self._line = line
+    On the lane ``harmless`` a message without bytes means nothing to the client.
+    """
+
+    def __init__(self, line: Line, count: int, harmless: int) -> None:
+        self._line, self._nothing = line, bytes((harmless,))
         self.lanes = [Lane(line, partial(add, bytes((number,)))) for number in range(count)]
 
     async def listen(self) -> None:
         """Sort what the client says into the lanes, until cancelled."""
         while True:
-            message = await self._line.hear()
+            message = await self._line.hear(self._nothing)
             if len(message) == 2 and message[0] == _CLOSE and message[1] < len(self.lanes):
                 self.lanes[message[1]].put(b"", last=True)
             elif message and message[0] < len(self.lanes):
@@ -56,7 +59,7 @@ class Streams:
         """Accept streams and fill them, until cancelled; who talks rubbish is hung up on."""
         with suppress(spdy.NotSpdy):
             while True:
-                for event in self._framer.feed(await self._line.hear()):
+                for event in self._framer.feed(await self._line.hear(spdy.NO_SETTINGS)):
                     await self._follow(event, accepted)
                     await self._line.took(costly=not isinstance(event, spdy.Data))
         await self._line.hang_up()

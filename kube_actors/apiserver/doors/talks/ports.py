@@ -15,7 +15,7 @@ from kube_actors.apiserver.request import Talk, TalkAnswer
 
 async def by_channels(line: Line, tasks: TaskGroup, answer: TalkAnswer, _: Talk) -> None:
     """Make one connection to each port of the query; both its channels begin with the number."""
-    channels = Channels(line, 2 * len(answer.ports))
+    channels = Channels(line, 2 * len(answer.ports), 0)
     tasks.start_soon(channels.listen)
     lanes = channels.lanes
     for number, lane in enumerate(lanes):
