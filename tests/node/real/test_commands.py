@@ -1,5 +1,6 @@
 """Commands beside a container's program, and containers beside each other, in our own runtimes."""
 
+from functools import partial
 from pathlib import Path
 
 import anyio
@@ -48,6 +49,29 @@ def test_a_command_ends_with_its_client(site: Site) -> None:
 
     site.cluster.run(leave)
     site.comes(lambda: site.exec("a", SLEEPERS), "")
+
+
+def test_a_command_ends_with_a_client_that_leaves_as_it_begins(site: Site) -> None:
+    site.running("a")
+    run = partial(site.client.exec, site.namespace, "a")
+
+    async def leave() -> None:
+        began_s = anyio.current_time()
+        await run(["busybox", "true"])
+        takes_s = anyio.current_time() - began_s
+        for step in range(60):
+            with anyio.move_on_after(takes_s * step / 40):
+                await run(["busybox", "sleep", "777"])
+
+    site.cluster.run(leave)
+    site.comes(lambda: site.exec("a", SLEEPERS), "")
+    site.comes(lambda: list(site.cluster.cluster._files.glob("nodes/**/*.command")), [])
+
+
+def test_a_commands_orphans_are_reaped_while_it_runs(site: Site) -> None:
+    site.running("a", "exec sleep 999", "", "shareProcessNamespace: true")
+    wait = "for _ in `seq 300`; do [ -e /proc/$orphan ] || exec echo reaped; sleep 0.1; done"
+    assert site.exec("a", f"orphan=$(sleep 0.1 & echo $!); {wait}") == "reaped"
 
 
 def test_what_cannot_be_run_is_told_in_plain_words(site: Site) -> None:

@@ -101,9 +101,10 @@ class ProcessGroup:
 
     ``input`` is where its input is written, -1 without one. With a terminal all it says is stdout.
     A leader that ``stands_in`` for its children, as runc does, has them in groups of their own.
+    One that ``kills_when_asked`` ends them on its ``stop_signal``, also those that it is starting.
     """
 
-    stands_in = False
+    stands_in = kills_when_asked = False
     stop_signal: int = signal.SIGTERM
 
     def __init__(self, spawn: Spawn, stdin: Stdin = Stdin.NOTHING) -> None:

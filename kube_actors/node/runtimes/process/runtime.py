@@ -7,7 +7,6 @@ Closing the runtime, also when cancelled, kills and reaps every group; if this p
 itself, the ``keeper`` does, and the next start clears what a pid file still names.
 """
 
-import signal
 from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
 from contextlib import asynccontextmanager
 from functools import cache, partial
@@ -337,7 +336,7 @@ class ProcessRuntime:
                 await execution.done.wait()
         finally:
             if not execution.done.is_set():
-                group.signal(signal.SIGKILL)
+                self._watch.abandon(group)
         return execution.result()
 
     @asynccontextmanager

@@ -1,6 +1,5 @@
 """Beginning and ending a talk with a program of a container."""
 
-import signal
 from collections.abc import Iterator
 from contextlib import contextmanager
 
@@ -26,7 +25,7 @@ def talk(group: ProcessGroup, watch: GroupWatch) -> Iterator[CommandSession]:
         yield session
     finally:
         if not session.over:
-            group.signal(signal.SIGKILL)
+            watch.abandon(group)
         session.close()
 
 

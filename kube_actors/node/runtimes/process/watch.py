@@ -66,6 +66,13 @@ class GroupWatch:
         self._kill_at[group] = min(deadline, self._kill_at.get(group, deadline))
         os.eventfd_write(self._waker, 1)
 
+    def abandon(self, group: ProcessGroup) -> None:
+        """End a command that has not ended, and that nobody waits for any more."""
+        if group.kills_when_asked:
+            self.kill_after(group, REAP_S_MAX)
+        else:
+            group.signal(signal.SIGKILL)
+
     async def run(self) -> None:
         """Watch until cancelled."""
         while True:

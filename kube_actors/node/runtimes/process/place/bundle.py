@@ -121,7 +121,7 @@ class BundlePlace:
         order["detached"] = not terminal
         joined = (*self._pod.beside(running), (running.pidfd, ("user",) * self._rootless))
         group = self._pod.launcher.start(order, stdin, joined)
-        group.stands_in = True
+        group.stands_in, group.kills_when_asked = True, not terminal
         return group
 
     def has_ended(self, runtime: ProcessGroup) -> bool:
