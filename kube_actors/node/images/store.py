@@ -175,6 +175,12 @@ class ImageStore:
         with self._changing():
             self._link(name).unlink()
 
+    def collect(self) -> None:
+        """Remove the images that have neither a name nor a user. Raises OSError."""
+        if self._nameless():
+            with self._alone("names") as scratch:
+                self._collect(scratch)
+
     def _link(self, name: str) -> Path:
         return self.directory / "names" / quote(full_name(name), safe="")
 
@@ -201,13 +207,15 @@ class ImageStore:
             finally:
                 remove_tree(scratch)
 
-    def _collect(self, scratch: Path) -> None:
+    def _nameless(self) -> list[Path]:
         named = set(self.names().values())
-        for place in list(self.directory.glob("images/*")):
-            if f"sha256:{place.name}" not in named:
-                with suppress(OSError), (place / "config.json").open() as held:
-                    fcntl.flock(held, fcntl.LOCK_EX | fcntl.LOCK_NB)
-                    place.rename(scratch / place.name)
+        return [e for e in self.directory.glob("images/*") if f"sha256:{e.name}" not in named]
+
+    def _collect(self, scratch: Path) -> None:
+        for place in self._nameless():
+            with suppress(OSError), (place / "config.json").open() as held:
+                fcntl.flock(held, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                place.rename(scratch / place.name)
 
 
 def _build(config: bytes, layers: Sequence[Layer], place: Path, images: Path) -> None:

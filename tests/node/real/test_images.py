@@ -24,7 +24,7 @@ from click.testing import CliRunner
 from kube_actors.cli import main
 from kube_actors.node.images import BadImage, ImageStore, load, pull
 from kube_actors.node.images.layers import Allowance, unpack
-from tests.node.real.archives import digest, layout, saved, tar
+from tests.node.real.archives import busybox, digest, layout, saved, tar
 from tests.node.real.site import Site
 
 LAYER = tar(("a", b"1"))
@@ -209,6 +209,21 @@ def test_a_files_capabilities_are_kept(store: ImageStore, tmp_path: Path) -> Non
     load(store, saved(tmp_path / "archive", layout("x:1", tar(("a", {"pax_headers": said})))))
     with closing(store.open("x:1")) as image:
         assert os.getxattr(image.root / "a", "security.capability") == binds
+
+
+@pytest.mark.parametrize("mode", ["runc loopback"], scope="module")
+def test_an_image_without_a_name_goes_with_its_last_pod(site: Site, tmp_path: Path) -> None:
+    store = ImageStore()
+    load(store, saved(tmp_path / "archive", layout("old:1", busybox(), Env=["OLD=1"])))
+    place = store.directory / "images" / store.names()["docker.io/library/old:1"][7:]
+    for name in "ab":
+        site.running(name, "exec sleep 999", "image: 'old:1'")
+    store.remove("old:1")
+    site.cluster.delete("pods", "a", site.namespace)
+    site.wait("pod/a", "delete")
+    assert (site.exec("b", "echo $OLD"), place.exists()) == ("1", True)
+    site.cluster.delete("pods", "b", site.namespace)
+    site.comes(place.exists, False)
 
 
 def test_no_pull_waits_behind_that_of_a_pod_that_is_gone(site: Site, registry: Any) -> None:

@@ -3,11 +3,13 @@
 import hashlib
 import os
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from pathlib import Path
 
 from attrs import Factory, define, evolve
 
-from kube_actors.node.images import PYTHON, BadImage, Catalogue, Image, StoredImage
+from kube_actors.boundary import remove_tree
+from kube_actors.node.images import PYTHON, BadImage, Catalogue, Image, ImageStore, StoredImage
 from kube_actors.node.runtimes.process.cgroups import Cgroup
 from kube_actors.node.runtimes.process.container import ProcessContainer
 from kube_actors.node.runtimes.process.place import (
@@ -112,10 +114,18 @@ class ProcessPod:
         for container in self.containers:
             container.log.end()
             container.cgroup.remove()
-        while self.images:
-            self.images.pop()[1].close()
+        for _, image in self.images:
+            image.close()
         if self.namespaces is not None:
             self.namespaces.close()
+
+    def remove_files(self) -> None:
+        """Once released: take its directory off the disk, and the images that only it has kept."""
+        assert self.config.directory is not None
+        remove_tree(self.config.directory)
+        if self.images:
+            with suppress(OSError):
+                ImageStore().collect()
 
     def _located(self, mount: Mount) -> Mount:
         if not mount.image:

@@ -16,7 +16,7 @@ from pathlib import Path
 import anyio
 from attrs import evolve
 
-from kube_actors.boundary import make_private_directory, remove_tree
+from kube_actors.boundary import make_private_directory
 from kube_actors.network import NodeNetwork
 from kube_actors.node.images import Catalogue, Image
 from kube_actors.node.runtimes.process.cgroups import find_parents
@@ -248,7 +248,7 @@ class ProcessRuntime:
         self._pods.pop(pod_uid, None)
         # The kernel may take a tenth of a second over it, and all masters are on this loop.
         with anyio.CancelScope(shield=True):
-            await anyio.to_thread.run_sync(remove_tree, pod.config.directory)
+            await anyio.to_thread.run_sync(pod.remove_files)
 
     async def pull_image(
         self, pod_uid: str, image: ImageSpec, now: float, logins: Sequence[str] = ()
