@@ -194,6 +194,9 @@ def test_it_is_probed_talked_to_and_asked_to_end(site: Site, tmp_path: Path) -> 
     command = ["sh", "-c", "timeout 60 cat >&2 && exit 4"]
     done = site.cluster.run(site.client.exec, site.namespace, "a", command, stdin=b"hello\n")
     assert (done.returncode, done.stdout, done.stderr) == (4, b"", b"hello\n")
+    if site.mode.startswith("cri"):
+        with pytest.raises(StatusError, match=r"^[^:]*: error executing [^:]*: failed to exec"):
+            site.cluster.run(site.client.exec, site.namespace, "a", ["nothing"])
     config = site.cluster.write_kubeconfig(tmp_path / "config")
     kubectl = [
         Path(sys.executable).with_name("kubectl"),

@@ -20,7 +20,7 @@ from tests.node.whole import container, pod
 from tests.polling import NotYet, eventually, until
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
-PATIENCE_S = 60
+PATIENCE_S, LONG = 60, "x" * (4 << 20)
 HONEST = {
     "Version": pb.Version(runtime_name="fake", runtime_version="1"),
     "ListPodSandbox": pb.Listed(items=[{"text": "s"}]),
@@ -28,6 +28,8 @@ HONEST = {
     "PodSandboxStatus": pb.AboutSandbox(status={"network": {"text": "10.88.0.2"}}),
     "ImageStatus": pb.AboutImage(image={"id": "i"}),
     "ListImages": pb.Word(),
+    "StopContainer": pb.Word(),
+    "ContainerStatus": pb.AboutContainer(status={"state": 1}),
     "CreateContainer": pb.Word(text="c"),
     "ListContainers": pb.Listed(items=[{"text": "c"}]),
     **dict.fromkeys(("StartContainer", "StopPodSandbox", "RemovePodSandbox", "Exec"), pb.Word()),
@@ -83,7 +85,12 @@ def lines(caplog: pytest.LogCaptureFixture) -> list[str]:
 
 
 @pytest.mark.parametrize(
-    ("version", "why"), [(None, "no answer"), (pb.Version(), "does not answer as CRI v1")]
+    ("version", "why"),
+    [
+        (None, "no answer"),
+        (pb.Version(), "does not answer as CRI v1"),
+        (pb.Version(runtime_name="fake", runtime_version=LONG), "does not answer as CRI v1"),
+    ],
 )
 async def test_a_cluster_that_does_not_start_says_what_the_engine_does(
     tmp_path_factory: Any, caplog: pytest.LogCaptureFixture, version: Any, why: str
@@ -115,6 +122,7 @@ async def test_a_node_is_not_ready_while_its_engine_hangs(
     [
         {"RunPodSandbox": pb.Word()},
         {"PodSandboxStatus": pb.AboutSandbox(status={"network": {"text": "no address"}})},
+        {"PodSandboxStatus": pb.AboutSandbox(status={"network": {"text": "::ffff:10.88.0.2"}})},
         {"CreateContainer": pb.Word()},
     ],
     ids=lambda lie: next(iter(lie)),
@@ -132,6 +140,24 @@ async def test_nonsense_about_a_pod_is_its_event(
 
         await eventually(told)
     assert all("reaches no Service" in each for each in lines(caplog))
+
+
+@pytest.mark.parametrize(
+    ("said", "code"),
+    [({"state": 3}, 137), ({"state": 2, "exit_code": 1, "reason": LONG, "text": LONG}, 1)],
+    ids=["unknown", "wordy"],
+)
+async def test_a_container_that_does_not_run_is_not_shown_running(
+    tmp_path_factory: Any, said: dict[str, Any], code: int
+) -> None:
+    async with serving(tmp_path_factory) as engine, engine.cluster() as cluster:
+        await cluster.client.apply(pod("a", container(), restartPolicy="Never"))
+        await cluster.wait_for("pod/a", "Ready", timeout_s=PATIENCE_S)
+        engine.answers["ContainerStatus"] = pb.AboutContainer(status=said)
+        engine.answers["ListContainers"] = pb.Listed()
+        found = await cluster.wait_for("pod/a", "jsonpath={.status.phase}=Failed", timeout_s=30)
+        assert found["status"]["containerStatuses"][0]["state"]["terminated"]["exitCode"] == code
+        assert ("StopContainer" in engine.asked) == (code == 137)
 
 
 async def test_nonsense_about_a_session_is_its_error(

@@ -11,7 +11,8 @@ from kube_actors.node.runtimes.cri.messages import pb
 from kube_actors.node.runtimes.process import FILE_BYTES_MAX, Volumes, last_words
 from kube_actors.node.runtimes.protocol import ContainerConfig, ContainerState, ContainerStatus
 
-RUNNING, EXITED = 1, 2
+RUNNING, EXITED, UNKNOWN = 1, 2, 3
+_WORDS_MAX = 4096
 _LOOK_S = 0.1
 
 
@@ -36,19 +37,25 @@ class CriContainer:
         await anyio.sleep(_LOOK_S)
 
     async def look(self, engine: Engine, now: float) -> None:
-        """Note its end if the engine knows of one, or not of it at all. Raises EngineError."""
+        """Note its end if the engine knows of one, or has lost track of it. Raises EngineError."""
         try:
             said = (await engine.call("ContainerStatus", self.id, pb.AboutContainer)).status
+            if said.state == UNKNOWN:
+                # It may run still: a kubelet, too, kills such a one before it starts another.
+                await engine.call("StopContainer", pb.StopContainer(container_id=self.id))
         except EngineError as error:
             if error.code != "NOT_FOUND":
                 raise
+            said = pb.ContainerStatus(state=UNKNOWN)
+        if said.state == UNKNOWN:
             said = pb.ContainerStatus(state=EXITED, exit_code=137, reason="ContainerStatusUnknown")
         if said.state == EXITED and not self.ended:
             self.end(said.exit_code, said.reason, said.text, now)
 
     def end(self, code: int, reason: str, message: str, now: float) -> None:
         """Note how it ended."""
-        message = message or self.volumes.termination_message()
+        reason = reason[:_WORDS_MAX]
+        message = message[:_WORDS_MAX] or self.volumes.termination_message()
         if not message and code and self.config.message_from_log:
             message = last_words(self)
         over = evolve(self.status, state=ContainerState.EXITED, finished_at=now, exit_code=code)

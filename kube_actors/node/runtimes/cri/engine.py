@@ -25,17 +25,17 @@ def _anything(_: Any) -> bool:
 
 def _is_address(text: str) -> bool:
     try:
-        ip_address(text)
+        found = ip_address(text)
     except ValueError:
         return False
-    return "%" not in text
+    return "%" not in text and not getattr(found, "ipv4_mapped", None)
 
 
 # Nearly any bytes are some message. A name becomes a label's value; on the node's network a
 # sandbox has no address.
 _is_name = re.compile(r"[A-Za-z0-9]([\w.-]{0,61}[A-Za-z0-9])?", re.ASCII).fullmatch
 _MAKES_SENSE: dict[str, Callable[[Any], object]] = {
-    "Version": lambda said: _is_name(said.runtime_name),
+    "Version": lambda said: _is_name(said.runtime_name) and len(said.runtime_version) < 256,
     "RunPodSandbox": lambda said: said.text,
     "CreateContainer": lambda said: said.text,
     "PodSandboxStatus": lambda said: _is_address(said.status.network.text or "::"),

@@ -25,6 +25,7 @@ _BROKEN = (
     *(OSError, spdy.NotSpdy, anyio.EndOfStream, anyio.BrokenResourceError),
     *(anyio.IncompleteRead, anyio.DelimiterNotFound),
 )
+_EXEC_FAILED = "Internal error occurred: error executing command in container: "
 _OPEN_S = 30.0
 _SAID_BYTES_MAX = 64 << 10
 """Of the answer's head, and of the status."""
@@ -176,4 +177,5 @@ def _exit_code(said: bytes) -> int:
         return 0
     if status.get("reason") == "NonZeroExitCode":
         return int(status["details"]["causes"][0]["message"])
-    raise RuntimeRefused("ExecError", status["message"])
+    # The apiserver puts the same words before it.
+    raise RuntimeRefused("ExecError", str(status["message"]).removeprefix(_EXEC_FAILED))
