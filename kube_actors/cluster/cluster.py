@@ -39,7 +39,7 @@ from kube_actors.cluster.config import (
 from kube_actors.cluster.directory import cluster_directory, keep_masters
 from kube_actors.cluster.disks import StoreDisks
 from kube_actors.cluster.faults import Faults, Machine
-from kube_actors.cluster.front_door import FrontDoor, listen
+from kube_actors.cluster.front_door import FrontDoor, listen, reached_at
 from kube_actors.cluster.health import Health
 from kube_actors.cluster.keys import (
     ADMIN_GROUP,
@@ -252,7 +252,8 @@ class Cluster(Life, Talking):
         clock = self._clock or Clock(time.time())
         network = self._network or MemoryNetwork(self._seed)
         self.url = f"https://{with_port(host, port)}" if listener is not None else ""
-        async with wired(self.config, self._seed, (host, port)) as self.wiring:
+        api_at = (host, port) if listener is None else reached_at(listener)
+        async with wired(self.config, self._seed, api_at) as self.wiring:
             self.keys = self._keys((host, self.wiring.plan.api_address), clock)
             self.app = FrontDoor(ADMIN_GROUP, self.keys.admin_token, self._debug)
             self.page = Page(self.app, self.keys.admin_token)

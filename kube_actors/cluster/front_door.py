@@ -14,6 +14,7 @@ from typing import Any
 import anyio
 import orjson
 from anyio.abc import SocketAttribute
+from anyio.streams.stapled import MultiListener
 
 from kube_actors.actor import ActorError
 from kube_actors.api import StatusError, forbidden, service_unavailable, unauthorized
@@ -32,6 +33,7 @@ DebugHandler = Callable[[str, object], Awaitable[dict[str, Any] | AsyncIterator[
 DEBUG_PREFIX = "/debug/kube-actors/"
 SAFE_METHODS = ("GET", "HEAD", "OPTIONS")
 DEBUG_BODY_MAX = 65536
+_EVERYWHERE = {"0.0.0.0": "127.0.0.1", "::": "::1"}
 
 
 class _Master:
@@ -260,8 +262,14 @@ async def listen(address: str | None) -> tuple[Any, str, int]:
     if address is None:
         return None, "127.0.0.1", 6443
     host, _, port = address.rpartition(":")
-    listener = await anyio.create_tcp_listener(
-        local_host=host or "127.0.0.1", local_port=int(port), backlog=1024
-    )
-    bound = listener.extra(SocketAttribute.local_address)
-    return listener, host or "127.0.0.1", int(bound[1])
+    host = host.strip("[]") or "127.0.0.1"
+    listener = await anyio.create_tcp_listener(local_host=host, local_port=int(port), backlog=1024)
+    reached = reached_at(listener)
+    return listener, reached[0] if host in _EVERYWHERE else host, reached[1]
+
+
+def reached_at(listener: MultiListener[Any]) -> tuple[str, int]:
+    """Return an IP address and port that Endpoints may name; IPv4 if a name stands for both."""
+    bound: list[Any] = [each.extra(SocketAttribute.local_address) for each in listener.listeners]
+    address, port = min(bound, key=lambda each: ":" in each[0])
+    return _EVERYWHERE.get(address, address), port

@@ -148,6 +148,27 @@ async def test_an_address_in_use_is_an_error_of_the_block_and_leaves_nothing(
                     pass
 
 
+@pytest.mark.parametrize(
+    ("host", "called", "address"),
+    [
+        ("localhost", "localhost", "127.0.0.1"),
+        ("0.0.0.0", "127.0.0.1", "127.0.0.1"),
+        ("[::1]", "[::1]", "::1"),
+    ],
+)
+async def test_it_listens_on_a_name_everywhere_or_on_ipv6(
+    host: str, called: str, address: str
+) -> None:
+    try:
+        await (await anyio.create_tcp_listener(local_host=address)).aclose()
+    except OSError as error:
+        pytest.skip(str(error))
+    async with Cluster(masters=1, nodes=0, listen=f"{host}:0", ready_timeout_s=20) as cluster:
+        assert cluster.url.startswith(f"https://{called}:")
+        found = await cluster.wait_for("endpoints/kubernetes", "create")
+        assert found["subsets"][0]["addresses"] == [{"ip": address}]
+
+
 @pytest.mark.parametrize("masters", [0, 2, 4, -1, 7])
 async def test_other_counts_of_masters_are_refused_with_the_reason(masters: int) -> None:
     with pytest.raises(InvalidConfig, match="1, 3 or 5"):

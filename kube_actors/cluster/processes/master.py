@@ -13,7 +13,6 @@ from typing import Any
 
 import anyio
 import attrs
-from anyio.abc import SocketAttribute
 
 from kube_actors.actor import Actor, ActorSystem, Address, Child, Clock, Supervisor, TcpNetwork
 from kube_actors.api import with_port
@@ -49,7 +48,7 @@ from kube_actors.cluster.directory import (
     kept_number,
 )
 from kube_actors.cluster.faults import Machine
-from kube_actors.cluster.front_door import FrontDoor
+from kube_actors.cluster.front_door import FrontDoor, reached_at
 from kube_actors.cluster.health import Health
 from kube_actors.cluster.keys import ADMIN_GROUP, ADMIN_USER, ClusterKeys, cluster_number
 from kube_actors.cluster.looking import Lookout
@@ -118,6 +117,7 @@ class MasterProcess:
         """The group has removed this master: it has nothing more to do."""
         self._joined = anyio.Event()
         self._machine = Machine(f"master/{self.number}")
+        self._reached_at: tuple[str, int]
         self._keys: ClusterKeys
         self._wiring: Wiring
 
@@ -271,13 +271,13 @@ class MasterProcess:
             self._joined.set()
 
     def _api_config(self) -> ApiServerConfig:
-        host, port = self.url.removeprefix("https://").rsplit(":", 1)
+        host, port = self._reached_at
         return ApiServerConfig(
             stores=(Address(f"store/{self.number}"),),
             service_cidr=self._wiring.plan.services,
             unenforced=self._wiring.unenforced,
             advertise_address=host,
-            advertise_port=int(port),
+            advertise_port=port,
             authority_pem=self._keys.authority.certificate_pem,
             service_account_key_pem=self._keys.service_account_key_pem,
             static_tokens={self._keys.admin_token: StaticToken(ADMIN_USER, (ADMIN_GROUP,))},
@@ -291,8 +291,8 @@ class MasterProcess:
     async def _listen(self) -> Any:
         host, port = self.options.listen
         listener = await anyio.create_tcp_listener(local_host=host, local_port=port, backlog=1024)
-        bound = listener.extra(SocketAttribute.local_address)
-        self.url = f"https://{with_port(_dialled(host), bound[1])}"
+        self._reached_at = reached_at(listener)
+        self.url = f"https://{with_port(_dialled(host), self._reached_at[1])}"
         return listener
 
     async def _debug(self, what: str, asked: object) -> dict[str, Any] | AsyncIterator[bytes]:
