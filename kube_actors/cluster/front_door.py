@@ -33,7 +33,6 @@ DebugHandler = Callable[[str, object], Awaitable[dict[str, Any] | AsyncIterator[
 DEBUG_PREFIX = "/debug/kube-actors/"
 SAFE_METHODS = ("GET", "HEAD", "OPTIONS")
 DEBUG_BODY_MAX = 65536
-_EVERYWHERE = {"0.0.0.0": "127.0.0.1", "::": "::1"}
 
 
 class _Master:
@@ -264,12 +263,16 @@ async def listen(address: str | None) -> tuple[Any, str, int]:
     host, _, port = address.rpartition(":")
     host = host.strip("[]") or "127.0.0.1"
     listener = await anyio.create_tcp_listener(local_host=host, local_port=int(port), backlog=1024)
-    reached = reached_at(listener)
-    return listener, reached[0] if host in _EVERYWHERE else host, reached[1]
+    return listener, dialled(host), reached_at(listener)[1]
 
 
 def reached_at(listener: MultiListener[Any]) -> tuple[str, int]:
     """Return an IP address and port that Endpoints may name; IPv4 if a name stands for both."""
     bound: list[Any] = [each.extra(SocketAttribute.local_address) for each in listener.listeners]
     address, port = min(bound, key=lambda each: ":" in each[0])
-    return _EVERYWHERE.get(address, address), port
+    return dialled(address), port
+
+
+def dialled(host: str) -> str:
+    """Return where a listener on all addresses of a family is reached from this machine."""
+    return {"": "127.0.0.1", "0.0.0.0": "127.0.0.1", "::": "::1"}.get(host, host)

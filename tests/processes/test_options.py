@@ -161,6 +161,7 @@ def check_refused(result: Result, why: str) -> None:
     ("options", "why"),
     [
         (["--name=m9"], "'m9' is not among the masters m1"),
+        (["--listen=[::]:0"], "is not for ::1"),
         (["--join=m2=h:2"], "use 1, 3 or 5"),
         (["--etcd-listen=https://127.0.0.1:0"], "0 says nothing"),
         (["--etcd-listen=127.0.0.1:9"], "or say --etcd-insecure-admit-every-local-process"),

@@ -48,7 +48,7 @@ from kube_actors.cluster.directory import (
     kept_number,
 )
 from kube_actors.cluster.faults import Machine
-from kube_actors.cluster.front_door import FrontDoor, reached_at
+from kube_actors.cluster.front_door import FrontDoor, dialled, reached_at
 from kube_actors.cluster.health import Health
 from kube_actors.cluster.keys import ADMIN_GROUP, ADMIN_USER, ClusterKeys, cluster_number
 from kube_actors.cluster.looking import Lookout
@@ -292,7 +292,7 @@ class MasterProcess:
         host, port = self.options.listen
         listener = await anyio.create_tcp_listener(local_host=host, local_port=port, backlog=1024)
         self._reached_at = reached_at(listener)
-        self.url = f"https://{with_port(_dialled(host), self._reached_at[1])}"
+        self.url = f"https://{with_port(dialled(host), self._reached_at[1])}"
         return listener
 
     async def _debug(self, what: str, asked: object) -> dict[str, Any] | AsyncIterator[bytes]:
@@ -357,13 +357,8 @@ def _join_as(store: Path, number: int, *, promote: bool) -> None:
     IdentityFile(store).keep(Identity(number, promote=promote))
 
 
-def _dialled(host: str) -> str:
-    """Return where a listener on all addresses is reached from this machine."""
-    return "127.0.0.1" if host in ("", "0.0.0.0", "::") else host
-
-
 def _check_host(options: MasterOptions) -> None:
-    host = _dialled(options.listen[0])
+    host = dialled(options.listen[0])
     hosts = options.pki.hosts(options.name)
     if host not in hosts:
         raise InvalidConfig(
