@@ -121,8 +121,10 @@ async def test_a_node_is_not_ready_while_its_engine_hangs(
     "lie",
     [
         {"RunPodSandbox": pb.Word()},
-        {"PodSandboxStatus": pb.AboutSandbox(status={"network": {"text": "no address"}})},
-        {"PodSandboxStatus": pb.AboutSandbox(status={"network": {"text": "::ffff:10.88.0.2"}})},
+        *(
+            {"PodSandboxStatus": pb.AboutSandbox(status={"network": {"text": address}})}
+            for address in ("no address", "::ffff:10.88.0.2", "0.0.0.0", "224.0.0.1")
+        ),
         {"CreateContainer": pb.Word()},
     ],
     ids=lambda lie: next(iter(lie)),

@@ -28,7 +28,8 @@ def _is_address(text: str) -> bool:
         found = ip_address(text)
     except ValueError:
         return False
-    return "%" not in text and not getattr(found, "ipv4_mapped", None)
+    is_nobodys = found.is_unspecified or found.is_multicast
+    return not ("%" in text or is_nobodys or getattr(found, "ipv4_mapped", None))
 
 
 # Nearly any bytes are some message. A name becomes a label's value; on the node's network a
@@ -38,7 +39,7 @@ _MAKES_SENSE: dict[str, Callable[[Any], object]] = {
     "Version": lambda said: _is_name(said.runtime_name) and len(said.runtime_version) < 256,
     "RunPodSandbox": lambda said: said.text,
     "CreateContainer": lambda said: said.text,
-    "PodSandboxStatus": lambda said: _is_address(said.status.network.text or "::"),
+    "PodSandboxStatus": lambda said: _is_address(said.status.network.text or "::1"),
 }
 
 
