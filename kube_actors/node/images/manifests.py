@@ -24,17 +24,20 @@ _DOCUMENT_BYTES_MAX = 4 << 20
 _NAMED_BY = ("io.containerd.image.name", "org.opencontainers.image.ref.name")
 
 
-def take(store: ImageStore, names: Sequence[str], reference: str, fetch: Fetch) -> None:
+def take(
+    store: ImageStore, names: Sequence[str], reference: str, fetch: Fetch, *, pulled: bool = False
+) -> None:
     """Store the image for this machine that a tag or digest leads to."""
     manifest = orjson.loads(_document(fetch, "manifests", reference))
     if "manifests" in manifest:
         for each in manifest["manifests"]:
             wanted = {"os": "linux", "architecture": ARCHITECTURE}
             if wanted.items() <= each.get("platform", wanted).items():
-                return take(store, names, _digest(each), fetch)
+                return take(store, names, _digest(each), fetch, pulled=pulled)
         raise BadImage(f"it has nothing for linux/{ARCHITECTURE}")
     layers = [partial(fetch, "blobs", _digest(each)) for each in manifest["layers"]]
-    return store.add(names, _document(fetch, "blobs", _digest(manifest["config"])), layers)
+    config = _document(fetch, "blobs", _digest(manifest["config"]))
+    return store.add(names, config, layers, pulled=pulled)
 
 
 def load(store: ImageStore, path: Path, name: str = "") -> list[str]:

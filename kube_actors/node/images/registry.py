@@ -36,8 +36,9 @@ def pull(store: ImageStore, name: str, logins: Sequence[str], given_up: threadin
     bare, reference = split_name(full_name(name))
     with refusing():
         for login in (*logins, ""):
+            fetch = _Repository(bare, login, given_up).fetch
             try:
-                return take(store, (name,), reference, _Repository(bare, login, given_up).fetch)
+                return take(store, (name,), reference, fetch, pulled=True)
             except HTTPError as error:
                 error.close()
                 if error.code not in (401, 403) or not login:

@@ -1,7 +1,8 @@
 """The machine's images, shared by all its clusters: each is unpacked once and known by names.
 
 ``images/ID`` is whole from the moment it is there; ``names/NAME`` is a link to one. Who uses one
-holds a lock on it, and one that has neither a name nor a user is collected.
+holds a lock on it, and one that has neither a name nor a user is collected. Those that can be
+pulled again make room for the next when the disk is nearly full, by a kubelet's default thresholds.
 """
 
 import errno
@@ -35,6 +36,9 @@ from kube_actors.node.images.layers import Allowance, BadImage, lay, unpack, wit
 Layer = Callable[[], AbstractContextManager[IO[bytes]]]
 _PIECE, _BLOCK_BYTES = 1 << 20, 4096
 _LINKS_MAX = 16_000
+_FULL, _ROOMY, _YOUNG_S = 0.85, 0.80, 120.0
+_PULLED = "pulled"
+"""An empty file of an image that was never loaded; it was changed when that was used last."""
 # A frame, or one that is to be skipped (RFC 8878); a peek may give less than all of it.
 _ZSTD = (b"\x28\xb5\x2f\xfd", *(b"%c\x2a\x4d\x18" % first for first in range(0x50, 0x60)))
 
@@ -107,6 +111,8 @@ class StoredImage:
 
     def close(self) -> None:
         """Let it be collected."""
+        with suppress(OSError):
+            os.utime(self.root.with_name(_PULLED))
         self._held.close()
 
     def _table(self, name: str) -> list[list[str]]:
@@ -154,7 +160,9 @@ class ImageStore:
             return StoredImage(self._link(name).resolve())
         return None
 
-    def add(self, names: Sequence[str], config: bytes, layers: Sequence[Layer]) -> None:
+    def add(
+        self, names: Sequence[str], config: bytes, layers: Sequence[Layer], *, pulled: bool = False
+    ) -> None:
         """Give an image names; only layers that no image has are read. Raises BadImage."""
         place = self.directory / "images" / hashlib.sha256(config).hexdigest()
         # Nodes that want the same image fetch it once; a slow one keeps next to no other waiting.
@@ -162,10 +170,16 @@ class ImageStore:
             try:
                 held.callback(StoredImage(place).close)
             except OSError:
+                if pulled:
+                    self._make_room()
                 _build(config, layers, own / "new", place.parent)
+                if pulled:
+                    (own / "new" / _PULLED).touch()
             with self._changing():
                 if not place.exists():
                     (own / "new").rename(place)
+                if not pulled:
+                    (place / _PULLED).unlink(missing_ok=True)
                 for name in names:
                     (own / "link").symlink_to(f"../images/{place.name}")
                     (own / "link").replace(self._link(name))
@@ -180,6 +194,21 @@ class ImageStore:
         if self._nameless():
             with self._alone("names") as scratch:
                 self._collect(scratch)
+
+    def _make_room(self) -> None:
+        if _used_share(self.directory) < _FULL:
+            return
+        with self._alone("names") as scratch:
+            now, marks = scratch.stat().st_mtime, self.directory.glob(f"images/*/{_PULLED}")
+            for used_at, place in sorted((each.stat().st_mtime, each.parent) for each in marks):
+                if now - used_at < _YOUNG_S or _used_share(scratch) <= _ROOMY:
+                    break
+                with suppress(OSError), _unused(place):
+                    # Its names first: after a crash between the two it is collected.
+                    for name, image in self.names().items():
+                        if image == f"sha256:{place.name}":
+                            self._link(name).unlink()
+                    remove_tree(place.rename(scratch / place.name))
 
     def _link(self, name: str) -> Path:
         return self.directory / "names" / quote(full_name(name), safe="")
@@ -213,9 +242,21 @@ class ImageStore:
 
     def _collect(self, scratch: Path) -> None:
         for place in self._nameless():
-            with suppress(OSError), (place / "config.json").open() as held:
-                fcntl.flock(held, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            with suppress(OSError), _unused(place):
                 place.rename(scratch / place.name)
+
+
+@contextmanager
+def _unused(place: Path) -> Iterator[None]:
+    """Keep users from an image; raises OSError if it has one."""
+    with (place / "config.json").open() as held:
+        fcntl.flock(held, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        yield
+
+
+def _used_share(path: Path) -> float:
+    usage = shutil.disk_usage(path)
+    return 1 - usage.free / max(1, usage.total)
 
 
 def _build(config: bytes, layers: Sequence[Layer], place: Path, images: Path) -> None:

@@ -295,6 +295,38 @@ def test_a_pull_takes_the_login_that_works_and_no_layer_twice(
     assert (len(store.names()), registry.asked.count(f"/elsewhere/{layer}")) == (2, 1)
 
 
+def test_on_a_full_disk_pulled_images_make_room_the_longest_unused_first(
+    store: ImageStore, registry: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    host, others = f"127.0.0.1:{registry.server_port}/", [0.0]
+    monkeypatch.setattr(
+        "kube_actors.node.images.store._used_share",
+        lambda _: others[0] + 0.03 * len(list(store.directory.glob("images/*"))),
+    )
+
+    def after_pull(name: str) -> set[str]:
+        monkeypatch.setattr(Registry, "files", layout("x:1", LAYER, Env=[f"IS={name}"]))
+        pull(store, f"{host}{name}:1", ("ann:pw",), threading.Event())
+        return {each.removeprefix(host)[:-2] for each in store.names()}
+
+    names = ["loaded", "used", "again", "oldest", "older", "old"]
+    for age, name in enumerate(names):
+        after_pull(name)
+        place = store.directory / "images" / store.names()[f"{host}{name}:1"][7:]
+        os.utime(place / "pulled", (age, age))
+    load(store, saved(tmp_path / "x", layout(f"{host}loaded:1", LAYER, Env=["IS=loaded"])))
+    store.open(f"{host}again:1").close()
+    with closing(store.open(f"{host}used:1")):
+        others[0] = 0.64
+        assert after_pull("a") == {*names, "a"}
+        others[0] = 0.645
+        assert after_pull("b") == {"loaded", "used", "again", "old", "a", "b"}
+        others[0] = 1.0
+        assert after_pull("c") == {"loaded", "used", "again", "a", "b", "c"}
+        monkeypatch.setattr("kube_actors.node.images.store._YOUNG_S", 0)
+        assert after_pull("d") == {"loaded", "used", "d"}
+
+
 def test_a_volumes_image_is_pulled_as_its_policy_says(
     site: Site, registry: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
