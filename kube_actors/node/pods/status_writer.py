@@ -83,11 +83,7 @@ class StatusWriter:
 
     async def _refused(self, entry: PodEntry, wanted: bytes, error: StatusError) -> bool:
         """The pod is gone, or the view is behind: look, and decide again on what is there."""
-        if error.code == _NOT_FOUND:
-            entry.wanted = None
-            self._written(entry.uid)
-            return True
-        if error.code != _CONFLICT:
+        if error.code not in (_NOT_FOUND, _CONFLICT):
             return False
         # No get: a node may not ask for a pod that has gone meanwhile, nor for its namesake.
         selector = f"spec.nodeName={entry.object()['spec']['nodeName']},metadata.name={entry.name}"
@@ -97,6 +93,7 @@ class StatusWriter:
             return False
         newest = next(iter(listed["items"]), None)
         if newest is None or newest["metadata"]["uid"] != entry.uid:
+            # The view will tell. To decide before would bring the same status back at once.
             entry.wanted = None
             return True
         version = int(newest["metadata"]["resourceVersion"])

@@ -8,12 +8,12 @@ import pytest
 from attrs import evolve
 
 from kube_actors.actor import Blob
-from kube_actors.api import Object
+from kube_actors.api import Object, StatusError
 from kube_actors.api.errors import conflict
 from kube_actors.client import ApiRequest
 from kube_actors.client.informer.record import record_of
 from kube_actors.node.pods.entry import PodEntry
-from kube_actors.node.pods.status_writer import StatusWriter
+from kube_actors.node.pods.status_writer import RETRY_S, StatusWriter
 from tests.client.fake_apiserver import FakeApiServer, Target
 from tests.node.kubelet_world import NODE, open_node
 
@@ -78,3 +78,37 @@ async def test_a_written_status_is_news_unless_the_pod_runs_on_as_it_says(
         writer = StatusWriter(Api().hurried(0), tasks, told.append)
         writer.submit(entry, orjson.dumps({"phase": phase}), 1)
     assert told == ["u"] * again
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize("is_there", [False, True])
+async def test_a_pod_that_is_not_found_is_not_decided_on_again_before_the_view_has_news(
+    is_there: bool,
+) -> None:
+    """The same status would be refused again at once, for as long as the view lags."""
+    pod = {
+        "metadata": {"name": "p", "uid": "u", "resourceVersion": "1"},
+        "spec": {"nodeName": NODE},
+    }
+    entry = PodEntry("u", "", "p", record_of(pod, Blob(orjson.dumps(pod))), 0.0)
+    asked_at: list[float] = []
+
+    class Api:
+        def hurried(self, attempt_s: float) -> Any:
+            return self
+
+        async def update_status(self, given: Object) -> Any:
+            asked_at.append(anyio.current_time())
+            if len(asked_at) == 1:
+                raise StatusError(404, "NotFound", "no such pod", None)
+            return orjson.loads(orjson.dumps(given))
+
+        async def list(self, *_: str, field_selector: str) -> Object:
+            return {"items": [pod] * is_there}
+
+    told: list[str] = []
+    async with anyio.create_task_group() as tasks:
+        writer = StatusWriter(Api().hurried(0), tasks, told.append)
+        writer.submit(entry, orjson.dumps({"phase": "Running"}), 1)
+    assert (told, entry.wanted) == ([], None)
+    assert [each - asked_at[0] for each in asked_at[1:]] == pytest.approx([RETRY_S] * is_there)
