@@ -1,0 +1,73 @@
+"""Whoever acts on a view that lags is refused again and again, and must not ask without a pause."""
+
+from collections import Counter, defaultdict
+from contextlib import suppress
+from functools import partial
+from random import Random
+
+import anyio
+import pytest
+
+from kube_actors import Cluster, Timings
+from kube_actors.actor import Clock, MemoryNetwork
+from kube_actors.actor.talk import Envelope
+from kube_actors.actor.talk.envelope import CALL, ITEM
+from kube_actors.api import StatusError
+from kube_actors.cluster import NodeSpec
+from kube_actors.node import Script, Stage
+from kube_actors.simulation import determinism
+from kube_actors.simulation.cluster.clients import Acknowledged
+from kube_actors.simulation.cluster.history import History
+from kube_actors.simulation.cluster.promises import Breaches
+from kube_actors.simulation.cluster.workload import Workload
+
+LAG_S = 10.0
+COMPONENTS = ("kubelet/", "controller/", "scheduler/")
+KINDS = ("pods", "replicasets", "deployments", "statefulsets", "daemonsets", "jobs", "services")
+
+
+class Lagging(MemoryNetwork):
+    """Once ``stalled``, every other watch of the components tells no more, as the seed has it."""
+
+    def __init__(self, seed: int) -> None:
+        super().__init__(seed)
+        self.stalled = False
+        self.calls: Counter[str] = Counter()
+        self._is_silent: dict[object, bool] = defaultdict(partial(Random(seed).choice, (0, 1)))
+
+    def send(self, envelope: Envelope) -> None:
+        kind, source, target, number, *_ = envelope
+        if self.stalled and kind == CALL and source.startswith(COMPONENTS):
+            self.calls[source] += 1
+        is_news = self.stalled and kind == ITEM and target.startswith(COMPONENTS)
+        if not (is_news and self._is_silent[target, number]):
+            super().send(envelope)
+
+
+async def calls_while_stalled(seed: int) -> Counter[str]:
+    network, draw, breaches = Lagging(seed), Random(seed), Breaches()
+    nodes = [NodeSpec(runtime="simulated", script=Script(start=Stage(delay_s=1.0)))] * 2
+    timings, clock = Timings.quick(), Clock(1.8e9)
+    async with Cluster(
+        1, nodes, listen=None, seed=seed, clock=clock, network=network, timings=timings
+    ) as cluster:
+        client = cluster.client
+        user = Workload(client, "client/user", draw, Acknowledged(History(breaches), breaches))
+        with anyio.move_on_after(draw.uniform(1, 12)):
+            await user.run()
+        network.stalled = True
+        for kind in KINDS:
+            for each in (await client.list(kind, "default"))["items"]:
+                with suppress(StatusError):
+                    await client.delete(kind, each["metadata"]["name"], "default", grace_period_s=0)
+        with anyio.move_on_after(LAG_S):
+            await user.run()
+    return network.calls
+
+
+@pytest.mark.parametrize("backend", determinism.BACKENDS)
+@pytest.mark.parametrize("seed", range(5, 12))
+def test_nobody_asks_in_a_circle_about_what_is_gone(seed: int, backend: str) -> None:
+    calls = determinism.run(partial(calls_while_stalled, seed), backend=backend, seed=seed)
+    # A controller that has missed its owner's end and the collector undo each other, at their pace.
+    assert 0 < max(calls.values()) < 100 * LAG_S, calls
