@@ -84,7 +84,7 @@ def test_nobody_waits_while_the_files_of_a_pod_go(
 ) -> None:
     threads = []
     monkeypatch.setattr(
-        "kube_actors.node.runtimes.process.runtime.remove_tree",
+        "kube_actors.node.runtimes.process.pod.remove_tree",
         lambda _: threads.append(threading.get_ident()),
     )
     site.says("true")
