@@ -5,7 +5,7 @@ until an object is as wanted. Failures are those of ``Verbs``.
 """
 
 from collections.abc import AsyncIterator, Sequence
-from contextlib import AbstractAsyncContextManager, asynccontextmanager, suppress
+from contextlib import AbstractAsyncContextManager, aclosing, asynccontextmanager, suppress
 from pathlib import Path
 from subprocess import CompletedProcess
 
@@ -17,7 +17,7 @@ from kube_actors.api import BUILTIN, Kind, Kinds, Object
 from kube_actors.client.apply import apply_all
 from kube_actors.client.conditions import Predicate
 from kube_actors.client.door import Door, status_of
-from kube_actors.client.messages import ApiRequest
+from kube_actors.client.messages import ApiRefused, ApiRequest, ApiResponse
 from kube_actors.client.paths import object_path
 from kube_actors.client.talks import PodStream, open_stream
 from kube_actors.client.verbs import Query, Verbs, delete_options, query_of
@@ -110,6 +110,27 @@ class Client(Verbs):
             raise status_of(response)
         return bytes(response.body).decode(errors="replace")
 
+    @asynccontextmanager
+    async def follow_logs(
+        self, namespace: str, pod: str, *, container: str = "", timestamps: bool = False
+    ) -> AsyncIterator[AsyncIterator[bytes]]:
+        """``async with`` it for what a container has written and will write, until it ends.
+
+        A piece need not end with a line. Raises ``StatusError``, ``ActorError``.
+        """
+        await self.get("pods", pod, namespace)
+        query = query_of(container=container, timestamps=timestamps, follow=True)
+        path = object_path(BUILTIN.find("pods"), namespace, pod, "log")
+        request = self.door.signed(ApiRequest("GET", path, query, accept="*/*"))
+        try:
+            async with (
+                self.actor.stream(self.door.apiserver, request) as chunks,
+                aclosing(bytes(each.data) async for each in chunks) as pieces,
+            ):
+                yield pieces
+        except ApiRefused as refusal:
+            raise status_of(ApiResponse(refusal.status, refusal.body)) from None
+
     async def exec(
         self,
         namespace: str,
@@ -124,10 +145,7 @@ class Client(Verbs):
         An exit code is no error. Raises ``StatusError`` if it cannot be run or its node is lost,
         TypeError for a command that is one text.
         """
-        if isinstance(command, str):
-            raise TypeError(f"a command is a list of words, as in {['sh', '-c', command]}")
-        query = query_of(container=container, stdin=bool(stdin), stdout=True, stderr=True)
-        query += tuple(("command", word) for word in command)
+        talk = self.exec_stream(namespace, pod, command, container=container, stdin=bool(stdin))
         said: dict[str, list[bytes]] = {"stdout": [], "stderr": []}
 
         async def feed() -> None:
@@ -135,7 +153,7 @@ class Client(Verbs):
                 await stream.send(stdin)
                 await stream.send_eof()
 
-        async with self._talk(namespace, pod, "exec", query) as stream:
+        async with talk as stream:
             try:
                 async with anyio.create_task_group() as tasks:
                     tasks.start_soon(feed)
@@ -147,11 +165,36 @@ class Client(Verbs):
         assert stream.exit_code is not None
         return CompletedProcess(command, stream.exit_code, *map(b"".join, said.values()))
 
+    def exec_stream(
+        self,
+        namespace: str,
+        pod: str,
+        command: Sequence[str],
+        *,
+        container: str = "",
+        stdin: bool = False,
+        tty: bool = False,
+    ) -> AbstractAsyncContextManager[PodStream]:
+        """``async with`` it to talk to a command while it runs: a shell, or ``tar`` to copy files.
+
+        On a terminal all it says is stdout. Raises as ``exec``.
+        """
+        if isinstance(command, str):
+            raise TypeError(f"a command is a list of words, as in {['sh', '-c', command]}")
+        query = query_of(container=container, stdin=stdin, stdout=True, stderr=not tty, tty=tty)
+        return self._talk(namespace, pod, "exec", (*query, *(("command", w) for w in command)))
+
     def attach(
-        self, namespace: str, pod: str, *, container: str = "", stdin: bool = False
+        self,
+        namespace: str,
+        pod: str,
+        *,
+        container: str = "",
+        stdin: bool = False,
+        tty: bool = False,
     ) -> AbstractAsyncContextManager[PodStream]:
         """``async with`` it to hear a container's own program, and with ``stdin`` to talk to it."""
-        query = query_of(container=container, stdin=stdin, stdout=True, stderr=True)
+        query = query_of(container=container, stdin=stdin, stdout=True, stderr=not tty, tty=tty)
         return self._talk(namespace, pod, "attach", query)
 
     def port_forward(

@@ -33,6 +33,7 @@ from kube_actors.client import (
     ApiResponse,
     LogChunk,
     SessionInput,
+    SessionSize,
 )
 
 NODE_USER_PREFIX = "system:node:"
@@ -79,7 +80,7 @@ class Door:
     def dispatch(self, delivery: Delivery) -> None:
         """Answer ``delivery`` in a task of the actor, or refuse it at once when too many are."""
         if not isinstance(delivery.message, ApiRequest) or delivery.expects == "nothing":
-            if isinstance(delivery.message, SessionInput):
+            if isinstance(delivery.message, SessionInput | SessionSize):
                 self._actor.spawn(self._talks.take, delivery)
             else:
                 # What is not answered is kept for as long as its sender likes.

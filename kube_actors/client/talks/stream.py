@@ -13,7 +13,7 @@ from kube_actors.actor import Blob, StreamReader
 from kube_actors.api import errors, from_status
 from kube_actors.client.door import Door, status_of
 from kube_actors.client.messages import ApiRefused, ApiRequest, ApiResponse
-from kube_actors.client.talks.sessions import SessionInput, SessionOutput, say
+from kube_actors.client.talks.sessions import SessionInput, SessionOutput, SessionSize, say
 
 _PIECE_BYTES = 1 << 18
 
@@ -45,19 +45,25 @@ class PodStream(ByteStream):
     async def send(self, item: bytes) -> None:
         """Wait until it is taken; raises ``BrokenResourceError`` when the talk is over."""
         for begin in range(0, len(item), _PIECE_BYTES):
-            if not await self._say(item[begin : begin + _PIECE_BYTES]):
+            piece = Blob(item[begin : begin + _PIECE_BYTES])
+            if not await self._say(SessionInput(self._number, piece)):
                 raise anyio.BrokenResourceError
 
     async def send_eof(self) -> None:
         """Say that no more comes."""
-        await self._say(b"", last=True)
+        await self._say(SessionInput(self._number, Blob(b""), last=True))
+
+    async def resize(self, columns: int, rows: int) -> None:
+        """Tell the terminal its size, if there is one; raises ValueError for what none has."""
+        if not (0 <= columns < 1 << 16 and 0 <= rows < 1 << 16):
+            raise ValueError(f"a terminal has up to 65535 columns and rows, not {columns} x {rows}")
+        await self._say(SessionSize(self._number, columns, rows))
 
     async def aclose(self) -> None:
         """End the input; all else ends with the block that opened it."""
         await self.send_eof()
 
-    async def _say(self, data: bytes, *, last: bool = False) -> bool:
-        said = SessionInput(self._number, Blob(data), last)
+    async def _say(self, said: SessionInput | SessionSize) -> bool:
         self._over = self._over or not await say(self._open, said, self._items)
         return not self._over
 

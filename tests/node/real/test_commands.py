@@ -8,6 +8,7 @@ import pytest
 
 from kube_actors.api import StatusError
 from kube_actors.node.runtimes.process.place.bundle import oci_program, oci_version
+from tests.node.real.archives import tar
 from tests.node.real.site import Site, box
 from tests.node.real.test_contract import MODES, VOLUME
 
@@ -114,3 +115,33 @@ def test_to_ask_a_runtime_for_its_version_leaves_nothing(
     oci_version.cache_clear()
     assert oci_version("crun")
     assert not list(tmp_path.iterdir())
+
+
+def test_a_program_has_a_terminal_copies_files_and_follows_a_log(site: Site) -> None:
+    site.running("a", "echo one; until [ -e /tmp/copy ]; do sleep 0.01; done; cat /tmp/copy")
+    client, where = site.client, (site.namespace, "a")
+
+    async def talk() -> tuple[bytes, int | None, bytes]:
+        # An OCI runtime passes the size on to a terminal of its own, in its own time.
+        sized = "until busybox stty size 2>&1 | grep '33 101'; do sleep 0.01; done"
+        script = ["busybox", "sh", "-c", f"echo up; read _; {sized}; exit 5"]
+        async with client.exec_stream(*where, script, stdin=True, tty=True) as shell:
+            await shell.receive()
+            await shell.resize(101, 33)
+            await shell.send(b"\n")
+            said = b"".join([each async for each in shell])
+        async with client.follow_logs(*where) as log:
+            heard = await anext(log)
+            unpack = "busybox tar -x -C /tmp && busybox mv /tmp/new /tmp/copy"
+            async with client.exec_stream(*where, ["sh", "-c", unpack], stdin=True) as copy:
+                await copy.send(tar(("new", b"two\n")))
+                await copy.send_eof()
+                while b"two" not in heard:
+                    heard += await anext(log)
+        with pytest.raises(StatusError, match="nothing"):
+            async with client.follow_logs(*where, container="nothing") as log:
+                await anext(log)
+        return said, shell.exit_code, heard
+
+    said, code, heard = site.cluster.run(talk)
+    assert (said.split()[-2:], code, heard.split()) == ([b"33", b"101"], 5, [b"one", b"two"])

@@ -8,7 +8,7 @@ import orjson
 from kube_actors.actor import Blob, Delivery
 from kube_actors.apiserver.doors.talks.commands import told
 from kube_actors.apiserver.request import Talk, TalkAnswer
-from kube_actors.client import ApiRefused, ApiResponse, SessionOpened, SessionOutput
+from kube_actors.client import ApiRefused, ApiResponse, SessionOpened, SessionOutput, SessionSize
 
 
 class ChannelTalks:
@@ -41,9 +41,12 @@ class ChannelTalks:
                 del self._held[delivery.source, number]
 
     async def take(self, delivery: Delivery) -> None:
-        """Pass a ``SessionInput`` on; one for a talk that is over is refused."""
+        """Pass a ``SessionInput`` or ``SessionSize`` on; one for a talk that is over is refused."""
         said, writer = delivery.message, delivery.open()
-        if talk := self._held.get((delivery.source, said.session)):
+        talk = self._held.get((delivery.source, said.session))
+        if talk and isinstance(said, SessionSize):
+            await talk.resize(said.columns & 0xFFFF, said.rows & 0xFFFF)
+        elif talk:
             await talk.write(said.data)
             if said.last:
                 await talk.end_input()

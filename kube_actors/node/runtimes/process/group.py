@@ -165,6 +165,10 @@ class ProcessGroup:
         with contextlib.suppress(ProcessLookupError, PermissionError):
             os.killpg(self.pid, number)
 
+    def inner_inputs(self) -> list[str]:
+        """Return where the inputs are of those that the leader stands in for."""
+        return [f"/proc/{child}/fd/0" for child in (_children(self.pid) if self.stands_in else ())]
+
     def kill(self) -> None:
         """Kill the group, unless it is reaped: its number may be another's by then."""
         if self.pidfd >= 0:

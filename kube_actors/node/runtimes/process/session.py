@@ -9,6 +9,7 @@ import contextlib
 import fcntl
 import os
 import select
+import stat
 import struct
 import termios
 from collections import deque
@@ -22,6 +23,7 @@ from kube_actors.node.runtimes.protocol import RuntimeRefused
 BEHIND_BYTES_MAX = 1 << 20
 _END_OF_INPUT = b"\x04"
 _WIDE_BYTES = 1 << 18
+_PTS_MAJOR = 136
 
 
 def _widen(pipe: int) -> None:
@@ -29,6 +31,17 @@ def _widen(pipe: int) -> None:
     # A terminal is no pipe, and a user may have only so much in all of his.
     with contextlib.suppress(OSError):
         fcntl.fcntl(pipe, fcntl.F_SETPIPE_SZ, _WIDE_BYTES)
+
+
+def _resize_at(path: str, size: bytes) -> None:
+    """Open nothing but a terminal: a container chooses what lies there."""
+    with contextlib.suppress(OSError), contextlib.ExitStack() as opened:
+        opened.callback(os.close, found := os.open(path, os.O_PATH))
+        about = os.fstat(found)
+        if stat.S_ISCHR(about.st_mode) and os.major(about.st_rdev) == _PTS_MAJOR:
+            flags = os.O_RDONLY | os.O_NOCTTY | os.O_NONBLOCK
+            opened.callback(os.close, terminal := os.open(f"/proc/self/fd/{found}", flags))
+            fcntl.ioctl(terminal, termios.TIOCSWINSZ, size)
 
 
 class Keyboard:
@@ -65,7 +78,11 @@ class Keyboard:
     def resize(self, columns: int, rows: int) -> None:
         """Tell the terminal, which tells its programs (SIGWINCH)."""
         if self._group.has_terminal and self._end >= 0:
-            fcntl.ioctl(self._end, termios.TIOCSWINSZ, struct.pack("HHHH", rows, columns, 0, 0))
+            size = struct.pack("HHHH", rows, columns, 0, 0)
+            fcntl.ioctl(self._end, termios.TIOCSWINSZ, size)
+            # An OCI runtime has a second terminal within, and not every crun passes the size on.
+            for path in self._group.inner_inputs():
+                _resize_at(path, size)
 
     def close(self) -> None:
         """Let go of everything, once nobody reads or writes any more."""
