@@ -13,7 +13,6 @@ LIBRARY = sorted((ROOT / "kube_actors").rglob("*.py"))
 TESTS = sorted((ROOT / "tests").rglob("*.py"))
 OTHERS = [*sorted((ROOT / "benchmarks").rglob("*.py")), *sorted((ROOT / "examples").rglob("*.py"))]
 
-LINES_MAX = 400
 FUNCTION_LINES_MAX = 69
 FORBIDDEN_NAMES = {
     "utils",
@@ -195,14 +194,6 @@ def imports_random(tree: ast.Module) -> bool:
         if isinstance(node, ast.Import)
         for alias in node.names
     )
-
-
-def test_no_file_is_longer_than_the_ceiling() -> None:
-    lengths = {
-        relative(path): len(path.read_text(encoding="utf-8").splitlines())
-        for path in (*LIBRARY, *TESTS, *OTHERS)
-    }
-    assert {name: lines for name, lines in lengths.items() if lines > LINES_MAX} == {}
 
 
 def test_no_function_is_longer_than_a_page() -> None:

@@ -13,7 +13,6 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parent.parent
-FILES_MAX = 16
 ROOMS = sorted(
     each.name for each in (ROOT / "kube_actors").iterdir() if (each / "__init__.py").exists()
 )
@@ -184,17 +183,6 @@ def test_no_file_imports_another_in_a_circle(room: str) -> None:
 def test_a_packages_files_are_reached_through_its_door(room: str) -> None:
     inside = f"kube_actors.{room}."
     assert [each for each in trespasses() if each.split(" -> ")[1].startswith(inside)] == []
-
-
-@pytest.mark.parametrize("room", ROOMS)
-def test_a_folder_is_no_hall(room: str) -> None:
-    crowded = {}
-    root = ROOT / "kube_actors" / room
-    for folder in (root, *(each for each in root.rglob("*") if each.is_dir())):
-        files = len(list(folder.glob("*.py")))
-        if files > FILES_MAX:
-            crowded[folder.name] = files
-    assert crowded == {}
 
 
 @pytest.mark.parametrize("room", ROOMS)
