@@ -25,7 +25,7 @@ demo: $(STAMP)
 
 test: $(STAMP)
 	@.ci/debian
-	@.ci/helm $(VENV)
+	@.ci/conda $(VENV)
 	@.ci/cel-spec $(BIN)/python
 	$(BIN)/python -m pytest -n logical --dist worksteal -m "not soak" $(ARGS)
 

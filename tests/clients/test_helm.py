@@ -1,20 +1,18 @@
 """Helm's own starter chart lives a whole life: installed, upgraded, tested, rolled back, gone."""
 
-import os
-import shutil
 import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 
 from tests.kubectl.conftest import Kubectl
+from tests.programs import find_program
 
-HELM = shutil.which("helm", path=f"{sys.prefix}/helm/bin:{os.environ.get('PATH', '')}")
+HELM = find_program("helm")
 pytestmark = [
     pytest.mark.real_time,
     pytest.mark.kubectl,
-    pytest.mark.skipif(HELM is None, reason="no helm on this machine: run .ci/helm"),
+    pytest.mark.skipif(HELM is None, reason="no helm on this machine: run .ci/conda"),
 ]
 
 MIGRATION = """
