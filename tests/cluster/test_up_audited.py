@@ -63,7 +63,7 @@ def test_what_was_applied_is_on_record_without_its_secret(up: Up, tmp_path: Path
         (("--audit-log-path", "a.log"), "--audit-policy-file and --audit-log-path need each other"),
         (
             ("--audit-log-path", "a.log", "--audit-policy-file", "bad.yaml"),
-            "bad.yaml: rules[0].level: expected one of None, Metadata, Request, RequestResponse",
+            "bad.yaml, line 3: rules[0].level: expected one of None, Metadata, Request",
         ),
         (
             ("--audit-log-path", "bad.yaml/a.log", "--audit-policy-file", "good.yaml"),

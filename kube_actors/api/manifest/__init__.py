@@ -11,7 +11,13 @@ from kube_actors.api.manifest.configuration import (
     load_configuration,
     read_configuration,
 )
-from kube_actors.api.manifest.documents import parse_manifest, parse_yaml
+from kube_actors.api.manifest.documents import (
+    MANIFEST_SUFFIXES,
+    ManifestObject,
+    load_manifest,
+    parse_manifest,
+    parse_yaml,
+)
 from kube_actors.api.manifest.json_text import (
     Decoded,
     MalformedManifest,
@@ -31,15 +37,18 @@ __all__ = [
     "go_json",
     "kept_json",
     "CONTAINERS_MAX",
+    "MANIFEST_SUFFIXES",
     "NODES_MAX",
     "Decoded",
     "InvalidConfiguration",
     "MalformedManifest",
+    "ManifestObject",
     "check_nodes",
     "decode_json",
     "decode_yaml",
     "dump_yaml",
     "load_configuration",
+    "load_manifest",
     "nested_deeper",
     "parse_manifest",
     "parse_yaml",

@@ -4,8 +4,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, TypeVar
 
-from kube_actors.api.errors import StatusError
-from kube_actors.api.manifest.yaml_text import decode_yaml
+from kube_actors.boundary import InputError, parse_document, read_document
 
 T = TypeVar("T")
 
@@ -15,13 +14,11 @@ class InvalidConfiguration(ValueError):
 
 
 def load_configuration(path: Path, made: Callable[[Any], T]) -> T:
-    """Read a file as ``read_configuration`` does; raises InvalidConfiguration naming it as well."""
+    """Read a file as ``read_configuration`` does; errors name the file and the line as well."""
     try:
-        return read_configuration(path.read_bytes(), made)
-    except OSError as error:
-        raise InvalidConfiguration(f"{path}: {error.strerror}") from None
-    except InvalidConfiguration as error:
-        raise InvalidConfiguration(f"{path}: {error}") from None
+        return read_document(path).convert(made)
+    except InputError as error:
+        raise InvalidConfiguration(str(error)) from None
 
 
 def read_configuration(text: bytes, made: Callable[[Any], T]) -> T:
@@ -30,12 +27,6 @@ def read_configuration(text: bytes, made: Callable[[Any], T]) -> T:
     ``made`` refuses a value by a ValueError that names the place in it, as a ``Boundary`` does.
     """
     try:
-        decoded = decode_yaml(text)
-    except StatusError as error:
-        raise InvalidConfiguration(f"not YAML: {error.message}") from None
-    if decoded.duplicates:
-        raise InvalidConfiguration(decoded.duplicates[0])
-    try:
-        return made(decoded.value)
+        return made(parse_document(text).value)
     except ValueError as error:
         raise InvalidConfiguration(str(error)) from None

@@ -1,51 +1,108 @@
 """A manifest: several documents, JSON or YAML, lists among them, as one flat list of objects.
 
 Every object must say its ``apiVersion`` and ``kind``; the items of a typed list such as ``PodList``
-inherit theirs from it, as they do on the wire.
+inherit theirs from it, as they do on the wire. As in kubectl, the last of two equal keys wins.
 """
 
 from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
 from typing import Any
 
-from kube_actors.api.manifest.json_text import MalformedManifest, decode_json, malformed
-from kube_actors.api.manifest.yaml_text import decode_documents
+from kube_actors.api.causes import shortened
+from kube_actors.api.manifest.json_text import malformed
+from kube_actors.boundary import (
+    Document,
+    InputError,
+    list_files,
+    parse_documents,
+    read_documents,
+    shown,
+)
 
 Object = dict[str, Any]
+MANIFEST_SUFFIXES = (".yaml", ".yml", ".json")
 
 
-def _flatten(value: Any, document: int) -> Iterator[Object]:
+class ManifestObject:
+    """An object of a manifest, and where it is written."""
+
+    def __init__(self, value: Object, document: Document, keys: tuple[str | int, ...]) -> None:
+        self.value, self._document, self._keys = value, document, keys
+
+    def location(self) -> str:
+        """Return ``FILE, line N``, or an empty string if the manifest is not a file."""
+        source = self._document.source
+        return source and f"{source}, line {self._document.line_of(*self._keys)}"
+
+
+def _flatten(
+    value: Any, document: Document, number: int, keys: tuple[str | int, ...] = ()
+) -> Iterator[ManifestObject]:
+    def error(problem: str, *below: str) -> InputError:
+        return document.error(f"document {number}: {problem}", *keys, *below)
+
     if not isinstance(value, dict):
-        found = "a list" if isinstance(value, list) else f"{value!r}"
-        raise malformed(f"document {document}: expected an object, found {found}")
+        found = "a list" if isinstance(value, list) else shortened(repr(value), 60)
+        raise error(f"expected an object, found {found}")
     kind, version = value.get("kind"), value.get("apiVersion")
     if not isinstance(kind, str) or not kind:
-        raise malformed(f"document {document}: Object 'kind' is missing")
+        raise error("Object 'kind' is missing")
     if not isinstance(version, str) or not version:
-        raise malformed(f"document {document}: Object 'apiVersion' is missing")
+        raise error("Object 'apiVersion' is missing")
+    if not isinstance(metadata := value.get("metadata") or {}, dict):
+        raise error(f"metadata: expected an object, found {shown(metadata)}", "metadata")
+    for field in ("name", "namespace"):
+        if not isinstance(name := metadata.get(field), str | None):
+            problem = f"metadata.{field}: expected a string, found {shown(name)}; put it in quotes"
+            raise error(problem, "metadata", field)
     if not kind.endswith("List") or not isinstance(value.get("items"), list):
-        yield value
+        yield ManifestObject(value, document, keys)
         return
-    for item in value["items"]:
+    for index, item in enumerate(value["items"]):
         if isinstance(item, dict) and kind != "List":
             item = {"apiVersion": version, "kind": kind.removesuffix("List"), **item}
-        yield from _flatten(item, document)
+        yield from _flatten(item, document, number, (*keys, "items", index))
 
 
-def parse_yaml(text: str | bytes) -> list[Object]:
-    """Give the objects of all documents in order; raises ``MalformedManifest``."""
-    objects: list[Object] = []
-    for number, decoded in enumerate(decode_documents(text), start=1):
-        objects.extend(_flatten(decoded.value, number))
-    return objects
+def _objects(documents: list[Document]) -> list[ManifestObject]:
+    return [
+        each
+        for number, document in enumerate(documents, start=1)
+        if document.value is not None
+        for each in _flatten(document.value, document, number)
+    ]
+
+
+@contextmanager
+def _as_malformed() -> Iterator[None]:
+    try:
+        yield
+    except InputError as error:
+        if isinstance(error.__cause__, OSError):
+            raise error.__cause__ from None
+        raise malformed(str(error), error.line, error.column) from None
+
+
+def load_manifest(path: Path) -> list[ManifestObject]:
+    """Read a file, or the manifest files of a directory in the order of their names.
+
+    Raises ``OSError``, and ``MalformedManifest`` naming file and line, also if there is no object.
+    """
+    with _as_malformed():
+        files = list_files(path, MANIFEST_SUFFIXES)
+        found = [o for f in files for o in _objects(read_documents(f, allow_duplicates=True))]
+        if not found:
+            raise InputError(path, "no objects to apply")
+        return found
 
 
 def parse_manifest(text: str | bytes) -> list[Object]:
-    """Like ``parse_yaml``, and reads a single JSON value by JSON's own rules."""
-    data = text.encode() if isinstance(text, str) else text
-    if data.lstrip().startswith(b"{"):
-        try:
-            value = decode_json(data, find_duplicates=False).value
-        except MalformedManifest:
-            return parse_yaml(text)
-        return list(_flatten(value, 1))
-    return parse_yaml(text)
+    """Give the objects of all documents in order; raises ``MalformedManifest``."""
+    with _as_malformed():
+        return [each.value for each in _objects(parse_documents(text, allow_duplicates=True))]
+
+
+def parse_yaml(text: str | bytes) -> list[Object]:
+    """Do the same as ``parse_manifest``."""
+    return parse_manifest(text)

@@ -41,7 +41,7 @@ rules:
 @pytest.mark.parametrize(
     ("text", "said"),
     [
-        (b"a: [", "not YAML"),
+        (b"a: [", "not valid YAML"),
         (b"kind: Policy\nrules: [{level: None}]", "apiVersion: it is missing"),
         (
             b"apiVersion: audit.k8s.io/v1beta1\nkind: Policy\nrules: [{level: None}]",
@@ -89,5 +89,5 @@ def test_a_file_is_named_with_what_is_wrong_in_it(tmp_path: Path) -> None:
     with pytest.raises(InvalidConfiguration, match=rf"{path}: No such file"):
         load_policy(path)
     path.write_bytes(RULES + b"- level: All")
-    with pytest.raises(InvalidConfiguration, match=rf"{path}: rules\[0\].level"):
+    with pytest.raises(InvalidConfiguration, match=rf"{path}, line 4: rules\[0\].level"):
         load_policy(path)
