@@ -16,10 +16,11 @@ class Commands(click.Group):
         """Run a command line; ends the process with the exit code that the failure has."""
         try:
             return super().main(*args, **{**kwargs, "standalone_mode": False})
-        except click.exceptions.NoArgsIsHelpError as error:
-            click.echo(error.format_message())
-            sys.exit(error.exit_code)
         except click.ClickException as error:
+            # By name: click has this class from 8.2 on, and prints the help itself before.
+            if type(error).__name__ == "NoArgsIsHelpError":
+                click.echo(error.format_message())
+                sys.exit(error.exit_code)
             text = " ".join(error.format_message().split())
             if isinstance(error, click.UsageError) and error.ctx is not None:
                 text += f" (see {error.ctx.command_path} --help)"
@@ -361,7 +362,7 @@ def pki_show(directory: Path) -> None:
 @click.option(
     "--manifest",
     type=click.Path(exists=True, path_type=Path),
-    help="The application to run [default: examples/web].",
+    help="The application to run [default: a built-in web server].",
 )
 def demo(backend: str, manifest: Path | None) -> None:
     """Run a real application on three masters and three nodes, break it, watch it heal."""

@@ -9,7 +9,6 @@ from typing import Any, Literal
 import anyio
 import click
 
-import kube_actors
 from kube_actors.actor import ActorError
 from kube_actors.api import StatusError
 from kube_actors.cli.demo.steps import NotObserved, Steps
@@ -17,17 +16,15 @@ from kube_actors.cli.demo.traffic import Tally, get, load
 from kube_actors.cluster import Cluster, NotReady, Timings
 
 Object = dict[str, Any]
+APPLICATION = Path(__file__).with_name("web.yaml")
 REPLICAS = 3
 PAGE_TRIES = 300
 
 
 def run_demo(*, backend: str, manifest: Path | None) -> None:
     """Tell the story; exit with 1 and the step's name when something is not observed."""
-    chosen = manifest or Path(kube_actors.__file__).parent.parent / "examples" / "web"
-    if not chosen.exists():
-        raise click.UsageError(f"no application at {chosen}: give --manifest FILE")
     try:
-        anyio.run(_tell, chosen, backend=backend)
+        anyio.run(_tell, manifest or APPLICATION, backend=backend)
     except* (NotObserved, NotReady) as failed:
         click.echo(f"\nFAILED {_first(failed)}", err=True)
         sys.exit(1)
@@ -66,7 +63,7 @@ class _Story:
 
     async def tell(self) -> None:
         step = self.steps.step
-        await step(f"apply {self.manifest.name}: pods become Ready", self.apply)
+        await step(f"apply {self.manifest.stem}: pods become Ready", self.apply)
         await step("HTTP through the Service's virtual IP reaches every ready pod", self.reach)
         await step("a killed process is restarted", self.kill_process)
         await step("a deleted pod is replaced", self.delete_pod)
