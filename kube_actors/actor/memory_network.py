@@ -59,6 +59,9 @@ class _Link:
 class MemoryNetwork:
     """The network of one process; groups in its verbs are a prefix or several."""
 
+    lossy = False
+    """True from the first fault on: the messages that it dropped stay lost after healing."""
+
     def __init__(self, seed: int = 0) -> None:
         self.seed = seed
         self._ports: dict[Address, tuple[Callable[[Envelope], None], Timers]] = {}
@@ -68,8 +71,6 @@ class MemoryNetwork:
         self._faults: Rules[Fault] = Rules(NO_FAULT)
         self._under_way = 0
         self._calm = True
-        # True from the first fault on: what it took is missing also when it is healed.
-        self.lossy = False
         self._counts = NetworkStatistics()
 
     # What ports ask of it.

@@ -23,8 +23,22 @@ _VERBS = {
 }
 
 
-@click.group()
-def chaos() -> None:
+class _OptionsFirst(click.Group):
+    """A group that hands the options before a subcommand's name on to that subcommand."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        """Move the group's own options, each of which takes one value, behind the subcommand."""
+        own = {name for each in self.params for name in each.opts}
+        count = 0
+        while count < len(args) and args[count].partition("=")[0] in own:
+            count += 1 if "=" in args[count] else 2
+        end = args.index("--", count) if "--" in args[count:] else len(args)
+        return super().parse_args(ctx, [*args[count:end], *args[:count], *args[end:]])
+
+
+@click.group(cls=_OptionsFirst)
+@kubeconfig_option
+def chaos(**_: object) -> None:
     """Break a part of a running `up`, or mend it.
 
     TARGET is an actor (store/1, apiserver/2, kubelet/node-1), a machine (master/2, node/node-3) or

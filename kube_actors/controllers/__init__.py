@@ -4,6 +4,9 @@ A controller is one file with a pure ``reconcile`` and one line in ``registry``;
 them all. ``run_controllers`` is the actor of one master: it leads, or waits for the Lease.
 """
 
+from typing import TYPE_CHECKING
+
+from kube_actors._compat_hooks import old_names
 from kube_actors.controllers.actor import run_controllers
 from kube_actors.controllers.config import (
     NODE_MONITOR_GRACE_S,
@@ -26,3 +29,6 @@ __all__ = [
     "controllers",
     "run_controllers",
 ]
+
+if not TYPE_CHECKING:
+    __getattr__ = old_names(__name__)

@@ -10,6 +10,9 @@ except ImportError as error:
         f"etcd's API needs {error.name}: pip install 'kube-actors[etcd]'", name=error.name
     ) from error
 
+from typing import TYPE_CHECKING
+
+from kube_actors._compat_hooks import old_names
 from kube_actors.etcd.addresses import InvalidAddress
 from kube_actors.etcd.client_certificates import ClientCertificates
 from kube_actors.etcd.etcd_store import EtcdStore, engine
@@ -24,3 +27,6 @@ __all__ = [
     "listen_privately",
     "serve_etcd",
 ]
+
+if not TYPE_CHECKING:
+    __getattr__ = old_names(__name__)

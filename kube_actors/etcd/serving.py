@@ -1,5 +1,7 @@
 """The store as an etcd server on a listener."""
 
+import os
+import ssl
 from collections.abc import Sequence
 from typing import Any
 
@@ -32,21 +34,22 @@ async def serve_etcd(
     members: Sequence[Address],
     listener: Listener[Any],
     *,
-    entropy: Entropy,
-    tls: ClientCertificates | None = None,
+    entropy: Entropy = os.urandom,
+    tls: ClientCertificates | ssl.SSLContext | None = None,
     cluster_id: int = CLUSTER_ID,
 ) -> None:
     """Serve the group as etcd v3 to every connection of ``listener``, until cancelled.
 
     The first of ``members`` is the one that an etcd client takes the endpoint for: its status and
     its maintenance are asked of it alone; keys are read and written through another while it is
-    away. ``entropy`` gives salts and keys, as ``os.urandom`` does; ``tls`` says who may come in.
+    away. ``entropy`` gives salts and keys, as ``os.urandom`` does. ``tls`` decides which clients
+    are accepted: a plain ``SSLContext`` accepts every certificate that it verifies.
     """
     server = etcd_server(actor, members, cluster_id, entropy=entropy)
-    if tls is None:
-        await server.serve(listener)
-    else:
+    if isinstance(tls, ClientCertificates):
         await server.serve(listener, tls=tls.context, admits=tls.admits)
+    else:
+        await server.serve(listener, tls=tls)
 
 
 def etcd_server(

@@ -69,6 +69,8 @@ that it acknowledged, so it would persist (index, term) in place of entries, nev
 be read from: a second kind of log and of member under every rule here, for the price of one disk.
 """
 
+from typing import TYPE_CHECKING
+
 from kube_actors.raft.config import RaftConfig, ReadOnly
 from kube_actors.raft.errors import (
     AlreadyAnswered,
@@ -224,3 +226,11 @@ __all__ = [
     "has_ready",
     "quickly",
 ]
+
+if not TYPE_CHECKING:
+
+    def __getattr__(name: str) -> object:
+        # Not ``old_names``: importing this package loads nothing else of ours.
+        from kube_actors._compat import old_name
+
+        return old_name(__name__, name)

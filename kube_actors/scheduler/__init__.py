@@ -4,6 +4,9 @@
 kube-scheduler is a file in ``plugins``; what they read is a picture that is told changes.
 """
 
+from typing import TYPE_CHECKING
+
+from kube_actors._compat_hooks import old_names
 from kube_actors.scheduler.actor import SchedulerConfig, run_scheduler
 from kube_actors.scheduler.configuration import (
     SchedulerConfiguration,
@@ -34,3 +37,6 @@ __all__ = [
     "run_scheduler",
     "schedule",
 ]
+
+if not TYPE_CHECKING:
+    __getattr__ = old_names(__name__)

@@ -11,6 +11,7 @@ from typing import Any, Protocol
 
 import anyio
 
+from kube_actors._compat_hooks import OldAttribute
 from kube_actors.actor.address import Address
 from kube_actors.actor.life.resting import Tasks
 from kube_actors.actor.loop import Clock, Parking, Timers
@@ -29,6 +30,8 @@ class Runtime(Protocol):
     """Where actors run: what a supervisor needs of its system, and all that an actor has of it."""
 
     timers: Timers
+    open_supervisors: dict[object, None]
+    """An ordered set."""
 
     def open_port(self, address: str, mailbox_max: int, overflow: Overflow) -> Port:
         """Give a new incarnation its address; ValueError when it is taken."""
@@ -52,6 +55,8 @@ class Actor:
     """One incarnation of an actor; ``runtime`` is for the supervisors that it opens."""
 
     __slots__ = ("_port", "_random", "_seed", "address", "clock", "runtime", "tasks")
+
+    system = OldAttribute()
 
     def __init__(
         self, runtime: Runtime, port: Port, tasks: Tasks, *, clock: Clock, seed: str

@@ -14,6 +14,7 @@ from types import TracebackType
 import anyio
 from anyio.abc import TaskGroup
 
+from kube_actors._compat_hooks import OldAttribute, accepts_old_keywords
 from kube_actors.actor.event_log import log_event
 from kube_actors.actor.life.actor import Actor, Runtime
 from kube_actors.actor.life.child import Child, Restart, State, SupervisorStatistics
@@ -60,6 +61,9 @@ class Supervisor:
     first and the longest pause before a restart.
     """
 
+    system = OldAttribute()
+
+    @accepts_old_keywords
     def __init__(
         self,
         runtime: Runtime,
@@ -93,6 +97,7 @@ class Supervisor:
         if not isinstance(self._tasks, Resting):
             self._tasks = anyio.create_task_group()
             await self._tasks.__aenter__()
+        self._runtime.open_supervisors[self] = None
         return self
 
     async def __aexit__(
@@ -103,6 +108,7 @@ class Supervisor:
     ) -> bool | None:
         assert self._tasks is not None
         self._closing = True
+        self._runtime.open_supervisors.pop(self, None)
         try:
             if error is None:
                 await self._stop_all()

@@ -13,6 +13,7 @@ from types import TracebackType
 import anyio
 from anyio.abc import TaskGroup
 
+from kube_actors._compat_hooks import OldAttribute
 from kube_actors.actor.address import Address
 from kube_actors.actor.life.actor import Actor
 from kube_actors.actor.life.resting import Tasks
@@ -37,6 +38,10 @@ class ActorSystem:
     library: Library
     timers: Timers
 
+    inhabit = OldAttribute()
+    supervisor_of = OldAttribute()
+    supervisors = OldAttribute()
+
     def __init__(
         self,
         network: Network | None = None,
@@ -52,6 +57,7 @@ class ActorSystem:
         self.keepalive_s = keepalive_s
         self.numbers = count(first_number)
         self.ports: dict[Address, Port] = {}
+        self.open_supervisors: dict[object, None] = {}
         self._sweeping = False
         self._lossy_since_s = math.inf
         self._incarnations: dict[Address, int] = {}
@@ -87,7 +93,7 @@ class ActorSystem:
         raise failure
 
     def open_port(
-        self, address: str, mailbox_max: int, overflow: Overflow = Overflow.REJECT
+        self, address: str, mailbox_max: int = 4096, overflow: Overflow = Overflow.REJECT
     ) -> Port:
         """Give a new incarnation its address; ValueError when it is taken."""
         port = Port(self, Address(address), Mailbox(mailbox_max, overflow))

@@ -10,6 +10,7 @@ from typing import Any, Literal, Protocol
 
 import anyio
 
+from kube_actors._compat_hooks import OldAttribute
 from kube_actors.actor.address import Address
 from kube_actors.actor.errors import ActorError, MalformedMessage
 from kube_actors.actor.loop import Parking
@@ -190,6 +191,8 @@ class StreamWriter:
         "_unsure",
         "heard_s",
     )
+
+    sent = OldAttribute()
 
     def __init__(self, port: Receiver, delivery: Delivery, limit: int) -> None:
         self._port = port
