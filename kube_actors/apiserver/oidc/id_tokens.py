@@ -1,27 +1,31 @@
 """People who prove who they are to somebody else: ID tokens of OpenID Connect providers.
 
 Only a token that names a configured issuer is looked at. Its keys are read from the issuer when the
-first such token comes, hourly, and when a token names a key that is not known, but not more often
-than every ten seconds, whatever strangers send. Source: OpenID Connect Core 1.0, section 3.1.3.7.
+first such token comes, hourly, and when no known key verifies a token, but not more often than
+every ten seconds, whatever strangers send. As in go-oidc, a key verifies every algorithm of its
+type, whatever its ``alg`` and ``use``. Source: OpenID Connect Core 1.0, section 3.1.3.7.
 """
 
 import logging
 import urllib.request
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator
 from contextlib import suppress
 from typing import Any
 
 import anyio
 import orjson
 from anyio import to_thread
-from jwt import PyJWK, PyJWKSet, PyJWS, PyJWTError
+from attrs import frozen
+from jwt import PyJWS, PyJWTError
+from jwt.algorithms import ECAlgorithm, RSAAlgorithm
 
 from kube_actors.actor.tcp import trusting
 from kube_actors.api import Object
 from kube_actors.apiserver.oidc.issuers import TokenIssuer
 
-_ALGORITHMS = tuple(f"{kind}{bits}" for kind in ("RS", "PS", "ES") for bits in (256, 384, 512))
-_JWS = PyJWS(algorithms=_ALGORITHMS)
+_RSA_ALGORITHMS = tuple(f"{kind}{bits}" for kind in ("RS", "PS") for bits in (256, 384, 512))
+_EC_ALGORITHMS = {"P-256": "ES256", "P-384": "ES384", "P-521": "ES512"}
+_JWS = PyJWS(algorithms=(*_RSA_ALGORITHMS, *_EC_ALGORITHMS.values()))
 _PAGE = "/.well-known/openid-configuration"
 _FRESH_S, _PAUSE_S, _PATIENCE_S = 3600.0, 10.0, 10.0
 _EARLY_S = 300.0
@@ -50,6 +54,27 @@ def fetch_by(certificate_authority: str) -> Fetch:
     return fetch
 
 
+@frozen
+class _Key:
+    """A public key of an issuer, and the algorithms that its type can verify."""
+
+    key_id: Any
+    public: Any
+    algorithms: tuple[str, ...]
+
+
+def _signing_keys(key_set: Object) -> Iterator[_Key]:
+    """Read the RSA and EC keys of a JWK Set, and skip all others (RFC 7517, section 5)."""
+    for jwk in key_set["keys"]:
+        with suppress(PyJWTError, ValueError, KeyError, TypeError):
+            if jwk["kty"] == "RSA":
+                rsa = RSAAlgorithm.from_jwk({name: jwk[name] for name in ("kty", "n", "e")})
+                yield _Key(jwk.get("kid"), rsa, _RSA_ALGORITHMS)
+            elif jwk["kty"] == "EC":
+                ec = ECAlgorithm.from_jwk({name: jwk[name] for name in ("kty", "crv", "x", "y")})
+                yield _Key(jwk.get("kid"), ec, (_EC_ALGORITHMS[jwk["crv"]],))
+
+
 def id_tokens(config: TokenIssuer) -> "IdTokens":
     """Return who judges the tokens of an issuer that is asked over the network."""
     return IdTokens(config, fetch_by(config.issuer.certificate_authority))
@@ -61,7 +86,7 @@ class IdTokens:
     def __init__(self, config: TokenIssuer, fetch: Fetch) -> None:
         self._config = config
         self._fetch = fetch
-        self._keys: list[PyJWK] = []
+        self._keys: list[_Key] = []
         self._asked_s: float | None = None
         self._lock = anyio.Lock()
 
@@ -71,29 +96,33 @@ class IdTokens:
             told = _JWS.decode_complete(token, options={"verify_signature": False})
             if orjson.loads(told["payload"])["iss"] != self._config.issuer.url:
                 return None
-            for key in await self._keys_called(told["header"].get("kid"), now_s):
-                with suppress(PyJWTError):
-                    claims = orjson.loads(_JWS.decode(token, key, _ALGORITHMS))
-                    return self._owner(claims) if self._is_good(claims, now_s) else None
+            if not await self._is_signed(token, told["header"].get("kid"), now_s):
+                return None
+            claims = orjson.loads(told["payload"])
+            return self._owner(claims) if self._is_good(claims, now_s) else None
         except (PyJWTError, ValueError, KeyError, TypeError):
-            pass
-        return None
+            return None
 
-    def _known(self, name: str | None) -> list[PyJWK]:
-        """A token that names no key may be of any."""
-        return [key for key in self._keys if name in (None, key.key_id)]
+    def _verifies(self, token: str, key_id: str | None) -> bool:
+        """Check the signature against the known keys; a token without ``kid`` may be of any."""
+        for key in self._keys:
+            if not key_id or key_id == key.key_id:
+                with suppress(PyJWTError):
+                    _JWS.decode(token, key.public, key.algorithms)
+                    return True
+        return False
 
-    async def _keys_called(self, name: str | None, now_s: float) -> list[PyJWK]:
-        if self._known(name) and self._lock.statistics().locked:
+    async def _is_signed(self, token: str, key_id: str | None, now_s: float) -> bool:
+        keys, verified = self._keys, self._verifies(token, key_id)
+        if verified and self._lock.statistics().locked:
             # Somebody asks already: an issuer that is slow keeps one user waiting, not all.
-            return self._known(name)
+            return True
         async with self._lock:
-            known = bool(self._known(name))
             since_s = now_s - self._asked_s if self._asked_s is not None else _FRESH_S
-            if since_s >= (_FRESH_S if known else _PAUSE_S):
+            if since_s >= (_FRESH_S if verified else _PAUSE_S):
                 self._asked_s = now_s
                 await self._read_keys()
-        return self._known(name)
+        return verified if self._keys is keys else self._verifies(token, key_id)
 
     async def _read_keys(self) -> None:
         issuer = self._config.issuer
@@ -103,8 +132,8 @@ class IdTokens:
                 raise ValueError(f"it calls itself {page['issuer']!r}")
             if not page["jwks_uri"].startswith("https://"):
                 raise ValueError("its keys are not served by HTTPS")
-            found = PyJWKSet.from_dict(await self._fetch(page["jwks_uri"])).keys
-        except (OSError, ValueError, KeyError, TypeError, AttributeError, PyJWTError) as error:
+            found = list(_signing_keys(await self._fetch(page["jwks_uri"])))
+        except (OSError, ValueError, KeyError, TypeError, AttributeError) as error:
             # Those that are known stay good: a provider that is away locks nobody out.
             _log.warning("the keys of %s cannot be read: %s", issuer.url, error)
             return

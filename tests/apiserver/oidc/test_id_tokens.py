@@ -5,8 +5,8 @@ from typing import Any
 import attrs
 import jwt
 import pytest
-from cryptography.hazmat.primitives.asymmetric import ec
-from jwt.algorithms import ECAlgorithm
+from cryptography.hazmat.primitives.asymmetric import ec, rsa
+from jwt.algorithms import ECAlgorithm, RSAAlgorithm
 
 from kube_actors.api.manifest import InvalidConfiguration
 from kube_actors.apiserver.oidc import IdTokens
@@ -138,3 +138,52 @@ def test_what_is_wrong_in_the_file_is_named_with_its_place(old: str, new: str, s
     with pytest.raises(InvalidConfiguration) as refused:
         read_issuers(FILE.replace(old, new).encode())
     assert said in str(refused.value)
+
+
+@pytest.fixture(scope="module")
+def rsa_key() -> rsa.RSAPrivateKey:
+    return rsa.generate_private_key(65537, 2048)
+
+
+def jwk(key: Any, **members: str) -> dict[str, Any]:
+    writer = RSAAlgorithm if isinstance(key, rsa.RSAPrivateKey) else ECAlgorithm
+    return writer.to_jwk(key.public_key(), as_dict=True) | members
+
+
+def trusting(keys: list[Any]) -> IdTokens:
+    async def fetch(url: str) -> Any:
+        return {"issuer": URL, "jwks_uri": f"{URL}/keys", "keys": keys}
+
+    return IdTokens(read_issuers(FILE.encode())[0], fetch)
+
+
+@pytest.mark.parametrize("members", [{}, {"alg": "RS256"}, {"alg": "RSA-OAEP", "use": "enc"}])
+async def test_an_rsa_key_verifies_every_rsa_algorithm(rsa_key: Any, members: Any) -> None:
+    tokens = trusting([jwk(rsa_key, kid="a", **members)])
+    for algorithm in ("RS256", "RS384", "RS512", "PS256", "PS384", "PS512"):
+        token = jwt.encode(CLAIMS, rsa_key, algorithm, {"kid": "a"})
+        assert await tokens.owner_of(token, NOW_S) == JANE
+
+
+@pytest.mark.parametrize("header", [{}, {"kid": ""}, {"kid": "a"}])
+async def test_a_token_finds_its_key_among_others_of_any_type(rsa_key: Any, header: Any) -> None:
+    curves = {"ES256": ec.SECP256R1(), "ES384": ec.SECP384R1(), "ES512": ec.SECP521R1()}
+    signers = {name: ec.derive_private_key(9, curve) for name, curve in curves.items()}
+    signers["PS256"] = rsa_key
+    secret = {"kty": "oct", "kid": "a", "k": "YWFh" * 22, "alg": "HS256"}
+    unusable = [None, {}, {"kty": "AKP"}, {"kty": "RSA", "n": "!", "e": ""}, {"kty": "EC"}, secret]
+    tokens = trusting([*unusable, *(jwk(key, kid="a") for key in signers.values())])
+    for algorithm, key in signers.items():
+        assert await tokens.owner_of(jwt.encode(CLAIMS, key, algorithm, header), NOW_S) == JANE
+    assert await tokens.owner_of(jwt.encode(CLAIMS, "a" * 66, "HS256", header), NOW_S) is None
+
+
+@pytest.mark.parametrize("header", [{}, {"kid": "a"}])
+async def test_a_key_rotated_without_a_new_id_is_fetched(header: Any) -> None:
+    published = [jwk(KEYS[0], **header)]
+    tokens = trusting(published)
+    old, new = (jwt.encode(CLAIMS, key, "ES256", header) for key in KEYS)
+    assert await tokens.owner_of(old, NOW_S) == JANE
+    published[:] = [jwk(KEYS[1], **header)]
+    assert await tokens.owner_of(new, NOW_S + 10) == JANE
+    assert await tokens.owner_of(old, NOW_S + 10) is None
