@@ -8,6 +8,7 @@ from base64 import b64encode, urlsafe_b64decode
 from collections.abc import Awaitable, Callable, Iterator
 from typing import Any
 
+from kube_actors.apiserver.doors.talks import MESSAGE_BYTES_MAX
 from kube_actors.apiserver.http import ONE_WAY
 from kube_actors.apiserver.request import JSON, AnyAnswer, StreamAnswer, WatchAnswer
 
@@ -46,7 +47,11 @@ def as_messages(scope: dict[str, Any], answer: AnyAnswer, send: Send) -> Send:
 
     def parts(body: bytes) -> Iterator[Message]:
         if isinstance(answer, StreamAnswer):
-            yield {"text": b64encode(body).decode()} if protocol == _BASE64 else {"bytes": body}
+            as_text = protocol == _BASE64
+            size = MESSAGE_BYTES_MAX // 4 * 3 if as_text else MESSAGE_BYTES_MAX
+            for at in range(0, len(body) or 1, size):
+                piece = body[at : at + size]
+                yield {"text": b64encode(piece).decode()} if as_text else {"bytes": piece}
         elif answer.content_type == JSON:
             # Of an event that a fault has cut nothing comes: a message is whole or not there.
             yield from ({"text": f"{line.decode()}\n"} for line in body.split(b"\n")[:-1])

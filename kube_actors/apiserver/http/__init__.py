@@ -10,9 +10,10 @@ from kube_actors.apiserver.http.connection import PUT_OFF, AsgiApp, Endpoint, se
 from kube_actors.apiserver.http.exchange import HALF_A_HEAD, ClientGone
 from kube_actors.apiserver.http.limits import Limits
 from kube_actors.apiserver.http.server import Drain, serve
-from kube_actors.apiserver.http.websocket import ONE_WAY, as_request
+from kube_actors.apiserver.http.websocket import MORE, ONE_WAY, as_request
 
 __all__ = [
+    "MORE",
     "ONE_WAY",
     "PUT_OFF",
     "AsgiApp",

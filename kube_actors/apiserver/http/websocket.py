@@ -34,6 +34,8 @@ Send = Callable[[Message], Awaitable[None]]
 
 ONE_WAY = "kube_actors.one_way"
 """In ``websocket.accept``: it is an answer, and has the limits of one that is streamed."""
+MORE = "kube_actors.more"
+"""In ``websocket.send``: another message or the Close follows at once, in the same write."""
 _DENIAL = "websocket.http.response."
 _FRAMES_AT_ONCE = 256
 _NORMAL, _BROKEN, _ABNORMAL, _TOO_BIG = 1000, 1002, 1006, 1009
@@ -65,6 +67,7 @@ class WebSocket:
         self._writing = anyio.Lock()
         self._messages: deque[Message] = deque([{"type": "websocket.connect"}])
         self._parts: list[Any] = []
+        self._unsent: list[bytes] = []
         self._size = 0
         self._gone = False
         self.accepted = False
@@ -98,7 +101,11 @@ class WebSocket:
                 await self._hear(early)
         elif kind == "websocket.send":
             text = message.get("text")
-            await self._say(BytesMessage(message["bytes"]) if text is None else TextMessage(text))
+            event = BytesMessage(message["bytes"]) if text is None else TextMessage(text)
+            if message.get(MORE):
+                self._unsent.append(self._encode(event))
+            else:
+                await self._say(event)
         elif kind == "websocket.close" and not self.accepted:
             await self._denial.send({"type": "http.response.start", "status": 403})
             await self._denial.send({"type": "http.response.body"})
@@ -122,15 +129,20 @@ class WebSocket:
         except ClientGone:
             pass
 
+    def _encode(self, event: Event) -> bytes:
+        try:
+            return self._protocol.send(event)
+        except ProtocolError:
+            # It has been closed; the error quotes the message, which may be a Secret.
+            raise ClientGone("the WebSocket is closed") from None
+
     async def _say(self, event: Event) -> None:
         if self._gone or (self.accepted and self._protocol.state is ConnectionState.CLOSED):
             raise ClientGone("the WebSocket is closed")
         async with self._writing:
-            try:
-                data = self._protocol.send(event)
-            except ProtocolError:
-                # It was closed while this waited; the error quotes the message, a Secret maybe.
-                raise ClientGone("the WebSocket is closed") from None
+            data = self._encode(event)
+            if self._unsent:
+                data, self._unsent = b"".join((*self._unsent, data)), []
             await self._put(data)
 
     async def _answer(self, event: Event) -> None:

@@ -6,7 +6,7 @@ was begun for it.
 
 from kube_actors.apiserver.doors.talks.actors import ChannelTalks
 from kube_actors.apiserver.doors.talks.commands import told
-from kube_actors.apiserver.doors.talks.line import IDLE_S
+from kube_actors.apiserver.doors.talks.line import IDLE_S, MESSAGE_BYTES_MAX
 from kube_actors.apiserver.doors.talks.negotiation import hold
 
-__all__ = ["IDLE_S", "ChannelTalks", "hold", "told"]
+__all__ = ["IDLE_S", "MESSAGE_BYTES_MAX", "ChannelTalks", "hold", "told"]

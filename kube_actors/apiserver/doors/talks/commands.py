@@ -30,7 +30,8 @@ async def by_channels(
     await lanes["stdout"].say(b"")
     status = await converse(talk, lanes)
     if said := status.get("message", "").encode() if in_words else orjson.dumps(status):
-        await lanes["error"].say(said)
+        # Some clients leave on the status, and break their next connection if Close comes later.
+        await line.say(*lanes["error"].frames(said), closing=True)
 
 
 async def by_streams(line: Line, tasks: TaskGroup, answer: TalkAnswer, talk: Talk) -> None:
@@ -51,8 +52,8 @@ async def by_streams(line: Line, tasks: TaskGroup, answer: TalkAnswer, talk: Tal
     with anyio.move_on_after(OPENING_S):
         await complete.wait()
     if complete.is_set():
-        await lanes["error"].say(orjson.dumps(await converse(talk, lanes)))
-        await streams.end(*lanes.values())
+        status = orjson.dumps(await converse(talk, lanes))
+        await streams.end(*lanes.values(), after=lanes["error"].frames(status))
 
 
 async def converse(talk: Talk, lanes: Mapping[str, Lane]) -> Object:

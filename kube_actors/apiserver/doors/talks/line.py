@@ -7,6 +7,7 @@ from typing import Any
 import anyio
 
 from kube_actors.actor.loop import loop_time
+from kube_actors.apiserver.http import MORE
 
 Message = dict[str, Any]
 Scope = dict[str, Any]
@@ -17,6 +18,8 @@ IDLE_S = 4 * 3600.0
 """How long nobody need say anything, as long as a kubelet's ``streamingConnectionIdleTimeout``."""
 AHEAD_BYTES_MAX = 2 << 20
 """What a client may send before programs read it; its pings are heard meanwhile."""
+MESSAGE_BYTES_MAX = 32 << 10
+"""A kubelet copies streams in pieces of this size, and some clients reject larger messages."""
 _UNREAD_S = 5.0
 _JOINED_BYTES, _JOINED_MAX = 256 << 10, 256
 _FRAMES_AT_ONCE = 32
@@ -39,14 +42,20 @@ class Line:
         if abs(deadline - self._scope.deadline) > 1:
             self._scope.deadline = deadline
 
-    async def say(self, data: bytes) -> None:
-        """Send one message, as fast as the client reads."""
-        self._used()
-        await self._pass_on(data)
+    async def say(self, *messages: bytes, closing: bool = False) -> None:
+        """Send messages in one write, as fast as the client reads.
 
-    async def _pass_on(self, data: bytes) -> None:
+        With ``closing`` they go out in the same write as the WebSocket's Close frame.
+        """
+        self._used()
+        if self._kind != "websocket":
+            messages = (b"".join(messages),)
+        for number, message in enumerate(messages, 1):
+            await self._pass_on(message, more=closing or number < len(messages))
+
+    async def _pass_on(self, data: bytes, *, more: bool = False) -> None:
         try:
-            await self._send({"type": f"{self._kind}.send", "bytes": data})
+            await self._send({"type": f"{self._kind}.send", "bytes": data, MORE: more})
         except OSError:
             await self.hang_up()
 
@@ -100,7 +109,12 @@ class Lane:
 
     async def say(self, data: bytes) -> None:
         """Send bytes to the client."""
-        await self._line.say(self._frame(data))
+        await self._line.say(*self.frames(data))
+
+    def frames(self, data: bytes) -> list[bytes]:
+        """Split bytes into messages of at most ``MESSAGE_BYTES_MAX``, framing included."""
+        size = MESSAGE_BYTES_MAX - len(self._frame(b""))
+        return [self._frame(data[at : at + size]) for at in range(0, len(data) or 1, size)]
 
     def put(self, data: bytes, *, last: bool = False) -> None:
         """Keep what the client said; what comes after the ``last`` is dropped."""

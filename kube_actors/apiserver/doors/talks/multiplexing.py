@@ -1,6 +1,6 @@
 """The two ways in which clients divide a line: numbered channels, and the streams of SPDY."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from operator import add
@@ -80,8 +80,9 @@ class Streams:
             case spdy.Pinged(answer):
                 await self._line.say(answer)
 
-    async def end(self, *streams: Stream) -> None:
-        """Say that no more comes on these, and forget them."""
+    async def end(self, *streams: Stream, after: Sequence[bytes] = ()) -> None:
+        """Close and forget streams, in one write with the frames ``after`` which they end."""
         for stream in streams:
             self._open.pop(stream.number).deafen()
-        await self._line.say(b"".join(spdy.data_frame(s.number, b"", last=True) for s in streams))
+        ends = b"".join(spdy.data_frame(each.number, b"", last=True) for each in streams)
+        await self._line.say(*after, ends)
