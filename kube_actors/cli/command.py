@@ -6,6 +6,7 @@ from typing import Any
 
 import click
 
+from kube_actors._dependencies import DependencyError
 from kube_actors.cli.default_directory import kubeconfig_option
 
 
@@ -26,6 +27,9 @@ class Commands(click.Group):
                 text += f" (see {error.ctx.command_path} --help)"
             click.echo(f"error: {text}", err=True)
             sys.exit(error.exit_code)
+        except DependencyError as error:
+            click.echo(f"error: {error}", err=True)
+            sys.exit(2)
         except click.Abort:
             click.echo("stopped", err=True)
             sys.exit(130)

@@ -3,12 +3,9 @@
 Needs the extra ``etcd``: without it the import says how to get it.
 """
 
-try:
-    import h2  # noqa: F401
-except ImportError as error:
-    raise ImportError(
-        f"etcd's API needs {error.name}: pip install 'kube-actors[etcd]'", name=error.name
-    ) from error
+from kube_actors._dependencies import require_extra
+
+require_extra("etcd", "etcd's API", "h2")
 
 from typing import TYPE_CHECKING
 

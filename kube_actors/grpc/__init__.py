@@ -5,6 +5,10 @@ in-memory streams, and every wait can be cancelled. Messages are bytes; ``health
 know protobuf. Wire format: https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md
 """
 
+from kube_actors._dependencies import require_extra
+
+require_extra("grpc", "gRPC", "h2")
+
 from kube_actors.grpc import health, link
 from kube_actors.grpc.call import Call
 from kube_actors.grpc.channel import Channel, Dial, Endpoint, Spawn, dial_tcp

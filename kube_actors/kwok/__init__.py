@@ -6,6 +6,10 @@ and no other node or pod is touched. Stages are configuration and as trusted as 
 need not end. Source: KWOK's "Stages Configuration", ``kwok.x-k8s.io/v1alpha1``.
 """
 
+from kube_actors._dependencies import require_extra
+
+require_extra("kwok", "KWOK's Stage format", "gotpl", "jq")
+
 from kube_actors.kwok.actor import run_stages
 from kube_actors.kwok.stage import read_stages
 

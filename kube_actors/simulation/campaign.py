@@ -22,6 +22,7 @@ from typing import Any, Final
 
 from attrs import Factory, define, frozen
 
+from kube_actors._dependencies import DependencyError
 from kube_actors.simulation.rarity import ROUND_RUNS, Rarity
 from kube_actors.simulation.scenario import Finding, Run, failures_as_findings, find_scenario
 from kube_actors.simulation.schedule import FaultSchedule
@@ -108,7 +109,7 @@ def run_campaign(
     Ctrl-C ends it early, with ``interrupted`` set and all that was found so far. ``modules`` are
     imported by the workers: where more scenarios are registered. ``seek_rare``: as many runs, of
     scenarios chosen by what is rare (``Rarity``), each with its seeds from the first on, also past
-    the last. Raises UnknownScenario.
+    the last. Raises UnknownScenario and DependencyError.
     """
     for module in modules:
         import_module(module)
@@ -245,6 +246,8 @@ class _Pool:
                         yield task, f"the process that ran it died with code {code}"
                         self._replace(worker)
                         continue
+                    if isinstance(outcome, DependencyError):
+                        raise outcome
                     self._give(worker)
                     yield task, outcome
                 elif self.clock() - worker.begun_s > task.limit_s + self.grace_s:
@@ -310,7 +313,10 @@ def _work(connection: Connection, modules: tuple[str, ...]) -> None:
             task: Task = connection.recv()
         except EOFError:
             return
-        connection.send(do_task(task))
+        try:
+            connection.send(do_task(task))
+        except DependencyError as error:
+            connection.send(error)
 
 
 def do_task(task: Task) -> Run | Shrunk:

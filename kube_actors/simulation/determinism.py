@@ -4,8 +4,8 @@ Both libraries wake tasks and deliver cancellation in the order of sets that has
 breaks ties between deadlines by address, and asyncio knows one schedule only. Inside ``run`` these
 places are ordered, the schedule is drawn from the seed, garbage is collected at fixed points, and
 whatever would bring the machine's time, chance, sockets or threads into the run raises
-``Nondeterminism``. All private hooks of the simulator are in this module; a canary test notices
-when an update of a library moves one.
+``Nondeterminism``. The private names that this and ``virtual_time`` rely on are listed in
+``private_hooks``; a canary test notices when an update of a library changes what they do.
 """
 
 import asyncio
@@ -28,6 +28,7 @@ import anyio
 import anyio.to_thread
 import trio
 
+from kube_actors.simulation.private_hooks import check_hooks
 from kube_actors.simulation.virtual_time import VirtualTimeLoop, trio_clock
 
 T = TypeVar("T")
@@ -237,6 +238,7 @@ def run(
     """
     if backend not in BACKENDS:
         raise ValueError(f"unknown backend {backend!r}: use one of {', '.join(BACKENDS)}")
+    check_hooks(backend)
 
     turns = _Turns()
 

@@ -11,6 +11,7 @@ from typing import Final, Protocol
 
 from attrs import frozen
 
+from kube_actors._dependencies import DependencyError
 from kube_actors.simulation.recording import Recording
 from kube_actors.simulation.schedule import FaultSchedule, ScheduleError
 
@@ -127,11 +128,11 @@ def failures_as_findings(
 ) -> Run:
     """Run ``body``; an exception that it raises becomes the run's finding ``crash``.
 
-    Raises ScheduleError: that is a wrong question, and nothing has run.
+    Raises ScheduleError and DependencyError: these mean that nothing has run.
     """
     try:
         return body()
-    except ScheduleError:
+    except (ScheduleError, DependencyError):
         raise
     except Exception as error:
         text = f"{type(error).__name__}: {' '.join(str(error).split())}"

@@ -13,6 +13,8 @@ from typing import Any
 import trio
 import trio.testing
 
+from kube_actors.simulation.private_hooks import check_hooks
+
 THREAD_POLL_S = 0.0002
 """How long trio's loop lets a thread work before it looks again."""
 
@@ -114,9 +116,13 @@ def trio_clock(seed: int = 0) -> trio.testing.MockClock:
 def backend_options(
     backend: str, *, real_time: bool = False, seed: int = 0
 ) -> tuple[str, dict[str, Any]]:
-    """Name a backend with its options for ``anyio.run`` and anyio's pytest plugin."""
+    """Name a backend with its options for ``anyio.run`` and anyio's pytest plugin.
+
+    Raises DependencyError if the installed trio or anyio cannot run on virtual time.
+    """
     if real_time:
         return backend, {}
+    check_hooks(backend)
     if backend == "trio":
         return backend, {"clock": trio_clock(seed)}
     return backend, {"loop_factory": VirtualTimeLoop}

@@ -4,6 +4,10 @@ One actor stands in for the API servers and passes every request on by HTTP, so 
 and work queues are what they are everywhere. It takes ``kube-actors[operators]``.
 """
 
+from kube_actors._dependencies import require_extra
+
+require_extra("operators", "kube_actors.client.remote", "httpx")
+
 from kube_actors.client.remote.access import BadKubeconfig
 from kube_actors.client.remote.gateway import connect
 

@@ -14,6 +14,7 @@ from random import Random
 import anyio
 from attrs import field, frozen
 
+from kube_actors._dependencies import DependencyError
 from kube_actors.actor import ActorSystem
 from kube_actors.client import Client
 from kube_actors.cluster import Cluster, NodeSpec, Timings
@@ -188,6 +189,8 @@ class ClusterWorld:
                 determinism.run(self._begin, backend=self.backend, seed=self.seed)
         except determinism.Livelock as error:
             self.breaches.found("time-passes", str(error))
+        except DependencyError:
+            raise
         except Exception as error:
             self.breaches.found("crash", place(error))
         self.registers.judge(self.breaches)

@@ -12,6 +12,7 @@ from random import Random
 import anyio
 from anyio.abc import TaskGroup
 
+from kube_actors._dependencies import DependencyError
 from kube_actors.actor import Actor, ActorError, ActorSystem, Supervisor
 from kube_actors.simulation import determinism
 from kube_actors.simulation.linearizability import CasRegister, Verdict, check, explain
@@ -103,6 +104,8 @@ class StoreWorld:
                 self._judge_files()
         except determinism.Livelock as error:
             self.breaches.found("time-passes", str(error))
+        except DependencyError:
+            raise
         except Exception as error:
             self.breaches.found("crash", place(error))
         self._judge_registers()
