@@ -10,6 +10,8 @@ import logging
 import re
 from typing import Any
 
+from kube_actors.boundary import printable
+
 _PLAIN = re.compile(r"[^\s\"=\\]+")
 
 
@@ -32,7 +34,7 @@ def spell(field: tuple[str, Any]) -> str:
     """Write a field as ``name=value``, in quotes where the value would be read as more."""
     name, value = field
     text = str(value)
-    if _PLAIN.fullmatch(text):
+    if _PLAIN.fullmatch(text) and text.isprintable():
         return f"{name}={text}"
-    escaped = text.replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n")
-    return f'{name}="{escaped}"'
+    escaped = text.replace("\\", "\\\\").replace('"', '\\"')
+    return f'{name}="{printable(escaped)}"'

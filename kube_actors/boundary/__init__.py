@@ -25,6 +25,7 @@ from kube_actors.boundary.private_files import (
     write_private,
 )
 from kube_actors.boundary.refusal import Malformed, shown
+from kube_actors.boundary.terminal import printable
 from kube_actors.boundary.user_files import (
     FILE_BYTES_MAX,
     LOG_BYTES_MAX,
@@ -60,6 +61,7 @@ __all__ = [
     "parse_document",
     "parse_documents",
     "parse_json",
+    "printable",
     "private_opener",
     "read_bytes",
     "read_document",

@@ -1,6 +1,5 @@
 """``kube-actors chaos``: break a part of a running ``up`` on purpose, or what its API answers."""
 
-import json
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -8,6 +7,7 @@ from typing import Any
 import click
 
 from kube_actors.cli.default_directory import kubeconfig_option
+from kube_actors.cli.output import echo, echo_json
 
 _VERBS = {
     "kill": "End it as without power; it stays down until `revive` or `heal`.",
@@ -54,7 +54,7 @@ def _verb(verb: str, meaning: str) -> None:
         from kube_actors.cli.remote import ask
 
         answer = ask(kubeconfig, "chaos", {"verb": verb, "targets": list(targets)})
-        click.echo(f"{verb} {' '.join(answer['targets'])}".strip())
+        echo(f"{verb} {' '.join(answer['targets'])}".strip())
 
 
 for _name, _meaning in _VERBS.items():
@@ -136,7 +136,7 @@ def add_rule(kubeconfig: Path, fault: str | None, file: Path | None, **said: Any
         rules = _read(file)
     answer = _ask(kubeconfig, add=rules)
     for standing in answer["rules"][-len(rules) :]:
-        click.echo(f"{standing['rule']['name']} stands")
+        echo(f"{standing['rule']['name']} stands")
 
 
 def _plain(given: dict[str, Any]) -> dict[str, Any]:
@@ -162,20 +162,20 @@ def list_rules(kubeconfig: Path, output: str) -> None:
     """List the rules that stand, and the last requests that were struck."""
     answer = _ask(kubeconfig)
     if output == "json":
-        click.echo(json.dumps(answer, indent=2))
+        echo_json(answer)
         return
-    click.echo(f"{'RULE':<20} {'FAULT':<13} {'MATCHED':>7} {'STRUCK':>7}")
+    echo(f"{'RULE':<20} {'FAULT':<13} {'MATCHED':>7} {'STRUCK':>7}")
     for one in answer["rules"]:
         rule = one["rule"]
-        click.echo(f"{rule['name']:<20} {rule['fault']:<13} {one['matched']:>7} {one['struck']:>7}")
+        echo(f"{rule['name']:<20} {rule['fault']:<13} {one['matched']:>7} {one['struck']:>7}")
     if answer["hits"]:
-        click.echo(f"\n{'RULE':<20} {'AT':>9}  REQUEST")
+        echo("", f"{'RULE':<20} {'AT':>9}  REQUEST")
     for hit in answer["hits"]:
         where = "/".join(part for part in (hit["namespace"], hit["name"]) if part)
         resource = ".".join(part for part in (hit["resource"], hit["group"]) if part)
         asked = " ".join(part for part in (hit["verb"], resource, where) if part)
         whose = f"{hit['user']} {hit['userAgent']}".strip()
-        click.echo(f"{hit['rule']:<20} {hit['atS']:>8.3f}s  {asked} ({whose})")
+        echo(f"{hit['rule']:<20} {hit['atS']:>8.3f}s  {asked} ({whose})")
 
 
 @api.command("heal")
@@ -184,7 +184,7 @@ def list_rules(kubeconfig: Path, output: str) -> None:
 def heal_rules(kubeconfig: Path, rules: tuple[str, ...]) -> None:
     """End the RULES, or all of them."""
     _ask(kubeconfig, heal=list(rules), healAll=not rules)
-    click.echo(" ".join(rules) + " healed" if rules else "all rules are healed")
+    echo(" ".join(rules) + " healed" if rules else "all rules are healed")
 
 
 @api.command("kinds")
@@ -193,9 +193,9 @@ def list_kinds() -> None:
     from kube_actors.debug import KINDS
 
     for name, kind in KINDS.items():
-        click.echo(f"{name:<13} {kind.meaning}")
+        echo(f"{name:<13} {kind.meaning}")
         ground = f"survive it: {kind.allowed}" if kind.allowed else "goes beyond: needs --beyond"
-        click.echo(f"{'':<13} {ground}")
+        echo(f"{'':<13} {ground}")
 
 
 def _ask(kubeconfig: Path, **asked: Any) -> dict[str, Any]:

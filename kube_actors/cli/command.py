@@ -8,6 +8,7 @@ import click
 
 from kube_actors._dependencies import DependencyError
 from kube_actors.cli.default_directory import kubeconfig_option
+from kube_actors.cli.output import echo, echo_report
 
 
 class Commands(click.Group):
@@ -20,18 +21,18 @@ class Commands(click.Group):
         except click.ClickException as error:
             # By name: click has this class from 8.2 on, and prints the help itself before.
             if type(error).__name__ == "NoArgsIsHelpError":
-                click.echo(error.format_message())
+                echo_report(error.format_message())
                 sys.exit(error.exit_code)
             text = " ".join(error.format_message().split())
             if isinstance(error, click.UsageError) and error.ctx is not None:
                 text += f" (see {error.ctx.command_path} --help)"
-            click.echo(f"error: {text}", err=True)
+            echo(f"error: {text}", err=True)
             sys.exit(error.exit_code)
         except DependencyError as error:
             click.echo(f"error: {error}", err=True)
             sys.exit(2)
         except click.Abort:
-            click.echo("stopped", err=True)
+            echo("stopped", err=True)
             sys.exit(130)
 
 

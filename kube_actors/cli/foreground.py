@@ -10,6 +10,7 @@ import click
 from kube_actors.actor import Escalated
 from kube_actors.actor.loop import short_collections
 from kube_actors.cli.memory_guard import end_without_memory
+from kube_actors.cli.output import echo
 from kube_actors.cluster import DirectoryRefused, InvalidConfig
 from kube_actors.cluster.processes import PkiRefused
 
@@ -35,7 +36,7 @@ def run_until_signal(run: Callable[[], Awaitable[None]], *, backend: str, hint: 
                 tasks.start_soon(end_without_memory)
                 await run()
                 tasks.cancel_scope.cancel()
-        click.echo("stopped")
+        echo("stopped")
 
     try:
         with short_collections():
@@ -64,7 +65,7 @@ async def patiently(ready: Callable[[], Awaitable[None]], missing: Callable[[], 
                 await anyio.sleep(NOTICE_S)
                 text = missing()
                 if text and text != said:
-                    click.echo(f"waiting: {text}", err=True)
+                    echo(f"waiting: {text}", err=True)
                     said = text
 
         tasks.start_soon(notice)

@@ -4,6 +4,8 @@ from pathlib import Path
 
 import click
 
+from kube_actors.cli.output import echo
+
 
 @click.group()
 def images() -> None:
@@ -19,7 +21,7 @@ def load_images(path: Path, name: str) -> None:
 
     try:
         for each in load(ImageStore(), path, name):
-            click.echo(f"loaded {each}")
+            echo(f"loaded {each}")
     except BadImage as error:
         raise click.ClickException(f"{path}: {error}") from None
 
@@ -30,7 +32,7 @@ def list_images() -> None:
     from kube_actors.node.images import ImageStore
 
     for name, digest in ImageStore().names().items():
-        click.echo(f"{digest[:19]}  {name}")
+        echo(f"{digest[:19]}  {name}")
 
 
 @images.command()
@@ -45,4 +47,4 @@ def remove(name: str) -> None:
         raise click.ClickException(f"{name}: there is no such image: see `images list`") from None
     except OSError as error:
         raise click.ClickException(f"{name}: {error.strerror}") from None
-    click.echo(f"removed {name}")
+    echo(f"removed {name}")

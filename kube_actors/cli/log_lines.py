@@ -11,6 +11,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 from kube_actors.actor import spell
+from kube_actors.boundary import printable
 
 
 def begin_log(options: dict[str, Any]) -> None:
@@ -44,7 +45,9 @@ class TextLines(logging.Formatter):
         line = " ".join(
             (_time(record), record.levelname, component, event, *map(spell, fields.items()))
         )
-        return f"{line}\n{self.formatException(record.exc_info)}" if record.exc_info else line
+        # Indented, so that an exception's message cannot pass for an event.
+        trace = self.formatException(record.exc_info).split("\n") if record.exc_info else []
+        return "\n  ".join(map(printable, (line, *trace)))
 
 
 class JsonLines(logging.Formatter):

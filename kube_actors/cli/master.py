@@ -11,6 +11,7 @@ from kube_actors.cli.etcd import EtcdListen, load_etcd, serve_master
 from kube_actors.cli.foreground import patiently, run_until_signal
 from kube_actors.cli.log_lines import begin_log
 from kube_actors.cli.options import audit_of, issuers_of, quota_of, scheduler_of
+from kube_actors.cli.output import echo
 from kube_actors.cluster import InvalidConfig, Timings, write_kubeconfig
 from kube_actors.cluster.processes import (
     MasterOptions,
@@ -61,7 +62,7 @@ def run_master_process(*, backend: str, **given: Any) -> None:
                 await serve_master(tasks, master, listen)
             tasks.start_soon(serve, master)
             await master.removed.wait()
-            click.echo(
+            echo(
                 f"{options.name} was removed from the cluster and ends; to come back it needs "
                 "a new number (`kube-actors store add`) and an empty --data-dir"
             )
@@ -70,9 +71,9 @@ def run_master_process(*, backend: str, **given: Any) -> None:
     async def serve(master: MasterProcess) -> None:
         await patiently(master.ready, master.missing)
         path = write_kubeconfig(kubeconfig, master.kubeconfig)
-        click.echo(
+        echo(
             f"{options.name} (master/{master.number} of {master.masters}) is ready at {master.url}"
         )
-        click.echo(f"  export KUBECONFIG={shlex.quote(str(path.absolute()))}")
+        echo(f"  export KUBECONFIG={shlex.quote(str(path.absolute()))}")
 
     run_until_signal(run, backend=backend, hint="choose another --listen, --join or --data-dir")

@@ -7,6 +7,7 @@ import click
 
 from kube_actors.cli.foreground import patiently, run_until_signal
 from kube_actors.cli.log_lines import begin_log
+from kube_actors.cli.output import echo
 from kube_actors.cluster import InvalidConfig, Timings
 from kube_actors.cluster.processes import NodeOptions, NodeProcess, PkiDirectory, parse_join
 
@@ -36,7 +37,7 @@ def run_node_process(*, backend: str, **given: Any) -> None:
     async def run() -> None:
         async with node:
             await patiently(node.ready, node.missing)
-            click.echo(f"node {options.name} is Ready")
+            echo(f"node {options.name} is Ready")
             await anyio.sleep_forever()
 
     run_until_signal(run, backend=backend, hint="choose another --data-dir")

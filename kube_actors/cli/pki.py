@@ -8,6 +8,7 @@ from random import Random
 
 import click
 
+from kube_actors.cli.output import echo
 from kube_actors.cluster import NoFreeBlock, claim_block
 from kube_actors.cluster.processes import PkiDirectory, PkiRefused
 
@@ -22,10 +23,10 @@ def run_init(directory: Path) -> None:
         PkiDirectory.create(directory, block=claim.block, now_s=time.time(), entropy=os.urandom)
     except (PkiRefused, NoFreeBlock) as refused:
         raise click.ClickException(str(refused)) from None
-    click.echo(f"made the authority of a new cluster in {directory}: keep its keys secret")
-    click.echo(f"pods and services will have addresses in 127.{claim.block}.0.0/16")
-    click.echo(f"next: kube-actors pki issue {directory} m1 m2 m3")
-    click.echo(f"      kube-actors pki issue {directory} --node n1")
+    echo(f"made the authority of a new cluster in {directory}: keep its keys secret")
+    echo(f"pods and services will have addresses in 127.{claim.block}.0.0/16")
+    echo(f"next: kube-actors pki issue {directory} m1 m2 m3")
+    echo(f"      kube-actors pki issue {directory} --node n1")
 
 
 def run_issue(
@@ -52,7 +53,7 @@ def run_issue(
                 )
         except (PkiRefused, ValueError) as refused:
             raise click.ClickException(str(refused)) from None
-        click.echo(
+        echo(
             f"issued {issued.name}.crt and {issued.name}.key, good until {issued.expires:%Y-%m-%d}"
         )
 
@@ -64,9 +65,9 @@ def run_show(directory: Path) -> None:
     except PkiRefused as refused:
         raise click.ClickException(str(refused)) from None
     now = datetime.fromtimestamp(time.time(), UTC)
-    click.echo(f"{'NAME':<16} {'EXPIRES':<12} {'DAYS LEFT':<10} HOSTS")
+    echo(f"{'NAME':<16} {'EXPIRES':<12} {'DAYS LEFT':<10} HOSTS")
     for each in found:
         left = (each.expires - now).days
         days = f"{left}" if each.expires > now else "EXPIRED"
         hosts = "the authority" if each.authority else ",".join(each.hosts)
-        click.echo(f"{each.name:<16} {each.expires:%Y-%m-%d}   {days:<10} {hosts}".rstrip())
+        echo(f"{each.name:<16} {each.expires:%Y-%m-%d}   {days:<10} {hosts}".rstrip())

@@ -1,6 +1,5 @@
 """``kube-actors status``: look at a running cluster."""
 
-import json
 import sys
 from contextlib import suppress
 from pathlib import Path
@@ -10,6 +9,7 @@ from typing import Any
 import click
 
 from kube_actors.boundary import Malformed
+from kube_actors.cli.output import echo, echo_json, is_terminal
 from kube_actors.cli.remote import CannotReach, ask
 from kube_actors.debug import ClusterStatus, MemberState, StoreState
 
@@ -21,14 +21,17 @@ PODS_MAX, TROUBLES_MAX = 1000, 10
 def show_status(kubeconfig: Path, output: str) -> None:
     """Print the cluster's status; exit with 3 when it is read-only."""
     answer, status = _asked(kubeconfig)
-    click.echo(json.dumps(answer, indent=2) if output == "json" else _text(status))
+    if output == "json":
+        echo_json(answer)
+    else:
+        echo(*render_status(status))
     if status.store.without_majority:
         sys.exit(READ_ONLY_EXIT)
     if output != "json":
         with suppress(CannotReach):
             pods = ask(kubeconfig, f"/api/v1/pods?limit={PODS_MAX}&timeout=3s")
             if lines := render_pods(pods):
-                click.echo("\n".join(("", *lines)))
+                echo("", *lines)
 
 
 def render_pods(listed: dict[str, Any]) -> list[str]:
@@ -52,19 +55,19 @@ def render_pods(listed: dict[str, Any]) -> list[str]:
 
 def watch_status(kubeconfig: Path) -> None:
     """Show the status until Ctrl-C; where no person looks, its first line whenever it changes."""
-    person = sys.stdout.isatty()
+    person = is_terminal()
     said = ""
     while True:
         try:
-            text = _text(_asked(kubeconfig)[1])
+            lines = render_status(_asked(kubeconfig)[1])
         except CannotReach as error:
-            text = error.message
+            lines = [error.message]
         if person:
             click.clear()
-            click.echo(text)
-        elif text.partition("\n")[0] != said:
-            said = text.partition("\n")[0]
-            click.echo(said)
+            echo(*lines)
+        elif lines[0] != said:
+            said = lines[0]
+            echo(said)
         Event().wait(WATCH_S)
 
 
@@ -74,10 +77,6 @@ def _asked(kubeconfig: Path) -> tuple[dict[str, Any], ClusterStatus]:
         return answer, ClusterStatus.read(answer)
     except Malformed as error:
         raise CannotReach(f"the status cannot be read, run the same release: {error}") from None
-
-
-def _text(status: ClusterStatus) -> str:
-    return "\n".join(render_status(status))
 
 
 def render_status(status: ClusterStatus) -> list[str]:

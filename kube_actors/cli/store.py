@@ -7,6 +7,7 @@ from typing import Any
 import click
 
 from kube_actors.cli.default_directory import kubeconfig_option
+from kube_actors.cli.output import echo
 
 
 @click.group()
@@ -25,11 +26,11 @@ def _ask(kubeconfig: Path, verb: str, **asked: Any) -> dict[str, Any]:
 def members(kubeconfig: Path) -> None:
     """List who belongs to the group."""
     found = _ask(kubeconfig, "members")["members"]
-    click.echo(f"{'MEMBER':<8}{'ROLE':<10}{'STORE':<16}NAME")
+    echo(f"{'MEMBER':<8}{'ROLE':<10}{'STORE':<16}NAME")
     for one in found:
         role = "learner" if one["learner"] else "voter"
         address = one["address"] or f"store/{one['id']}"
-        click.echo(f"{one['id']:<8}{role:<10}{address:<16}{one['name']}".rstrip())
+        echo(f"{one['id']:<8}{role:<10}{address:<16}{one['name']}".rstrip())
 
 
 @store.command()
@@ -38,12 +39,12 @@ def members(kubeconfig: Path) -> None:
 def add(kubeconfig: Path, name: str) -> None:
     """Add the master NAME, the name on its certificate, as a learner; then start its process."""
     (one,) = _ask(kubeconfig, "add", name=name)["members"]
-    click.echo(f"{name} is member {one['id']}, a learner: start it with")
-    click.echo(
+    echo(f"{name} is member {one['id']}, a learner: start it with")
+    echo(
         f"  kube-actors master --name {name} --join {name}@{one['id']}=HOST:PORT --join … (as the "
         "others) --pki … --data-dir …"
     )
-    click.echo("it votes once it has caught up")
+    echo("it votes once it has caught up")
 
 
 @store.command()
@@ -55,7 +56,7 @@ def remove(kubeconfig: Path, member: int, yes: bool) -> None:
     if not yes and (harm := _harm(kubeconfig, member)):
         click.confirm(f"{harm}. Remove it (--yes)?", abort=True, err=True)
     left = _ask(kubeconfig, "remove", member=member)["members"]
-    click.echo(f"member {member} was removed, {len(left)} are left")
+    echo(f"member {member} was removed, {len(left)} are left")
 
 
 def _harm(kubeconfig: Path, member: int) -> str:
@@ -78,7 +79,7 @@ def _harm(kubeconfig: Path, member: int) -> str:
 def promote(kubeconfig: Path, member: int) -> None:
     """Let the learner MEMBER vote; refused while it lags behind."""
     _ask(kubeconfig, "promote", member=member)
-    click.echo(f"member {member} votes")
+    echo(f"member {member} votes")
 
 
 @store.command()
@@ -95,7 +96,7 @@ def update(
         raise click.UsageError("say what is new: --name, --peer-url or --client-url")
     said = {"name": name, "peerUrls": list(peer_urls), "clientUrls": list(client_urls)}
     _ask(kubeconfig, "update", member=member, **said)
-    click.echo(f"member {member} was updated")
+    echo(f"member {member} was updated")
 
 
 @store.command()
@@ -115,7 +116,7 @@ def disarm(kubeconfig: Path, kind: str) -> None:
 
 def _show_alarms(answer: dict[str, Any]) -> None:
     for alarm in answer["alarms"]:
-        click.echo(f"store/{alarm['member']} {alarm['kind'].upper()} {alarm['text']}".rstrip())
+        echo(f"store/{alarm['member']} {alarm['kind'].upper()} {alarm['text']}".rstrip())
 
 
 @store.command()
@@ -124,7 +125,7 @@ def defrag(kubeconfig: Path) -> None:
     """Replace every member's log by a snapshot, one member after the other."""
     for place, sizes in _ask(kubeconfig, "defrag")["members"].items():
         before, after = sizes["before"], sizes["after"]
-        click.echo(
+        echo(
             f"store/{place}: log {before['logBytes']} -> {after['logBytes']} bytes, "
             f"data {before['sizeBytes']} -> {after['sizeBytes']} bytes, "
             f"{after['inUseBytes']} in use"
@@ -136,7 +137,7 @@ def defrag(kubeconfig: Path) -> None:
 @click.argument("member", type=int)
 def move_leader(kubeconfig: Path, member: int) -> None:
     """Let MEMBER, by its number in `members`, lead."""
-    click.echo(f"member {_ask(kubeconfig, 'move-leader', member=member)['leader']} leads")
+    echo(f"member {_ask(kubeconfig, 'move-leader', member=member)['leader']} leads")
 
 
 @store.command()
@@ -155,14 +156,14 @@ def rebuild(target: str, member: int, kubeconfig: Path) -> None:
     if target.startswith("store/") and target.removeprefix("store/").isdecimal():
         place = int(target.removeprefix("store/"))
         answer = _ask(kubeconfig, "rebuild", master=place)
-        click.echo(f"{target}, until now member {answer['member']}, is being rebuilt")
+        echo(f"{target}, until now member {answer['member']}, is being rebuilt")
         return
     try:
         number = prepare_rebuild(Path(target), member)
     except (DiskError, OSError) as error:
         raise click.ClickException(str(error)) from None
     whose = f" of member {number}" if number else ""
-    click.echo(
+    echo(
         f"{target}: the log{whose} was put aside; start it, and it gets everything from its peers "
         "under a new number"
     )
@@ -198,7 +199,7 @@ def save(kubeconfig: Path, file: Path) -> None:
         raise click.ClickException(f"cannot write {part}: {error.strerror}") from None
     finally:
         part.unlink(missing_ok=True)
-    click.echo(f"{file}: revision {saved.revision}, {saved.keys} keys, {saved.size_bytes} bytes")
+    echo(f"{file}: revision {saved.revision}, {saved.keys} keys, {saved.size_bytes} bytes")
 
 
 @snapshot.command("status")
@@ -206,12 +207,12 @@ def save(kubeconfig: Path, file: Path) -> None:
 def status(file: Path) -> None:
     """Verify FILE and say what is in it."""
     saved = _read(file)
-    click.echo(f"revision      {saved.revision}")
-    click.echo(f"compacted to  {saved.compact_revision}")
-    click.echo(f"keys          {saved.keys}")
-    click.echo(f"leases        {saved.leases}")
-    click.echo(f"bytes         {saved.size_bytes}")
-    click.echo(f"sha256        {saved.sha256}")
+    echo(f"revision      {saved.revision}")
+    echo(f"compacted to  {saved.compact_revision}")
+    echo(f"keys          {saved.keys}")
+    echo(f"leases        {saved.leases}")
+    echo(f"bytes         {saved.size_bytes}")
+    echo(f"sha256        {saved.sha256}")
 
 
 @snapshot.command("restore")
@@ -265,7 +266,7 @@ def restore(file: Path, data_dir: Path, masters: int, **options: Any) -> None:
         raise click.ClickException(str(error)) from None
     revision = saved.revision + options["bump_revision"]
     whose = f"one of {masters} masters" if options["alone"] else f"{masters} masters"
-    click.echo(f"{data_dir}: {saved.keys} keys at revision {revision} for {whose}")
+    echo(f"{data_dir}: {saved.keys} keys at revision {revision} for {whose}")
 
 
 def _read(file: Path) -> Any:

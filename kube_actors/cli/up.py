@@ -21,6 +21,7 @@ from kube_actors.cli.etcd import EtcdDoor, EtcdListen, store_engine
 from kube_actors.cli.log_lines import begin_log
 from kube_actors.cli.memory_guard import end_without_memory
 from kube_actors.cli.options import audit_of, issuers_of, quota_of, scheduler_of
+from kube_actors.cli.output import echo
 from kube_actors.cluster import Cluster, InvalidConfig, NodeSpec, NotReady, Timings, sweep_scratch
 
 
@@ -109,7 +110,7 @@ async def _up(options: dict[str, Any]) -> None:
                 for manifest in options["manifests"]:
                     await _apply(cluster, manifest)
                 await anyio.sleep_forever()
-    click.echo("stopped")
+    echo("stopped")
 
 
 @asynccontextmanager
@@ -131,7 +132,7 @@ async def _apply(cluster: Cluster, manifest: Path) -> None:
     if not applied:
         raise click.ClickException(f"{manifest}: no objects (.yaml, .yml or .json) to apply")
     for each in applied:
-        click.echo(f"applied {each['kind'].lower()}/{each['metadata']['name']}")
+        echo(f"applied {each['kind'].lower()}/{each['metadata']['name']}")
 
 
 def _greet(cluster: Cluster, path: Path, lines: list[str], store: str | None) -> None:
@@ -141,15 +142,15 @@ def _greet(cluster: Cluster, path: Path, lines: list[str], store: str | None) ->
         where = store.replace("=", " at ", 1)
     counts = (("master", config.masters), ("node", len(config.nodes)))
     members = " and ".join(f"{count} {noun}{'s' * (count != 1)}" for noun, count in counts)
-    click.echo(f"{members} are ready at {cluster.url}")
-    click.echo(f"the store is {where}")
+    echo(f"{members} are ready at {cluster.url}")
+    echo(f"the store is {where}")
     if config.masters == 1:
-        click.echo("one master: nothing tolerates its failure")
+        echo("one master: nothing tolerates its failure")
     for trouble in cluster.troubles:
-        click.echo(f"DEGRADED: {trouble}")
-    click.echo("")
-    click.echo(f"  export KUBECONFIG={shlex.quote(os.path.abspath(path))}")
+        echo(f"DEGRADED: {trouble}")
+    echo("")
+    echo(f"  export KUBECONFIG={shlex.quote(os.path.abspath(path))}")
     for line in lines:
-        click.echo(f"  {line}")
-    click.echo("")
-    click.echo("then: kubectl get nodes · kube-actors status · kube-actors chaos kill leader")
+        echo(f"  {line}")
+    echo("")
+    echo("then: kubectl get nodes · kube-actors status · kube-actors chaos kill leader")

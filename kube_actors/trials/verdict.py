@@ -4,6 +4,7 @@ from collections import Counter
 
 from attrs import Factory, define, frozen
 
+from kube_actors.boundary import printable
 from kube_actors.trials.comparison import Mask
 from kube_actors.trials.mishaps import MISHAPS, Mishap
 from kube_actors.trials.record import ORACLES, Record, Remark
@@ -32,7 +33,7 @@ class Finding:
             "" if self.repeats else "a second run did not show it: it depends on timing",
             self.again and f"again: {self.again}",
         ]
-        return "\n    ".join(filter(None, lines))
+        return "\n    ".join(map(printable, filter(None, lines)))
 
 
 @define
@@ -85,7 +86,7 @@ class Verdict:
 
     def __str__(self) -> str:
         found = (f"{number:>2}. {each}" for number, each in enumerate(self.findings, 1))
-        return "\n".join((self.headline, *found, *self.coverage))
+        return "\n".join((self.headline, *found, *map(printable, self.coverage)))
 
 
 class OperatorBroken(AssertionError):

@@ -42,7 +42,7 @@ def test_what_is_no_event_has_the_same_columns(caplog: pytest.LogCaptureFixture)
         logging.getLogger("kube_actors.proxy.tcp").warning("it %s", "failed", exc_info=True)
     words = TextLines().format(one(caplog)).splitlines()
     assert words[0].split(" ", 1)[1] == 'WARNING proxy.tcp message text="it failed"'
-    assert words[-1] == "ValueError: a bug"
+    assert words[-1] == "  ValueError: a bug"
     assert "a bug" in json.loads(JsonLines().format(one(caplog)))["trace"]
 
 

@@ -234,7 +234,7 @@ def test_what_was_asked_wrongly_is_said_and_exits_with_2(
     ("manifest", "says"),
     [
         ("{apiVersion: foo/v1, kind: Bar, metadata: {name: x}}", "resource type 'Bar.foo/v1'"),
-        ("{apiVersion: v1, kind: Pod, metadata: {name: [}", "error converting YAML"),
+        ("{apiVersion: v1, kind: Pod, metadata: {name: [}", "line 1, column 47: not valid YAML"),
         ("# nothing", "no objects"),
     ],
 )
@@ -245,7 +245,7 @@ def test_a_manifest_that_cannot_be_applied_is_named_and_exits_with_1(
     options = ("--masters", "1", "--nodes", "0", "--listen", "127.0.0.1:0", "-f", "m.yaml")
     done = kube_actors("up", *options, "--log-level", "error", cwd=tmp_path)
     (line,) = done.stderr.splitlines()
-    assert (done.returncode, line.startswith("error: m.yaml: "), says in line) == (1, True, True)
+    assert (done.returncode, line.startswith("error: m.yaml"), says in line) == (1, True, True)
 
 
 def test_an_unusable_data_directory_is_one_line_and_exit_code_1(tmp_path: Path) -> None:

@@ -1,7 +1,6 @@
 """The demo told step by step: each says what it does, waits with a sign of life, then says what
 was observed and how long it took. A step that is not observed ends the story."""
 
-import sys
 import time
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
@@ -12,6 +11,7 @@ import anyio
 from kube_actors.actor import ActorError
 from kube_actors.api import StatusError
 from kube_actors.cli.demo.traffic import RequestFailed
+from kube_actors.cli.output import echo, is_terminal, show_progress
 
 T = TypeVar("T")
 
@@ -31,7 +31,7 @@ class Steps:
 
     def __init__(self) -> None:
         self._number = 0
-        self._terminal = sys.stdout.isatty()
+        self._terminal = is_terminal()
         self._started = self._began = time.perf_counter()
         self.title = ""
 
@@ -52,7 +52,7 @@ class Steps:
                 tasks.start_soon(self._beat, began)
                 observed = await run()
                 tasks.cancel_scope.cancel()
-        self._erase()
+        show_progress("")
         if observed is None:
             raise NotObserved(title, f"still waiting after {timeout_s:g} s")
         self.observed(observed)
@@ -62,11 +62,11 @@ class Steps:
         self._number += 1
         self.title = title
         self._began = time.perf_counter()
-        print(f"\n{self._number:2}. {title}", flush=True)
+        echo("", f"{self._number:2}. {title}")
 
     def observed(self, what: str) -> None:
         """Print what a step saw and how long it took."""
-        print(f"    \u2713 {what}  [{time.perf_counter() - self._began:.2f} s]", flush=True)
+        echo(f"    \u2713 {what}  [{time.perf_counter() - self._began:.2f} s]")
 
     def fail(self, reason: str) -> NotObserved:
         """Return the exception that ends the story at the step at hand."""
@@ -86,12 +86,6 @@ class Steps:
             await anyio.sleep(BEAT_S)
             if self._terminal:
                 waited = time.perf_counter() - began
-                sys.stdout.write(f"\r    \u2026 {waited:.0f} s")
-                sys.stdout.flush()
+                show_progress(f"    \u2026 {waited:.0f} s")
             else:
-                print("    \u2026", flush=True)
-
-    def _erase(self) -> None:
-        if self._terminal:
-            sys.stdout.write("\r\x1b[K")
-            sys.stdout.flush()
+                echo("    \u2026")

@@ -7,12 +7,12 @@ from pathlib import Path
 from typing import Any, Literal
 
 import anyio
-import click
 
 from kube_actors.actor import ActorError
 from kube_actors.api import StatusError
 from kube_actors.cli.demo.steps import NotObserved, Steps
 from kube_actors.cli.demo.traffic import Tally, get, load
+from kube_actors.cli.output import echo
 from kube_actors.cluster import Cluster, NotReady, Timings
 
 Object = dict[str, Any]
@@ -26,10 +26,10 @@ def run_demo(*, backend: str, manifest: Path | None) -> None:
     try:
         anyio.run(_tell, manifest or APPLICATION, backend=backend)
     except* (NotObserved, NotReady) as failed:
-        click.echo(f"\nFAILED {_first(failed)}", err=True)
+        echo("", f"FAILED {_first(failed)}", err=True)
         sys.exit(1)
     except* KeyboardInterrupt:
-        click.echo("\nstopped before the end", err=True)
+        echo("", "stopped before the end", err=True)
         sys.exit(130)
 
 
@@ -42,14 +42,14 @@ def _first(group: BaseExceptionGroup[Any]) -> str:
 
 async def _tell(manifest: Path) -> None:
     steps = Steps()
-    print("kube_actors: three masters, three nodes, one process, real traffic.")
-    print("Failures are noticed in seconds here; Kubernetes' own, longer times are the default.")
+    echo("kube_actors: three masters, three nodes, one process, real traffic.")
+    echo("Failures are noticed in seconds here; Kubernetes' own, longer times are the default.")
     steps.begin("boot 3 masters and 3 nodes")
     async with Cluster(masters=3, nodes=3, timings=Timings.quick()) as cluster:
         leader = cluster.health.leader
         steps.observed(f"3 nodes Ready, store/{leader} leads, HTTPS on {cluster.url}")
         await _Story(steps, cluster, manifest).tell()
-    print(f"\nEvery step was observed, in {steps.elapsed_s:.1f} s. Next: kube-actors up --help")
+    echo("", f"Every step was observed, in {steps.elapsed_s:.1f} s. Next: kube-actors up --help")
 
 
 class _Story:

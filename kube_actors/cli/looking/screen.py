@@ -14,6 +14,7 @@ from textual.binding import BindingType
 from textual.containers import VerticalScroll
 from textual.widgets import DataTable, Footer, Static
 
+from kube_actors.boundary import printable
 from kube_actors.cli.remote import ask
 from kube_actors.cli.status import render_status
 from kube_actors.debug import ClusterStatus
@@ -67,7 +68,7 @@ class Top(App[None]):
         try:
             await self._ask("chaos", verb=verb, targets=[] if verb == "heal" else [target])
         except click.ClickException as error:
-            self.notify(error.message, severity="error", markup=False)
+            self.notify(printable(error.message), severity="error", markup=False)
 
     def action_travel(self, revisions: int) -> None:
         """Show objects as they were; 0 returns to the present."""
@@ -87,10 +88,10 @@ class Top(App[None]):
                 status = ClusterStatus.read(await self._ask("status"))
                 await self._fetch()
                 self._draw(status)
-                self._details.update("\n".join(map(_printable, await self._told(self._chosen))))
+                self._details.update("\n".join(map(printable, await self._told(self._chosen))))
             except click.ClickException as error:
                 self._revision = 0
-                self._head.update(error.message)
+                self._head.update(printable(error.message))
             timer = asyncio.get_running_loop().call_later(_LOOK_S, self._asked.set)
             await self._asked.wait()
             timer.cancel()
@@ -112,7 +113,7 @@ class Top(App[None]):
     def _draw(self, status: ClusterStatus) -> None:
         lines = render_status(status)
         moment = f"revision {self._revision}{' (the past)' * bool(self._past)}"
-        self._head.update(" · ".join((*lines[: lines.index("")], moment)))
+        self._head.update(printable(" · ".join((*lines[: lines.index("")], moment))))
         objects = (each for each in self._rows.items() if each[1]["kind"] != "Event")
         first = sorted(
             objects, key=lambda each: (each[1]["kind"] == "Pod", each[1]["well"], each[0])
@@ -121,7 +122,7 @@ class Top(App[None]):
         self._table.clear()
         for row in shown.values():
             style = "" if row["well"] else "yellow"
-            self._table.add_row(*(Text(_printable(row.get(name, "")), style) for name in _COLUMNS))
+            self._table.add_row(*(Text(printable(row.get(name, "")), style) for name in _COLUMNS))
         self._shown = list(shown)
         self._table.move_cursor(row=self._shown.index(chosen) if chosen in shown else 0)
 
@@ -163,7 +164,3 @@ def _masters(status: ClusterStatus) -> Rows:
         }
         for number, member in store.members.items()
     }
-
-
-def _printable(text: str) -> str:
-    return "".join(filter(str.isprintable, text))

@@ -8,6 +8,7 @@ from threading import Event
 import click
 
 from kube_actors.cli.default_directory import kubeconfig_option
+from kube_actors.cli.output import echo
 
 _ASK_S = 0.2
 
@@ -32,17 +33,16 @@ def trace(kubeconfig: Path, follow: bool, client: str, stop: bool, output: str) 
             Trace, ask(kubeconfig, "trace", REQUESTS.write(AskedTrace(after, stop)))
         )
         if first and not answer.end and not stop:
-            click.echo("recording; nothing has been asked yet", err=True)
+            echo("recording; nothing has been asked yet", err=True)
         if answer.missed:
-            click.echo(f"{answer.missed} lines are not kept any more", err=True)
+            echo(f"{answer.missed} lines are not kept any more", err=True)
         for line in answer.lines:
             if any(
                 fnmatchcase(each, client) for each in (line.user, line.user_agent, line.address)
             ):
                 who = f"{line.user or '-'} {line.user_agent.partition(' ')[0]}"
-                # Clients choose these texts, and a terminal would obey them.
-                text = "".join(filter(str.isprintable, f"{line.at_s:9.3f}  {who}  {line}"))
-                click.echo(json.dumps(REQUESTS.write(line)) if output == "json" else text)
+                text = f"{line.at_s:9.3f}  {who}  {line}"
+                echo(json.dumps(REQUESTS.write(line)) if output == "json" else text)
         after, first = answer.end, False
         if not answer.more and not follow:
             return

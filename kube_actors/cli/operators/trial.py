@@ -7,6 +7,8 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from kube_actors.cli.output import echo, echo_report, show_progress
+
 if TYPE_CHECKING:
     from kube_actors.trials import Verdict
 
@@ -61,7 +63,7 @@ def test(operator: str | None, python: Path | None, listing: bool, **said: Any) 
     if listing:
         faults = (f"fault  {name:<17} {text} …" for name, text in trials.MISHAPS.items())
         oracles = (f"oracle {name:<17} {text}" for name, text in trials.ORACLES.items())
-        click.echo("\n".join((*faults, *oracles)))
+        echo(*faults, *oracles)
         return
     pace, report, shown = said.pop("pace"), said.pop("report"), _Progress()
     if (operator is None) == (python is None) or (python and pace != 1):
@@ -78,11 +80,11 @@ def test(operator: str | None, python: Path | None, listing: bool, **said: Any) 
     except (ValueError, OSError) as error:
         raise click.UsageError(str(error)) from None
     finally:
-        shown.say("")
+        show_progress("", err=True)
         if shown.verdict:
-            click.echo(shown.verdict)
+            echo_report(shown.verdict)
             if report:
-                click.echo(
+                echo(
                     f"report: {trials.write_report(shown.verdict, report, str(python or operator))}"
                 )
     sys.exit(bool(shown.verdict.findings))
@@ -105,8 +107,4 @@ class _Progress:
 
     def hear(self, verdict: "Verdict", planned: int) -> None:
         self.verdict = verdict
-        self.say(f"run {verdict.runs} of {planned}, {len(verdict.findings)} found")
-
-    def say(self, text: str) -> None:
-        if sys.stderr.isatty():
-            click.echo(f"\r\033[K{text}", err=True, nl=False)
+        show_progress(f"run {verdict.runs} of {planned}, {len(verdict.findings)} found", err=True)

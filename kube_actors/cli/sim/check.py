@@ -9,6 +9,8 @@ from typing import TYPE_CHECKING
 
 import click
 
+from kube_actors.cli.output import echo_report
+
 if TYPE_CHECKING:
     from kube_actors.simulation import linearizability
 
@@ -90,7 +92,7 @@ def check(
         raise click.UsageError(f"{history}: {error.strerror}") from None
     except linearizability.HistoryError as error:
         raise click.UsageError(f"{history}: {error}") from None
-    click.echo(linearizability.explain(judgement, specification))
+    echo_report(linearizability.explain(judgement, specification))
     if judgement.verdict is linearizability.Verdict.NOT:
         sys.exit(1)
     if judgement.verdict is linearizability.Verdict.UNDECIDED:

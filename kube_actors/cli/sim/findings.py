@@ -5,6 +5,7 @@ from pathlib import Path
 import click
 
 from kube_actors import simulation
+from kube_actors.cli.output import echo
 
 
 def run_seed(
@@ -33,7 +34,7 @@ def run_seed(
 def tell(run: "simulation.Run") -> None:
     """Print each finding of a run on a line of its own."""
     for finding in run.findings:
-        click.echo(
+        echo(
             f"{finding.scenario} seed {finding.seed}: {finding.property}: {finding.text} "
             f"(step {finding.step}, {finding.time_s:.3f} s)"
         )
@@ -43,6 +44,6 @@ def tell_events(campaign: "simulation.Campaign") -> None:
     """Print what happened, the rarest first, and what never did."""
     for name, count in sorted(campaign.events.items(), key=lambda event: event[1]):
         if count:
-            click.echo(f"{count:>9} {name}")
+            echo(f"{count:>9} {name}")
     if campaign.never:
-        click.echo(f"    never {', '.join(campaign.never)}")
+        echo(f"    never {', '.join(campaign.never)}")

@@ -5,6 +5,7 @@ from collections.abc import Mapping
 import click
 
 from kube_actors import simulation
+from kube_actors.cli.output import echo
 from kube_actors.cli.sim.questions import import_modules, import_option
 
 
@@ -22,7 +23,7 @@ def list_scenarios(properties: bool, verbs: bool, modules: tuple[str, ...]) -> N
 
     import_modules(modules)
     for name, scenario in simulation.load_scenarios().items():
-        click.echo(f"{name:<18} {scenario.summary}")
+        echo(f"{name:<18} {scenario.summary}")
     if properties:
         tables = (
             ("raft-…", PROPERTIES),
@@ -30,18 +31,18 @@ def list_scenarios(properties: bool, verbs: bool, modules: tuple[str, ...]) -> N
             ("cluster…", cluster.PROMISES),
         )
         for heading, table in tables:
-            click.echo(f"\n{heading}\n")
+            echo("", heading, "")
             for name, text in table.items():
-                click.echo(f"{name:<26} {text}")
+                echo(f"{name:<26} {text}")
     if verbs:
-        click.echo("\nraft-…: a target is a member, such as 1; a link is two, such as 1>2\n")
+        echo("", "raft-…: a target is a member, such as 1; a link is two, such as 1>2", "")
         _list_verbs(RULES)
-        click.echo("\nstore…: a target is a place, such as store/1\n")
+        echo("", "store…: a target is a place, such as store/1", "")
         _list_verbs(STORE_VERBS)
-        click.echo("\ncluster…: a target is a machine or an actor, such as master/1 or store/1\n")
+        echo("", "cluster…: a target is a machine or an actor, such as master/1 or store/1", "")
         _list_verbs(VERBS)
 
 
 def _list_verbs(rules: "Mapping[str, simulation.VerbRule]") -> None:
     for name, rule in rules.items():
-        click.echo(f"{name:<16} {rule.text}" + (f" ({rule.takes})" if rule.takes else ""))
+        echo(f"{name:<16} {rule.text}" + (f" ({rule.takes})" if rule.takes else ""))

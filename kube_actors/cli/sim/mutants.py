@@ -1,6 +1,5 @@
 """``kube-actors sim mutants``: the bugs that can be planted, and whether the worlds find them."""
 
-import json
 import sys
 from collections.abc import Sequence
 from typing import Any
@@ -8,6 +7,7 @@ from typing import Any
 import click
 
 from kube_actors import simulation
+from kube_actors.cli.output import echo, echo_json
 from kube_actors.cli.sim.questions import FOUND_EXIT
 
 
@@ -44,30 +44,30 @@ def mutants(names: tuple[str, ...], world: str | None, seeds: int | None, as_jso
         one = mutant.hunt(seeds)
         caught.append(one)
         if not as_json:
-            click.echo(_line(one))
+            echo(_line(one))
     bugs = [one for one in caught if not one.mutant.harmless]
     found = sum(one.finding is not None for one in bugs)
     wrong = [one.mutant.name for one in caught if not one.as_expected]
     if as_json:
         report = {"found": found, "of": len(bugs), "wrong": wrong}
-        click.echo(json.dumps({"score": report, "mutants": list(map(_outcome, caught))}, indent=1))
+        echo_json({"score": report, "mutants": list(map(_outcome, caught))}, indent=1)
     else:
-        click.echo(f"{found} of {len(bugs)} found within {seeds} seeds each")
+        echo(f"{found} of {len(bugs)} found within {seeds} seeds each")
     if wrong:
         sys.exit(FOUND_EXIT)
 
 
 def _list(chosen: "Sequence[simulation.Mutant]", *, as_json: bool) -> None:
     if as_json:
-        click.echo(json.dumps({"mutants": list(map(_described, chosen))}, indent=1))
+        echo_json({"mutants": list(map(_described, chosen))}, indent=1)
         return
     for mutant in chosen:
-        click.echo(f"{mutant.name}: {mutant.text}")
-        click.echo(f"    where: {', '.join(mutant.where)}")
-        click.echo(f"    source: {mutant.source}")
-        click.echo(f"    found in: {mutant.scenario.name}, within {mutant.seeds_max} seeds")
+        echo(f"{mutant.name}: {mutant.text}")
+        echo(f"    where: {', '.join(mutant.where)}")
+        echo(f"    source: {mutant.source}")
+        echo(f"    found in: {mutant.scenario.name}, within {mutant.seeds_max} seeds")
         if mutant.harmless:
-            click.echo(f"    harmless: {mutant.harmless}")
+            echo(f"    harmless: {mutant.harmless}")
 
 
 def _line(one: "simulation.Caught") -> str:

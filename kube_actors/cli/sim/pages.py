@@ -2,9 +2,8 @@
 
 from pathlib import Path
 
-import click
-
 from kube_actors import simulation
+from kube_actors.cli.output import echo
 from kube_actors.cli.sim.questions import find_scenario
 
 
@@ -30,7 +29,7 @@ def write_pages(
             href = f"{name}.html"
             (directory / href).write_text(html.render(recording, title=name, command=shown))
             (directory / f"{name}.trace.json").write_text(perfetto.render(recording))
-            click.echo(f"{directory / href}: {shown}")
+            echo(f"{directory / href}: {shown}")
         finding = run.findings[0]
         results.append(
             campaign_page.SeedResult(
@@ -54,4 +53,4 @@ def write_pages(
     (directory / "campaign.json").write_text(
         campaign_page.to_json(campaign.runs, results, campaign.events, campaign.digest)
     )
-    click.echo(f"reports: {directory / 'campaign.html'}")
+    echo(f"reports: {directory / 'campaign.html'}")

@@ -6,6 +6,7 @@ from pathlib import Path
 import click
 
 from kube_actors import simulation
+from kube_actors.cli.output import echo, echo_report
 from kube_actors.cli.sim.findings import run_seed, tell
 from kube_actors.cli.sim.questions import (
     FOUND_EXIT,
@@ -48,14 +49,14 @@ def replay(
     recording = simulation.Recording(scenario, seed) if report or trace else None
     outcome = run_seed(found, seed, given, schedule, recording)
     if faults:
-        click.echo(outcome.schedule.to_json_lines(), nl=False)
-    click.echo(
+        echo_report(outcome.schedule.to_json_lines())
+    echo(
         f"{scenario} seed {seed}: {outcome.steps} steps, {outcome.simulated_s:.2f} simulated s, "
         f"digest {outcome.digest}",
         err=faults,
     )
     for text in outcome.withheld:
-        click.echo(f"withheld at {text}", err=faults)
+        echo(f"withheld at {text}", err=faults)
     if recording is not None:
         command = simulation.replay_command(outcome, str(schedule or ""), modules)
         if report:

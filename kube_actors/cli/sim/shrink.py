@@ -7,6 +7,7 @@ from pathlib import Path
 import click
 
 from kube_actors import simulation
+from kube_actors.cli.output import echo, echo_report
 from kube_actors.cli.sim.findings import run_seed
 from kube_actors.cli.sim.questions import (
     FOUND_EXIT,
@@ -53,11 +54,11 @@ def shrink(
         runs_max=5_000,
         expired=lambda: time.monotonic() > end_s,
     )
-    click.echo(f"{smaller.finding.property}: {smaller.finding.text}")
-    click.echo(smaller.describe())
+    echo(f"{smaller.finding.property}: {smaller.finding.text}")
+    echo(smaller.describe())
     if out is None:
-        click.echo(smaller.after.to_json_lines(), nl=False)
+        echo_report(smaller.after.to_json_lines())
     else:
         out.write_text(smaller.after.to_json_lines())
-        click.echo(f"replay: {simulation.replay_command(outcome, str(out), modules)}")
+        echo(f"replay: {simulation.replay_command(outcome, str(out), modules)}")
     sys.exit(FOUND_EXIT)

@@ -4,6 +4,7 @@ import textwrap
 
 from attrs import evolve
 
+from kube_actors.boundary import printable
 from kube_actors.simulation.linearizability.checker import Judgement, Verdict
 from kube_actors.simulation.linearizability.history import Operation
 from kube_actors.simulation.linearizability.models import Model, spoken
@@ -26,11 +27,11 @@ def explain(judgement: Judgement, model: Model) -> str:
     if judgement.verdict is Verdict.UNDECIDED:
         keys = ", ".join(spoken(key) for key in judgement.undecided[:5] if key is not None)
         where = f" (undecided: key {keys})" if keys else ""
-        return f"unknown: {counted}, {judgement.steps} configurations looked at{where}"
+        return printable(f"unknown: {counted}, {judgement.steps} configurations looked at{where}")
     lines = [f"NOT linearizable: {counted}, as {_an(model.name)}"]
     if judgement.bad is not None:
         lines += _explain_bad(judgement.bad, model)
-    return "\n".join(lines)
+    return "\n".join(map(printable, lines))
 
 
 def _an(name: str) -> str:
@@ -106,4 +107,5 @@ def _said(model: Model, operation: Operation) -> str:
 
 
 def _cut(text: str) -> str:
+    text = printable(text)
     return text if len(text) <= CUT else f"{text[: CUT - 1]}…"

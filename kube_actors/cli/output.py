@@ -1,0 +1,55 @@
+"""All output of the command line. Every line passes through ``printable`` on its way out.
+
+Names, messages and file contents are chosen by others. They must neither send escape sequences to
+the terminal nor forge a line, so a line break is made by the caller and never by the text.
+"""
+
+import json
+import sys
+from typing import Any
+
+import click
+
+
+def echo(*lines: str, err: bool = False) -> None:
+    """Print each argument as exactly one line; line breaks inside it are escaped."""
+    _write("".join(f"{_escaped(line)}\n" for line in lines), err)
+
+
+def echo_report(report: object, *, err: bool = False) -> None:
+    """Print a text of several lines. Its producer must have passed each field to ``printable``."""
+    if text := str(report):
+        echo(*text.removesuffix("\n").split("\n"), err=err)
+
+
+def echo_json(value: Any, *, indent: int | None = 2) -> None:
+    """Print a value as JSON, in ASCII."""
+    echo_report(json.dumps(value, indent=indent))
+
+
+def show_progress(text: str, *, err: bool = False) -> None:
+    """Replace the current line of a terminal; an empty text erases it. Elsewhere, do nothing."""
+    if is_terminal(err=err):
+        _write(f"\r\x1b[K{_escaped(text)}", err)
+
+
+def is_terminal(*, err: bool = False) -> bool:
+    """Check whether standard output, or standard error, is a terminal."""
+    stream = sys.stderr if err else sys.stdout
+    return stream is not None and stream.isatty()
+
+
+def _escaped(line: str) -> str:
+    if line.isprintable():  # The common case spares ``--help`` and ``--version`` an import.
+        return line
+    from kube_actors.boundary import printable
+
+    return printable(line)
+
+
+def _write(text: str, err: bool) -> None:
+    try:
+        click.echo(text, nl=False, err=err)
+    except UnicodeEncodeError as error:  # The stream has a legacy encoding, such as cp1252.
+        encoding = getattr(sys.stderr if err else sys.stdout, "encoding", error.encoding)
+        click.echo(text.encode(encoding, "backslashreplace").decode(encoding), nl=False, err=err)
