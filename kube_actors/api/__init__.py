@@ -37,6 +37,7 @@ from kube_actors.api.errors import (
     service_unavailable,
     unauthorized,
 )
+from kube_actors.api.jsonpath import JsonPath, JsonPathError, MissingElement, parse_jsonpath
 from kube_actors.api.kinds import (
     BUILTIN,
     Custom,
@@ -65,6 +66,10 @@ from kube_actors.api.taints import (
 )
 
 __all__ = [
+    "JsonPath",
+    "JsonPathError",
+    "MissingElement",
+    "parse_jsonpath",
     "CNI_LABEL",
     "HEALTHY_CONDITIONS",
     "untwinned",

@@ -21,7 +21,10 @@ Objects = list[Object]
 
 
 class Client(Verbs, PodTalks):
-    """One user's way to the API through any of ``apiservers``."""
+    """One user's way to the API through any of ``apiservers``.
+
+    ``namespace`` is used for an object when neither the call nor the object names one.
+    """
 
     def __init__(
         self,
@@ -33,10 +36,11 @@ class Client(Verbs, PodTalks):
         kinds: Kinds = BUILTIN,
         door: Door | None = None,
         metrics: Metrics | None = None,
+        namespace: str = "default",
     ) -> None:
         addresses = tuple(Address(each) for each in apiservers)
         door = door or Door(actor, addresses, user, tuple(groups), metrics=metrics)
-        super().__init__(door, kinds)
+        super().__init__(door, kinds, namespace)
 
     @property
     def _api(self) -> Verbs:
@@ -45,12 +49,16 @@ class Client(Verbs, PodTalks):
     def hurried(self, *, attempt_s: float, patience_s: float = 0.0) -> "Client":
         """The same client with less patience: for those who must know soon that it failed."""
         door = self.door.hurried(attempt_s=attempt_s, patience_s=patience_s)
-        return Client(self.actor, door.apiservers, kinds=self.kinds, door=door)
+        return Client(
+            self.actor, door.apiservers, kinds=self.kinds, door=door, namespace=self.namespace
+        )
 
     def acting_as(self, user: str, groups: Sequence[str]) -> "Client":
         """The same way to the API for another user."""
         door = self.door.acting_as(user, groups)
-        return Client(self.actor, door.apiservers, kinds=self.kinds, door=door)
+        return Client(
+            self.actor, door.apiservers, kinds=self.kinds, door=door, namespace=self.namespace
+        )
 
     async def bind(self, namespace: str, pod: str, node: str, *, uid: str = "") -> Object:
         """Give the pod to the node; refused (409) when it has one, or is not ``uid``."""
@@ -101,7 +109,7 @@ class Client(Verbs, PodTalks):
     async def wait_for(
         self,
         target: str,
-        condition: str | Predicate,
+        condition: str | Predicate | Sequence[str | Predicate],
         *,
         timeout_s: float = 30.0,
         namespace: str | None = None,

@@ -2,19 +2,36 @@
 
 import re
 from collections.abc import Callable
+from decimal import Decimal
+from functools import partial
 from typing import Any
 
 from attrs import frozen
 
-from kube_actors.api import Object
+from kube_actors.api import JsonPath, JsonPathError, MissingElement, Object, parse_jsonpath
 
 Predicate = Callable[[Object | None], bool]
-_JSONPATH = re.compile(r"jsonpath='?\{?\.?([A-Za-z0-9_.\[\]-]+)\}?'?(?:=(.*))?\Z")
+_JSONPATH = re.compile(
+    # Quotes around the expression are accepted, as they stand in a shell's command line.
+    r"""jsonpath=(?P<quote>['"]?)
+    (?:\{(?P<braced>[^{}]+)\}|(?P<bare>(?:\[[^\]{}]*\]|[^\[{}='"])+))
+    (?P=quote)(?:=(?!=)(?P<value>.*))?""",
+    re.VERBOSE | re.DOTALL,
+)
+_CONDITION_TYPE = re.compile(r"([a-z0-9.-]+/)?[A-Za-z0-9][A-Za-z0-9_.-]*")
+_FORMS = (
+    "say what to wait for: 'Available', 'condition=Ready=False', 'create', 'delete' "
+    "or 'jsonpath={.status.phase}=Running'"
+)
 
 
 @frozen
 class Condition:
-    """``holds`` gets None when the object is not there."""
+    """A parsed condition.
+
+    ``holds`` gets None when the object is not there. It raises ValueError when a JSONPath does not
+    fit the object, so that waiting longer would not help.
+    """
 
     text: str
     holds: Predicate
@@ -22,7 +39,7 @@ class Condition:
 
 def _find_condition(obj: Object, type_: str) -> dict[str, Any] | None:
     for each in (obj.get("status") or {}).get("conditions") or ():
-        if str(each.get("type", "")).lower() == type_.lower():
+        if isinstance(each, dict) and str(each.get("type", "")).lower() == type_.lower():
             found: dict[str, Any] = each
             return found
     return None
@@ -39,35 +56,86 @@ def _has_condition(obj: Object | None, type_: str, status: str) -> bool:
     observed = found.get("observedGeneration")
     if observed is None:
         observed = (obj.get("status") or {}).get("observedGeneration")
-    if observed is not None and observed < generation:
+    if isinstance(observed, int) and observed < generation:
         return False
     return str(found.get("status", "")).lower() == status.lower()
 
 
-def _at_path(obj: Object | None, path: str) -> list[Any]:
-    found: list[Any] = [obj]
-    for name, index in re.findall(r"([^.\[\]]+)|\[(\d+)\]", path):
-        step: list[Any] = []
-        for each in found:
-            if name and isinstance(each, dict) and name in each:
-                step.append(each[name])
-            elif index and isinstance(each, list) and int(index) < len(each):
-                step.append(each[int(index)])
-        found = step
-    return found
-
-
-def _path_holds(obj: Object | None, path: str, value: str | None) -> bool:
-    found = [each for each in _at_path(obj, path) if each is not None]
+def _spellings(value: Any) -> tuple[str, ...]:
+    """Write a scalar as Go's ``%v`` does; a large float also without an exponent."""
     if value is None:
+        return ("<nil>",)
+    if isinstance(value, bool):
+        return (str(value).lower(),)
+    if isinstance(value, float) and abs(value) >= 1e6:
+        digits = len(Decimal(repr(value)).normalize().as_tuple().digits)
+        return (f"{value:.{digits - 1}e}", repr(value))
+    return (str(value).strip(),)
+
+
+def _path_holds(text: str, path: JsonPath, value: str | None, obj: Object | None) -> bool:
+    try:
+        found = [] if obj is None else path.find(obj)
+    except MissingElement:
+        # kubectl gives up here, but lists in a status grow while one waits.
+        return False
+    except JsonPathError as error:
+        raise ValueError(f"cannot check {text!r}: {error}") from None
+    if len(found) > 1:
+        raise ValueError(
+            f"cannot check {text!r}: it matches more than one value ({len(found)}); "
+            "narrow it with an index or a filter"
+        )
+    if not found or value is None:
         return bool(found)
-    shown = [str(each).lower() if isinstance(each, bool) else str(each) for each in found]
-    return value.strip("'\"") in shown
+    if isinstance(found[0], dict | list):
+        raise ValueError(
+            f"cannot check {text!r}: it leads to a nested object or list; "
+            "name a field in it, or leave out the value"
+        )
+    return value.strip() in _spellings(found[0])
+
+
+def _parse_jsonpath_condition(text: str) -> Predicate:
+    found = _JSONPATH.fullmatch(text)
+    if found is None:
+        raise ValueError("write jsonpath={.path} or jsonpath={.path}=value, with one expression")
+    expression, value = found["braced"] or found["bare"], found["value"]
+    if value is not None and not (value := value.strip("'\"")):
+        raise ValueError("a value must follow the equals sign")
+    if not expression.strip(" $@."):
+        raise ValueError("the expression selects no field")
+    # kubectl's relaxed syntax: the braces and the first dot are optional.
+    path = parse_jsonpath(expression if expression[0] in ".$@[" else f".{expression}")
+    return partial(_path_holds, text, path, value)
+
+
+def _parse_status_condition(text: str) -> Predicate:
+    type_, equals, status = text.removeprefix("condition=").partition("=")
+    if not type_.strip() or (equals and not status.strip()) or "=" in status:
+        raise ValueError(_FORMS)
+    if not text.startswith("condition="):
+        # Without the prefix any typing error would read as the type of a condition.
+        usual = status.lower() in ("", "true", "false", "unknown")
+        custom = type_[0].isupper() and status.isalnum()
+        is_keyword = type_.lower() in ("condition", "jsonpath", "create", "delete")
+        if is_keyword or not _CONDITION_TYPE.fullmatch(type_) or not (usual or custom):
+            raise ValueError(_FORMS)
+    return lambda obj: _has_condition(obj, type_, status or "True")
 
 
 def parse_condition(condition: str | Predicate | Condition) -> Condition:
-    """Read ``Available``, ``Ready=False``, ``condition=Ready=True``, ``create``, ``delete``,
-    ``jsonpath={.status.phase}=Running`` or a predicate of the object."""
+    """Parse what ``kubectl wait --for`` takes, or wrap a predicate of the object.
+
+    Args:
+        condition: ``create``, ``delete``, ``condition=Ready``, ``condition=Ready=False`` (the
+            prefix is optional), ``jsonpath={.status.podIP}``, ``jsonpath={.status.phase}=Running``,
+            or a function that is called with the object whenever it exists.
+
+    Raises:
+        ValueError: the string does not parse.
+        TypeError: it is neither a string nor callable.
+    """
     if isinstance(condition, Condition):
         return condition
     if not isinstance(condition, str):
@@ -75,17 +143,16 @@ def parse_condition(condition: str | Predicate | Condition) -> Condition:
             raise TypeError(f"a condition is a text such as 'Available', not {condition!r}")
         predicate = condition
         return Condition("the predicate", lambda obj: obj is not None and predicate(obj))
-    if condition == "delete":
-        return Condition(condition, lambda obj: obj is None)
-    if condition == "create":
-        return Condition(condition, lambda obj: obj is not None)
-    if match := _JSONPATH.match(condition):
-        path, value = match[1], match[2]
-        return Condition(condition, lambda obj: _path_holds(obj, path, value))
-    type_, _, status = condition.removeprefix("condition=").partition("=")
-    if not type_:
-        raise ValueError("say what to wait for: 'Available', 'create', 'delete', 'jsonpath=…'")
-    return Condition(condition, lambda obj: _has_condition(obj, type_, status or "True"))
+    if condition.lower() == "delete":
+        return Condition("delete", lambda obj: obj is None)
+    if condition.lower() == "create":
+        return Condition("create", lambda obj: obj is not None)
+    is_path = condition.startswith("jsonpath=")
+    try:
+        parse = _parse_jsonpath_condition if is_path else _parse_status_condition
+        return Condition(condition, parse(condition))
+    except ValueError as error:
+        raise ValueError(f"invalid condition {condition!r}: {error}") from None
 
 
 def pods_of(obj: Object) -> str | None:
@@ -131,6 +198,8 @@ def summary(obj: Object | None) -> str:
     status = obj.get("status") or {}
     parts = [f"phase {status['phase']}"] if "phase" in status else []
     for each in status.get("conditions") or ():
+        if not isinstance(each, dict):
+            continue
         text = f"{each.get('type')}={each.get('status')}"
         told = each.get("message") or each.get("reason")
         # Most are good when they hold; ``Failed`` and ``ReplicaFailure`` are not.

@@ -42,7 +42,8 @@ def query_of(**options: str | int | bool | None) -> Query:
 class Verbs:
     """What one user may ask of any kind, through one door; ``kinds`` grows by what is found."""
 
-    def __init__(self, door: Door, kinds: Kinds) -> None:
+    def __init__(self, door: Door, kinds: Kinds, namespace: str = "default") -> None:
+        self.namespace = namespace
         self.door = door
         self.kinds = kinds
 
@@ -64,6 +65,15 @@ class Verbs:
         if not isinstance(kind, str):
             raise TypeError(f"a kind is a text such as 'pods', or a Kind, not {kind!r}")
         return self.kinds.find(kind)
+
+    def _place(
+        self, kind: Kind, namespace: str | None, obj: Mapping[str, Any] | None = None
+    ) -> str | None:
+        """Choose the namespace: the one given, the object's own, else the client's."""
+        if not kind.namespaced:
+            return None
+        own = (obj or {}).get("metadata", {}).get("namespace")
+        return namespace or own or self.namespace
 
     async def kind_of(self, obj: Mapping[str, Any]) -> Kind:
         """Find the kind that ``obj`` says it is; raises ``UnknownKind``, and TypeError or
@@ -128,7 +138,7 @@ class Verbs:
     ) -> Object:
         """Give the latest; with ``resource_version`` "0" whatever the server has at hand."""
         found = await self.kind(kind)
-        path = object_path(found, _place(found, namespace), name, subresource)
+        path = object_path(found, self._place(found, namespace), name, subresource)
         query = query_of(resourceVersion=resource_version)
         answer: Object = await self._call(ApiRequest("GET", path, query))
         return answer
@@ -163,12 +173,12 @@ class Verbs:
         dry_run: bool = False,
         validation: FieldValidation = "Warn",
     ) -> Object:
-        """Give the object as it was made; one without a namespace goes to ``default``.
+        """Give the object as it was made; one without a namespace goes to the client's.
 
         Fields that nobody knows are left out; with ``validation`` "Strict" they are refused (400).
         """
         kind = await self.kind_of(obj)
-        path = path_of(kind, _place(kind, namespace, obj))
+        path = path_of(kind, self._place(kind, namespace, obj))
         return await self._send("POST", path, obj, _writing(dry_run, validation))
 
     async def update(
@@ -185,7 +195,7 @@ class Verbs:
         """
         kind = await self.kind_of(obj)
         name = obj.get("metadata", {}).get("name", "")
-        path = object_path(kind, _place(kind, None, obj), name, subresource)
+        path = object_path(kind, self._place(kind, None, obj), name, subresource)
         return await self._send("PUT", path, obj, _writing(dry_run, validation))
 
     async def update_status(self, obj: Object) -> Object:
@@ -215,7 +225,7 @@ class Verbs:
         if type not in _PATCH_TYPES:
             raise ValueError(f"a patch is one of {', '.join(_PATCH_TYPES)}, not {type!r}")
         found = await self.kind(kind)
-        path = object_path(found, _place(found, namespace), name, subresource)
+        path = object_path(found, self._place(found, namespace), name, subresource)
         query = query_of(fieldManager=manager, force=force)
         query += _writing(dry_run, "Strict" if type == "apply" else validation)
         return await self._send("PATCH", path, patch, query, _PATCH_TYPES[type])
@@ -234,7 +244,7 @@ class Verbs:
         """Give the Status, or the object if it goes only later."""
         found = await self.kind(kind)
         options = delete_options(grace_period_s, propagation, uid, resource_version)
-        path = object_path(found, _place(found, namespace), name)
+        path = object_path(found, self._place(found, namespace), name)
         return await self._send("DELETE", path, options)
 
     async def delete_collection(
@@ -251,7 +261,9 @@ class Verbs:
         found = await self.kind(kind)
         query = query_of(labelSelector=label_selector, fieldSelector=field_selector)
         options = delete_options(grace_period_s, propagation, None, None)
-        return await self._send("DELETE", path_of(found, _place(found, namespace)), options, query)
+        return await self._send(
+            "DELETE", path_of(found, self._place(found, namespace)), options, query
+        )
 
     def watch(
         self,
@@ -292,14 +304,6 @@ def _writing(dry_run: bool, validation: FieldValidation) -> Query:
     """What every write may ask for; the server's own choice of validation is left out."""
     chosen = "" if validation == "Warn" else validation
     return query_of(dryRun="All" if dry_run else "", fieldValidation=chosen)
-
-
-def _place(kind: Kind, namespace: str | None, obj: Mapping[str, Any] | None = None) -> str | None:
-    """The namespace that is meant: the one given, the object's own, else ``default``."""
-    if not kind.namespaced:
-        return None
-    own = (obj or {}).get("metadata", {}).get("namespace")
-    return namespace or own or "default"
 
 
 def delete_options(

@@ -1,5 +1,7 @@
 """Waiting until an object is as wanted, by watching it rather than asking again and again."""
 
+import re
+from collections.abc import Sequence
 from contextlib import suppress
 
 import anyio
@@ -29,13 +31,13 @@ class _Waiting:
     """One wait; remembers the last state for the account of a failure."""
 
     def __init__(
-        self, client: Verbs, kind: Kind, name: str, namespace: str | None, condition: Condition
+        self, client: Verbs, kind: Kind, name: str, namespace: str | None, unmet: list[Condition]
     ) -> None:
         self._client = client
         self.kind = kind
         self._name = name
         self._namespace = namespace
-        self._condition = condition
+        self._unmet = unmet
         self.last: Object | None = None
         self.trouble = ""
 
@@ -51,13 +53,31 @@ class _Waiting:
                 if isinstance(error, StatusError) and error.code in {400, 401, 403, 404}:
                     raise
                 self.trouble = str(error)
-                await anyio.sleep(backoff.next_s())
+            await anyio.sleep(backoff.next_s())
+
+    async def check_once(self) -> bool:
+        try:
+            return self._observe(await self._client.get(self.kind, self._name, self._namespace))
+        except StatusError as error:
+            if error.code != 404:
+                raise
+            return self._observe(None)
+
+    def _observe(self, obj: Object | None) -> bool:
+        """Strike off the conditions that hold, in order; return whether none is left."""
+        # An object that was replaced between two watches has been deleted, unseen.
+        if obj and self.last and _uid(obj) != _uid(self.last) and self._observe(None):
+            return True
+        self.trouble, self.last = "", obj
+        while self._unmet and self._unmet[0].holds(obj):
+            del self._unmet[0]
+        return not self._unmet
 
     async def _watch_once(self) -> bool:
         watch = self._client.watch(
             self.kind,
             self._namespace,
-            field_selector=f"metadata.name={self._name}",
+            field_selector="metadata.name=" + re.sub(r"[\\,=]", r"\\\g<0>", self._name),
             initial_events=True,
         )
         there: Object | None = None
@@ -74,12 +94,14 @@ class _Waiting:
                     there = None
                 else:
                     there = orjson.loads(event.object)
-                if known:
-                    self.trouble = ""
-                    self.last = there
-                    if self._condition.holds(there):
-                        return True
+                if known and self._observe(there):
+                    return True
         return False
+
+
+def _uid(obj: Object) -> str | None:
+    uid: str | None = obj["metadata"].get("uid")
+    return uid
 
 
 async def _pods_troubles(client: Verbs, waiting: _Waiting, told: str) -> str:
@@ -103,7 +125,7 @@ async def _pods_troubles(client: Verbs, waiting: _Waiting, told: str) -> str:
 async def wait_for(
     client: Verbs,
     target: str,
-    condition: str | Predicate | Condition,
+    condition: str | Predicate | Condition | Sequence[str | Predicate],
     *,
     timeout_s: float = 30.0,
     namespace: str | None = None,
@@ -112,7 +134,13 @@ async def wait_for(
 
     ``condition`` is a condition's type (``Available``), with a status (``Ready=False``),
     ``create``, ``delete``, ``jsonpath={.status.phase}=Running``, or a predicate of the object.
-    Raises TimeoutError saying how the object stands, ``StatusError`` when it may not be watched.
+    A list of conditions is awaited in order, ``create`` first, like a repeated ``--for``. With
+    ``timeout_s`` 0 the object is checked once.
+
+    Raises:
+        ValueError: a condition does not parse, or its JSONPath does not fit the object.
+        TimeoutError: with the state of the object.
+        StatusError: the object may not be watched.
     """
     if not isinstance(target, str):
         raise TypeError(f"a target is a text such as 'deployment/web', not {target!r}")
@@ -121,13 +149,18 @@ async def wait_for(
     kind_text, slash, name = target.rpartition("/")
     if not slash or not name:
         raise ValueError(f"a target is kind/name, not {target!r}")
-    wanted = parse_condition(condition)
+    given = condition if isinstance(condition, list | tuple) else [condition]
+    unmet = [parse_condition(each) for each in given or [""]]
+    unmet.sort(key=lambda each: each.text != "create")
     waiting: _Waiting | None = None
-    with suppress(TimeoutError), anyio.fail_after(timeout_s):
+    with suppress(TimeoutError), anyio.fail_after(timeout_s or None):
         kind = await client.kind(kind_text)
-        place = (namespace or "default") if kind.namespaced else None
-        waiting = _Waiting(client, kind, name, place, wanted)
-        return await waiting.run()
+        place = (namespace or client.namespace) if kind.namespaced else None
+        waiting = _Waiting(client, kind, name, place, unmet)
+        if timeout_s != 0:
+            return await waiting.run()
+        if await waiting.check_once():
+            return waiting.last
     told = "the API did not answer" if waiting is None else summary(waiting.last)
     if waiting is not None:
         told += (
@@ -136,5 +169,5 @@ async def wait_for(
             else await _pods_troubles(client, waiting, told)
         )
     raise TimeoutError(
-        f"timed out after {timeout_s:g} s waiting for {wanted.text} on {target}: {told}"
+        f"timed out after {timeout_s:g} s waiting for {unmet[0].text} on {target}: {told}"
     )

@@ -88,6 +88,54 @@ async def test_waiting_ends_when_the_object_is_as_wanted() -> None:
 
 
 @pytest.mark.anyio
+async def test_several_conditions_are_awaited_in_order_and_creation_first() -> None:
+    async with open_world() as world, world.system.client("client/a") as actor:
+        client = Client(actor, world.apiservers)
+        world.add(pod("a"))
+        with pytest.raises(TimeoutError, match="waiting for Ready on"):
+            await client.wait_for("pod/a", ["Ready", "create"], timeout_s=1)
+        actor.spawn(_later, world)
+        assert await client.wait_for("pod/a", ["Ready", "delete", "create"]) is None
+
+
+@pytest.mark.anyio
+async def test_a_timeout_of_zero_checks_once() -> None:
+    async with open_world() as world, world.system.client("client/a") as actor:
+        client = Client(actor, world.apiservers)
+        world.add(pod("a"))
+        assert await client.wait_for("pod/a", "create", timeout_s=0) is not None
+        assert await client.wait_for("pod/b", "delete", timeout_s=0) is None
+        with pytest.raises(TimeoutError, match="after 0 s waiting for Ready"):
+            await client.wait_for("pod/a", "Ready", timeout_s=0)
+
+
+@pytest.mark.anyio
+async def test_an_object_replaced_between_two_watches_counts_as_deleted() -> None:
+    async def replace() -> None:
+        await anyio.sleep(1)
+        for number in (1, 2, 3):
+            world.kill(number)
+        await anyio.sleep(1)
+        world.remove("pods", "default", "a")
+        world.add(pod("a"))
+        world.revive(1)
+
+    async with open_world() as world, world.system.client("client/a") as actor:
+        world.add(pod("a"))
+        actor.spawn(replace)
+        assert await Client(actor, world.apiservers).wait_for("pod/a", "delete") is None
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize("condition", ["jsonpath={.a[}", "jsonpath={.metadata}=x", []])
+async def test_a_condition_that_cannot_hold_raises_without_waiting(condition: Any) -> None:
+    async with open_world() as world, world.system.client("client/a") as actor:
+        world.add(pod("a"))
+        with pytest.raises(ValueError, match=r"invalid condition|cannot check"):
+            await Client(actor, world.apiservers).wait_for("pod/a", condition)
+
+
+@pytest.mark.anyio
 async def test_waiting_survives_the_death_of_api_servers() -> None:
     async with open_world() as world, world.system.client("client/a") as actor:
         client = Client(actor, world.apiservers)
