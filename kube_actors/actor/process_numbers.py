@@ -4,9 +4,10 @@ Components that share a process say the same. Where there is no ``/proc`` nothin
 """
 
 import os
-import resource
 from collections.abc import Iterator
 from pathlib import Path
+
+from kube_actors.host import descriptors_max
 
 MEANINGS = {
     "process_cpu_seconds_total": "Total user and system CPU time spent in seconds.",
@@ -22,6 +23,8 @@ _USER, _SYSTEM, _STARTED, _VIRTUAL, _RESIDENT = 11, 12, 19, 20, 21
 
 def process_numbers() -> Iterator[tuple[str, float]]:
     """Give name and value of each."""
+    if (most := descriptors_max()) is None or not hasattr(os, "sysconf"):
+        return
     try:
         stat = Path("/proc/self/stat").read_text(encoding="ascii", errors="replace")
         open_fds = len(os.listdir("/proc/self/fd"))
@@ -31,7 +34,7 @@ def process_numbers() -> Iterator[tuple[str, float]]:
     told = stat.rpartition(")")[2].split()
     ticks = os.sysconf("SC_CLK_TCK")
     yield "process_cpu_seconds_total", (int(told[_USER]) + int(told[_SYSTEM])) / ticks
-    yield "process_max_fds", resource.getrlimit(resource.RLIMIT_NOFILE)[0]
+    yield "process_max_fds", most
     yield "process_open_fds", open_fds
     yield "process_resident_memory_bytes", int(told[_RESIDENT]) * os.sysconf("SC_PAGE_SIZE")
     yield "process_start_time_seconds", int(booted) + int(told[_STARTED]) / ticks

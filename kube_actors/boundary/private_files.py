@@ -13,6 +13,8 @@ import subprocess
 from contextlib import suppress
 from pathlib import Path
 
+from kube_actors.host import open_file, sync_file
+
 DIRECTORY_MODE = 0o700
 FILE_MODE = 0o600
 _ESCAPE = re.compile(rb"\\([0-7]{3})")
@@ -47,7 +49,7 @@ def write_private(path: Path, data: bytes) -> None:
         with os.fdopen(descriptor, "wb") as file:
             file.write(data)
             file.flush()
-            os.fsync(file.fileno())
+            sync_file(file.fileno())
         temporary.replace(path)
     except OSError:
         with suppress(OSError):
@@ -57,7 +59,7 @@ def write_private(path: Path, data: bytes) -> None:
 
 def private_opener(path: "str | os.PathLike[str]", flags: int) -> int:
     """Open a file, for its owner alone if it is made by that: an ``opener`` for ``open``."""
-    return os.open(path, flags | os.O_CLOEXEC, FILE_MODE)
+    return open_file(path, flags, FILE_MODE)
 
 
 def remove_tree(path: str | Path) -> None:

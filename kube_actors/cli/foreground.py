@@ -1,6 +1,6 @@
 """Commands that stay until they are told to go: signals, and failures in one line."""
 
-import signal
+import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Any
 
@@ -11,6 +11,7 @@ from kube_actors.actor import Escalated
 from kube_actors.actor.loop import short_collections
 from kube_actors.cli.memory_guard import end_without_memory
 from kube_actors.cli.output import echo
+from kube_actors.cli.signals import until_signal
 from kube_actors.cluster import DirectoryRefused, InvalidConfig
 from kube_actors.cluster.processes import PkiRefused
 
@@ -25,22 +26,16 @@ def run_until_signal(run: Callable[[], Awaitable[None]], *, backend: str, hint: 
     """
 
     async def main() -> None:
-        with anyio.open_signal_receiver(signal.SIGINT, signal.SIGTERM) as signals:
-            async with anyio.create_task_group() as tasks:
-
-                async def end_on_signal() -> None:
-                    async for _ in signals:
-                        tasks.cancel_scope.cancel()
-
-                tasks.start_soon(end_on_signal)
-                tasks.start_soon(end_without_memory)
-                await run()
-                tasks.cancel_scope.cancel()
+        async with until_signal() as tasks:
+            tasks.start_soon(end_without_memory)
+            await run()
         echo("stopped")
 
     try:
         with short_collections():
-            anyio.run(main, backend=backend)
+            # The TCP network needs ``add_reader``, which Windows' default loop lacks.
+            options = {"loop_factory": asyncio.SelectorEventLoop} if backend == "asyncio" else {}
+            anyio.run(main, backend=backend, backend_options=options)
     except* InvalidConfig as refused:
         raise click.UsageError(_first(refused)) from None
     except* click.ClickException as failed:

@@ -1,6 +1,5 @@
 """``kube-actors store``: look after the store of a running cluster, or after its files."""
 
-import os
 from pathlib import Path
 from typing import Any
 
@@ -8,6 +7,7 @@ import click
 
 from kube_actors.cli.default_directory import kubeconfig_option
 from kube_actors.cli.output import echo
+from kube_actors.host import sync_file
 
 
 @click.group()
@@ -190,9 +190,9 @@ def save(kubeconfig: Path, file: Path) -> None:
         with open(part, "xb", opener=private_opener) as out:
             download(kubeconfig, "store/snapshot", out)
             out.flush()
-            os.fsync(out.fileno())
+            sync_file(out.fileno())
         saved = decode_saved(part.read_bytes(), str(part))
-        part.rename(file)
+        part.replace(file)
     except CorruptLog as error:
         raise click.ClickException(f"what arrived is not whole: {error}") from None
     except OSError as error:

@@ -2,7 +2,6 @@
 
 import os
 import shlex
-import signal
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager
 from pathlib import Path
@@ -22,6 +21,7 @@ from kube_actors.cli.log_lines import begin_log
 from kube_actors.cli.memory_guard import end_without_memory
 from kube_actors.cli.options import audit_of, issuers_of, quota_of, scheduler_of
 from kube_actors.cli.output import echo
+from kube_actors.cli.signals import until_signal
 from kube_actors.cluster import Cluster, InvalidConfig, NodeSpec, NotReady, Timings, sweep_scratch
 
 
@@ -89,27 +89,20 @@ async def _up(options: dict[str, Any]) -> None:
         dns=options["dns"],
         timings=Timings.quick() if options["quick"] else Timings(),
     )
-    with anyio.open_signal_receiver(signal.SIGINT, signal.SIGTERM) as signals:
-        async with anyio.create_task_group() as tasks:
-
-            async def end_on_signal() -> None:
-                async for _ in signals:
-                    tasks.cancel_scope.cancel()
-
-            tasks.start_soon(end_on_signal)
-            tasks.start_soon(end_without_memory)
-            async with cluster, AsyncExitStack() as stack:
-                path = cluster.write_kubeconfig(kubeconfig)
-                lines: list[str] = []
-                if listen:
-                    directory = kubeconfig.parent / "etcd"
-                    lines = await stack.enter_async_context(EtcdDoor(cluster, listen, directory))
-                if options["page"]:
-                    lines.append(await stack.enter_async_context(_page(cluster)))
-                _greet(cluster, path, lines, options["store"])
-                for manifest in options["manifests"]:
-                    await _apply(cluster, manifest)
-                await anyio.sleep_forever()
+    async with until_signal() as tasks:
+        tasks.start_soon(end_without_memory)
+        async with cluster, AsyncExitStack() as stack:
+            path = cluster.write_kubeconfig(kubeconfig)
+            lines: list[str] = []
+            if listen:
+                directory = kubeconfig.parent / "etcd"
+                lines = await stack.enter_async_context(EtcdDoor(cluster, listen, directory))
+            if options["page"]:
+                lines.append(await stack.enter_async_context(_page(cluster)))
+            _greet(cluster, path, lines, options["store"])
+            for manifest in options["manifests"]:
+                await _apply(cluster, manifest)
+            await anyio.sleep_forever()
     echo("stopped")
 
 

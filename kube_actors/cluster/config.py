@@ -13,6 +13,7 @@ from kube_actors.apiserver.audit import AuditConfig
 from kube_actors.apiserver.oidc import TokenIssuer
 from kube_actors.client import ElectionTimes
 from kube_actors.controllers import NODE_MONITOR_GRACE_S, NODE_MONITOR_PERIOD_S
+from kube_actors.host import runs_processes
 from kube_actors.node import Script, Threshold, read_soft_thresholds, read_thresholds
 from kube_actors.node.images import Image
 from kube_actors.node.runtimes.process import oci_program
@@ -159,7 +160,7 @@ def _cpu(spec: "NodeSpec") -> str:
 
 
 def _memory(spec: "NodeSpec") -> str:
-    if spec.runtime == "simulated":
+    if spec.runtime == "simulated" or not runs_processes():
         return "8Gi"
     return f"{os.sysconf('SC_PHYS_PAGES') * os.sysconf('SC_PAGE_SIZE') >> 20}Mi"
 
@@ -209,6 +210,11 @@ class NodeSpec:
 
     def check_machine(self) -> None:
         """Raise InvalidConfig if this machine lacks what its runtime takes."""
+        if self.runtime != "simulated" and not runs_processes():
+            raise InvalidConfig(
+                f"the runtime {self.runtime} needs Linux: on macOS and Windows use "
+                'runtime="simulated" (--runtime simulated)'
+            )
         if self.thresholds() and self.runtime == "simulated":
             raise InvalidConfig("a simulated node has no disk and no processes to evict for")
         has_images = self.runtime in ("oci", "runc", "crun")

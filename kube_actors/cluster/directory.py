@@ -5,14 +5,14 @@ is the kernel's, so a killed process leaves nothing to clean up. Numbers that th
 depends on, and a second cluster must not change, are kept beside it.
 """
 
-import fcntl
 import os
 import tempfile
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from kube_actors.boundary import make_private_directory, private_opener, remove_tree, write_private
+from kube_actors.boundary import make_private_directory, remove_tree, write_private
+from kube_actors.host import lock_file, unlock_file
 
 SCRATCH = "kube-actors-"
 MARK = "scratch"
@@ -31,45 +31,42 @@ def cluster_directory(data_dir: Path | None) -> Iterator[Path]:
     """
     if data_dir is None:
         scratch = Path(tempfile.mkdtemp(prefix=SCRATCH))
-        held = _hold_scratch(scratch)
+        held, owner = _hold_scratch(scratch), os.getpid()
         try:
             yield scratch
         finally:
-            remove_tree(scratch)
-            os.close(held)
+            # Unlocked first, because Windows removes no open file.
+            unlock_file(held)
+            if os.getpid() == owner:
+                remove_tree(scratch)
         return
     lock = _hold(data_dir)
     try:
         yield data_dir
     finally:
-        os.close(lock)
+        unlock_file(lock)
 
 
 def sweep_scratch() -> None:
     """Remove the scratch directories of processes that were killed and could not."""
     for lock in sorted(Path(tempfile.gettempdir()).glob(f"{SCRATCH}*/{MARK}")):
-        try:
-            held = os.open(lock, os.O_RDWR | os.O_CLOEXEC | os.O_NOFOLLOW)
-        except OSError:
-            # Somebody else's, or just removed.
-            continue
-        try:
-            if os.fstat(held).st_uid == os.geteuid():
-                fcntl.flock(held, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        # An error means that it is another user's, was just removed, or that its process lives.
+        with suppress(OSError):
+            if not hasattr(os, "geteuid") or lock.lstat().st_uid == os.geteuid():
+                unlock_file(lock_file(lock, getattr(os, "O_NOFOLLOW", 0)))
                 remove_tree(lock.parent)
-        except OSError:
-            # Its process lives.
-            continue
-        finally:
-            os.close(held)
 
 
 def _hold_scratch(scratch: Path) -> int:
     """Hold a directory that nobody else knows yet: it is swept only when its lock is free."""
     new = scratch / f"{MARK}.new"
-    held = private_opener(new, os.O_RDWR | os.O_CREAT)
-    fcntl.flock(held, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    new.rename(scratch / MARK)
+    held = lock_file(new)
+    try:
+        new.rename(scratch / MARK)
+    except PermissionError:
+        # Windows renames no open file.
+        unlock_file(held)
+        return lock_file(scratch / MARK)
     return held
 
 
@@ -110,17 +107,13 @@ def keep_masters(directory: Path | None, masters: int) -> None:
 def _hold(directory: Path) -> int:
     try:
         make_private_directory(directory)
-        lock = private_opener(directory / "lock", os.O_RDWR | os.O_CREAT)
+        return lock_file(directory / "lock")
+    except BlockingIOError:
+        raise DirectoryRefused(
+            f"{directory} is in use by another running cluster: stop that one first"
+        ) from None
     except OSError as error:
         raise DirectoryRefused(
             f"cannot use {directory} as data directory ({error.strerror}): it must be one that "
             "can be written to; choose another --data-dir, or mend this one"
         ) from error
-    try:
-        fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    except OSError:
-        os.close(lock)
-        raise DirectoryRefused(
-            f"{directory} is in use by another running cluster: stop that one first"
-        ) from None
-    return lock

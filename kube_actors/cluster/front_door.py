@@ -21,6 +21,7 @@ from kube_actors.api import StatusError, forbidden, service_unavailable, unautho
 from kube_actors.apiserver.faults import RuleBook
 from kube_actors.apiserver.http import as_request
 from kube_actors.boundary import parse_json
+from kube_actors.host import close_on_fork
 from kube_actors.store import MemberStatus
 
 Scope = dict[str, Any]
@@ -263,6 +264,8 @@ async def listen(address: str | None) -> tuple[Any, str, int]:
     host, _, port = address.rpartition(":")
     host = host.strip("[]") or "127.0.0.1"
     listener = await anyio.create_tcp_listener(local_host=host, local_port=int(port), backlog=1024)
+    for each in listener.listeners:
+        close_on_fork(each.extra(SocketAttribute.raw_socket))
     return listener, dialled(host), reached_at(listener)[1]
 
 

@@ -15,6 +15,7 @@ from anyio.abc import ByteStream, TaskGroup
 from attrs import frozen
 
 from kube_actors.actor.tcp import accept_stream, seldom
+from kube_actors.host import close_on_fork
 
 PORT = 53
 UNPRIVILEGED_PORT = 10053
@@ -74,7 +75,7 @@ def _open(address: str, port: int, make: Callable[[int], socket.socket] | None) 
         udp.bind((address, port))
         tcp.listen(128)
         for each in (udp, tcp):
-            each.setblocking(False)
+            close_on_fork(each).setblocking(False)
     except OSError:
         udp.close()
         tcp.close()

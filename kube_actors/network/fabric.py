@@ -16,6 +16,7 @@ from socket import AF_INET, AF_INET6
 import anyio
 
 from kube_actors.api import stacked
+from kube_actors.host import close_on_fork
 from kube_actors.network.routes import HOMES, ROUTES
 from kube_actors.network.tools import NoNetwork, find_tools, run_tool
 
@@ -40,6 +41,7 @@ class Fabric:
         self._routed: list[IPv4Network | IPv6Network] = []
         self._homes: dict[int, str] = {}
         self._orders, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+        close_on_fork(self._orders)
         self._orders.settimeout(_ANSWER_S_MAX)
         with theirs:
             self._holder = subprocess.Popen(

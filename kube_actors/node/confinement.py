@@ -12,7 +12,6 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-_DIRECTORY = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 _NOT_FOLLOWED = frozenset((errno.ELOOP, errno.ENOTDIR))
 
 
@@ -148,7 +147,7 @@ def inside_of(base: Path, parts: Sequence[str]) -> Path:
 
 def _step(base: Path, part: str, descriptor: int) -> int:
     try:
-        return os.open(part, _DIRECTORY, dir_fd=descriptor)
+        return os.open(part, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW, dir_fd=descriptor)
     except OSError as error:
         if error.errno in _NOT_FOLLOWED:
             raise Escapes(f"{part!r} below {base.name!r} is a link or no directory") from None

@@ -15,6 +15,7 @@ from anyio.abc import ByteStream, TaskGroup
 from anyio.streams.buffered import BufferedByteReceiveStream
 
 from kube_actors.actor.tcp import accept_stream, seldom
+from kube_actors.host import close_on_fork
 
 _ASKERS_MAX, _HEAD_BYTES_MAX, _PATIENCE_S, _AGAIN_S = 16, 8192, 2.0, 5.0
 logger = logging.getLogger(__name__)
@@ -68,7 +69,7 @@ class HealthPorts:
 
     async def _listen(self, port: int) -> None:
         room = anyio.Semaphore(_ASKERS_MAX)
-        with self._make() as listener:
+        with close_on_fork(self._make()) as listener:
             listener.setblocking(False)
             listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             listener.bind((self._address, port))

@@ -12,6 +12,7 @@ from socket import socket as raw_socket
 import anyio
 from anyio.abc import ConnectedUDPSocket, SocketAttribute, TaskGroup, UDPSocket
 
+from kube_actors.host import close_on_fork
 from kube_actors.network import connect_udp
 from kube_actors.proxy.balancer import Backend, Balancer
 from kube_actors.proxy.limits import Limits
@@ -44,6 +45,7 @@ async def serve_udp(
     except OSError as error:
         bound(error)
         return
+    close_on_fork(socket.extra(SocketAttribute.raw_socket))
     bound(None)
     sessions: OrderedDict[Client, _Session] = OrderedDict()
     async with socket, anyio.create_task_group() as tasks:

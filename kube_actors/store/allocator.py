@@ -28,7 +28,7 @@ def _library() -> tuple[Callable[[], _Counts], Callable[[int], int]] | None:
     try:
         library = ctypes.CDLL(None)
         count, trim = library.mallinfo2, library.malloc_trim
-    except (OSError, AttributeError):
+    except (OSError, AttributeError, TypeError):  # Windows rejects None with a TypeError.
         return None
     count.restype = _Counts
     trim.argtypes = (ctypes.c_size_t,)

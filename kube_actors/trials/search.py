@@ -118,7 +118,7 @@ def _shrunk(live: _Live, plan: _Plan, record: Record, oracle: str, run: int) -> 
 
 
 def _records(live: _Live, plans: Sequence[_Plan], jobs: int) -> Generator[Record, None, None]:
-    if jobs == 1:
+    if jobs == 1 or "fork" not in multiprocessing.get_all_start_methods():
         yield from (live(plan.seed, plan.mishaps) for plan in plans)
         return
     forks = multiprocessing.get_context("fork")

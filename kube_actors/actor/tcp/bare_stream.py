@@ -29,7 +29,7 @@ class BareStream(ByteStream):
 
     def __init__(self, sock: socket.socket, inlet: Inlet | None = None) -> None:
         sock.setblocking(False)
-        if sock.family != socket.AF_UNIX:
+        if sock.family in (socket.AF_INET, socket.AF_INET6):
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self._peer = sock.getpeername()
         self._sock = sock

@@ -13,6 +13,7 @@ from kube_actors.actor.tcp.config import Endpoint, TcpConfig
 from kube_actors.actor.tcp.connection import Connection
 from kube_actors.actor.tcp.greetings import Greetings
 from kube_actors.actor.tcp.troubles import Troubles
+from kube_actors.host import close_on_fork
 
 
 class Dialling:
@@ -100,11 +101,11 @@ async def _connected(host: str, port: int) -> socket.socket:
     for family, kind, protocol, _, address in await anyio.getaddrinfo(
         host, port, type=socket.SOCK_STREAM
     ):
-        sock = socket.socket(family, kind, protocol)
+        sock = close_on_fork(socket.socket(family, kind, protocol))
         try:
             sock.setblocking(False)
             code = sock.connect_ex(address)
-            if code == errno.EINPROGRESS:
+            if code in (errno.EINPROGRESS, errno.EWOULDBLOCK):
                 await anyio.wait_writable(sock)
                 code = sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
             if code == 0:

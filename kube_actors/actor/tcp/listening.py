@@ -8,7 +8,6 @@ cancelled, and accepting is one step.
 import contextlib
 import errno
 import os
-import resource
 import socket
 import ssl
 from collections.abc import Callable, Coroutine
@@ -27,6 +26,7 @@ from anyio.streams.tls import TLSStream
 from kube_actors.actor.tcp.bare_stream import BareStream, SecureStream
 from kube_actors.actor.tcp.config import Endpoint
 from kube_actors.actor.tcp.troubles import seldom
+from kube_actors.host import close_on_fork, descriptors_max
 
 SHORTAGE_S = 0.1
 """Pause before accepting again when that failed."""
@@ -46,7 +46,7 @@ async def listening(endpoint: Endpoint) -> socket.socket:
     host, port = endpoint
     found = await anyio.getaddrinfo(host or None, port, type=socket.SOCK_STREAM)
     family, kind, protocol, _, address = found[0]
-    listener = socket.socket(family, kind, protocol)
+    listener = close_on_fork(socket.socket(family, kind, protocol))
     try:
         listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         listener.setblocking(False)
@@ -83,15 +83,16 @@ async def accept(
             await anyio.sleep(SHORTAGE_S)
         else:
             # A Unix socket's peer has no address.
-            return sock, str(address[0]) if address else ""
+            return close_on_fork(sock), str(address[0]) if address else ""
 
 
 def _leave_spare(listener: socket.socket, spare: int) -> None:
     """Raise OSError if hardly more than ``spare`` descriptors are left: the lowest is given out."""
-    most, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
+    if (most := descriptors_max()) is None:
+        return
     lowest = os.dup(listener.fileno())
     os.close(lowest)
-    if most != resource.RLIM_INFINITY and lowest >= most - min(spare, most // 8):
+    if lowest >= most - min(spare, most // 8):
         raise OSError(errno.EMFILE, os.strerror(errno.EMFILE))
 
 
@@ -119,7 +120,7 @@ def _waiting(listener: socket.socket) -> list[socket.socket]:
     with contextlib.suppress(OSError):
         while len(found) < AT_ONCE:
             _leave_spare(listener, SPARE)
-            found.append(listener.accept()[0])
+            found.append(close_on_fork(listener.accept()[0]))
     return found
 
 
@@ -150,7 +151,7 @@ async def serve(
             if raw is None:
                 accepting.start_soon(single.serve, handle, connections)
             else:
-                accepting.start_soon(take_from, raw)
+                accepting.start_soon(take_from, close_on_fork(raw))
 
 
 async def secure(

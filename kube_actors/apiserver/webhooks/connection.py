@@ -1,6 +1,5 @@
 """One connection to a webhook: HTTP/1.1 over TLS, one request after the other."""
 
-import select
 import ssl
 
 import anyio
@@ -8,6 +7,7 @@ import httptools
 from anyio.abc import ByteStream, SocketAttribute
 from anyio.streams.tls import TLSStream
 
+from kube_actors.host import is_readable
 from kube_actors.network import connect_tcp
 
 _CLOSE_S = 1.0
@@ -93,8 +93,7 @@ class Connection:
 
     def __init__(self, stream: ByteStream) -> None:
         self._stream = stream
-        self._poll = select.poll()
-        self._poll.register(stream.extra(SocketAttribute.raw_socket), select.POLLIN)
+        self._socket = stream.extra(SocketAttribute.raw_socket)
         self.used = False
         self.reusable = False
         self.idle_since_s = 0.0
@@ -146,7 +145,7 @@ class Connection:
 
     def is_stale(self) -> bool:
         """Whether the peer has closed it, or said what nobody asked, while it was idle."""
-        return bool(self._poll.poll(0))
+        return is_readable(self._socket.fileno())
 
     async def close(self) -> None:
         """Close at once: nobody waits for the peer's farewell."""

@@ -1,6 +1,5 @@
 """``kube-actors sim check``: judge a history of operations from a file."""
 
-import resource
 import sys
 import time
 from collections.abc import Callable
@@ -10,12 +9,12 @@ from typing import TYPE_CHECKING
 import click
 
 from kube_actors.cli.output import echo_report
+from kube_actors.host import peak_memory_bytes
 
 if TYPE_CHECKING:
     from kube_actors.simulation import linearizability
 
 UNDECIDED_EXIT = 3
-_KIB = 1024 if sys.platform == "darwin" else 1  # What getrusage calls a unit, in KiB.
 MODELS = ("register", "cas-register", "key-value", "set", "append")
 
 
@@ -130,7 +129,6 @@ def _budget(timeout_s: float, memory_mib: float) -> Callable[[], bool]:
     end_s = time.monotonic() + timeout_s
 
     def is_over() -> bool:
-        grown_kib = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / _KIB
-        return time.monotonic() > end_s or grown_kib > memory_mib * 1024
+        return time.monotonic() > end_s or peak_memory_bytes() > memory_mib * 2**20
 
     return is_over

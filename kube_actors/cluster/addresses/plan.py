@@ -12,6 +12,7 @@ import socket
 import attrs
 
 from kube_actors.api import twin
+from kube_actors.host import close_on_fork
 
 FIRST_BLOCK = 16
 LAST_BLOCK = 250
@@ -125,7 +126,7 @@ def _hold(block: int) -> BlockClaim:
 
     The kernel refuses a second one and frees it when the holder dies, however it dies.
     """
-    holder = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
+    holder = close_on_fork(socket.socket(socket.AF_INET, socket.SOCK_STREAM))
     try:
         holder.bind((f"127.{block}.255.254", 61000 + CLAIM_PORT))
     except OSError:

@@ -31,6 +31,7 @@ from kube_actors.apiserver.who import (
 )
 from kube_actors.boundary import make_private_directory, private_opener
 from kube_actors.cluster.keys import ADMIN_GROUP, ADMIN_USER, API_HOSTS, ClusterKeys, token_in
+from kube_actors.host import sync_file
 
 logger = logging.getLogger(__name__)
 
@@ -263,7 +264,7 @@ class PkiDirectory:
         with os.fdopen(descriptor, "wb") as file_:
             file_.write(data)
             file_.flush()
-            os.fsync(file_.fileno())
+            sync_file(file_.fileno())
 
 
 def _issued(name: str, certificate: x509.Certificate) -> Issued:

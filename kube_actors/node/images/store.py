@@ -6,7 +6,6 @@ pulled again make room for the next when the disk is nearly full, by a kubelet's
 """
 
 import errno
-import fcntl
 import gzip
 import hashlib
 import os
@@ -32,6 +31,9 @@ from kube_actors.boundary import make_private_directory, remove_tree
 from kube_actors.node.confinement import read_some
 from kube_actors.node.images.catalogue import Image, full_name
 from kube_actors.node.images.layers import Allowance, BadImage, lay, unpack, within
+
+with suppress(ImportError):  # Only real pods use images, and they need Linux.
+    import fcntl
 
 Layer = Callable[[], AbstractContextManager[IO[bytes]]]
 _PIECE, _BLOCK_BYTES = 1 << 20, 4096

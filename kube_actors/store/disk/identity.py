@@ -22,6 +22,7 @@ from attrs import field, frozen
 from attrs.validators import ge
 
 from kube_actors.boundary import Boundary, Malformed, make_private_directory, write_private
+from kube_actors.host import sync_directory
 from kube_actors.store.disk.protocol import CorruptLog
 
 FILE_NAME = "identity.json"
@@ -130,7 +131,7 @@ class IdentityFile:
     def keep(self, identity: Identity) -> None:
         """Replace the file: written aside, synced, renamed, and its directory synced."""
         write_private(self._path, json.dumps(_BOUNDARY.write(identity)).encode() + b"\n")
-        self._sync()
+        sync_directory(self._directory)
 
     def set_aside(self) -> None:
         """Move log and snapshots into the next free ``damaged-N``; no-op if there are none."""
@@ -144,7 +145,7 @@ class IdentityFile:
         aside = self._aside()
         for name in names:
             (self._directory / name).rename(aside / name)
-        self._sync()
+        sync_directory(self._directory)
 
     def draw(self, random: Random) -> int:
         """Draw it from the system: a seed may be the same at every start."""
@@ -157,10 +158,3 @@ class IdentityFile:
         aside = self._directory / f"damaged-{number}"
         make_private_directory(aside)
         return aside
-
-    def _sync(self) -> None:
-        directory = os.open(self._directory, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
-        try:
-            os.fsync(directory)
-        finally:
-            os.close(directory)

@@ -8,13 +8,24 @@ an acknowledgement wait for (``member/writer.py``).
 """
 
 import errno
-import fcntl
 import os
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from kube_actors.actor.loop import shortage
 from kube_actors.boundary import make_private_directory, private_opener
+from kube_actors.host import (
+    allocate,
+    lock_file,
+    open_file,
+    read_at,
+    rename_open,
+    sync_data,
+    sync_directory,
+    sync_file,
+    unlock_file,
+    write_at,
+)
 from kube_actors.raft import Entry, HardState
 from kube_actors.store.disk.frames import ALIGNMENT, frame_size, pack_log_frame
 from kube_actors.store.disk.protocol import DiskFailed, DiskFull, DiskInUse, DiskShort
@@ -99,7 +110,7 @@ class LogFiles:
         self._mark = contents.mark
         # A segment may have been begun by who could not sync its name any more.
         sync_directory(self.directory)
-        self._file = os.open(self._segments[-1].path, os.O_RDWR | os.O_CLOEXEC)
+        self._file = open_file(self._segments[-1].path, os.O_RDWR)
         self._clear_tail()
         return contents
 
@@ -154,9 +165,10 @@ class LogFiles:
 
     def close(self) -> None:
         """Close the segment and let go of the directory; nothing is synced here."""
-        for number in (self._file, self._lock):
-            if number >= 0:
-                os.close(number)
+        if self._file >= 0:
+            os.close(self._file)
+        if self._lock >= 0:
+            unlock_file(self._lock)
         self._file = self._lock = -1
 
     # -- one frame
@@ -184,7 +196,7 @@ class LogFiles:
         """
         write_all(self._file, (frame,), self._offset)
         try:
-            os.fdatasync(self._file)
+            sync_data(self._file)
         except OSError as error:
             # Even for want of room: what the kernel shows from now on may not be on the disk.
             raise DiskFailed(f"{self.directory}: {error}") from error
@@ -209,16 +221,16 @@ class LogFiles:
         temporary = path.with_name(path.name + TEMPORARY_SUFFIX)
         file = private_opener(temporary, os.O_RDWR | os.O_CREAT | os.O_TRUNC)
         try:
-            os.posix_fallocate(file, 0, total)
+            allocate(file, total)
             sequence = self._sequence + bool(closing)
             first = pack_log_frame(self.log_id, sequence, payload, 0)
             write_all(file, (first,), 0)
-            os.fsync(file)
+            sync_file(file)
             if closing:
                 sync_directory(self.directory)
                 self._put(closing)
                 self._sequence += 1
-            os.rename(temporary, path)
+            rename_open(file, temporary, path)
             sync_directory(self.directory)
         except BaseException:
             os.close(file)
@@ -242,7 +254,7 @@ class LogFiles:
     def _clear_tail(self) -> None:
         """Put zeros back behind the last intact frame, so that no garbage is taken for a write."""
         end = self._segments[-1].size
-        tail = os.pread(self._file, end - self._offset, self._offset)
+        tail = read_at(self._file, end - self._offset, self._offset)
         if tail.strip(b"\0"):
             self._guard(lambda: self._put(bytes(len(tail))))
 
@@ -270,34 +282,22 @@ def write_all(file: int, parts: Sequence[bytes], offset: int) -> None:
     for first in range(0, len(parts), IOV_MAX):
         some = parts[first : first + IOV_MAX]
         size = sum(map(len, some))
-        written = os.pwritev(file, some, offset)
+        written = write_at(file, some, offset)
         if written < size:
             rest = b"".join(some)
             while written < size:
-                written += os.pwrite(file, rest[written:], offset + written)
+                written += write_at(file, [rest[written:]], offset + written)
         offset += size
-
-
-def sync_directory(path: Path) -> None:
-    """Make creations, renames and removals in a directory durable."""
-    directory = os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
-    try:
-        os.fsync(directory)
-    finally:
-        os.close(directory)
 
 
 def lock_directory(directory: Path) -> int:
     """Hold a member's directory; the kernel lets go when the process ends. Raises DiskInUse."""
-    lock = private_opener(directory / "lock", os.O_RDWR | os.O_CREAT)
     try:
-        fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    except OSError as error:
-        os.close(lock)
+        return lock_file(directory / "lock")
+    except BlockingIOError as error:
         raise DiskInUse(f"{directory} is in use by another member or process") from error
-    return lock
 
 
 def unlock_directory(lock: int) -> None:
     """Let another process have the directory."""
-    os.close(lock)
+    unlock_file(lock)

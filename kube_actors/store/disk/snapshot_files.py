@@ -10,9 +10,10 @@ import struct
 from pathlib import Path
 
 from kube_actors.boundary import private_opener
+from kube_actors.host import sync_directory, sync_file
 from kube_actors.raft import ConfigState, SnapshotMetadata
 from kube_actors.store.disk.frames import BadFrame, TornTail, pack_frame, read_frames
-from kube_actors.store.disk.log_files import sync_directory, write_all
+from kube_actors.store.disk.log_files import write_all
 from kube_actors.store.disk.protocol import CorruptLog, StateSnapshot
 from kube_actors.store.disk.records import BadRecord, Owner, Record, pack_records, unpack_records
 from kube_actors.store.disk.recovery import TEMPORARY_SUFFIX
@@ -44,10 +45,10 @@ def write_snapshot(
             write_all(file, frame, offset)
             offset += sum(map(len, frame))
             sequence += 1
-        os.fsync(file)
+        sync_file(file)
     finally:
         os.close(file)
-    os.rename(temporary, path)
+    os.replace(temporary, path)
     sync_directory(directory)
     for index in _indexes(directory):
         if index < snapshot.metadata.index:

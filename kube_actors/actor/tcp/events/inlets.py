@@ -7,6 +7,7 @@ for, and is read at once when it is ready, or the loop would find it ready a sec
 
 import asyncio
 import socket
+from asyncio.proactor_events import BaseProactorEventLoop
 from collections.abc import Callable
 
 import anyio
@@ -124,4 +125,8 @@ class _AsyncioInlet(Inlet):
 
 def inlet_of(sock: socket.socket) -> Inlet:
     """Make the inlet of a socket that does not block, for the running loop."""
-    return Inlet(sock) if sniffio.current_async_library() == "trio" else _AsyncioInlet(sock)
+    if sniffio.current_async_library() == "trio":
+        return Inlet(sock)
+    # Windows' default loop has no ``add_reader``.
+    proactor = isinstance(asyncio.get_running_loop(), BaseProactorEventLoop)
+    return Inlet(sock) if proactor else _AsyncioInlet(sock)

@@ -19,6 +19,7 @@ from typing import Protocol
 
 from attrs import frozen
 
+from kube_actors.host import close_descriptor, close_on_fork
 from kube_actors.node.runtimes.process.descriptors import (
     pidfd_open,
     pidfd_send_signal,
@@ -113,6 +114,7 @@ class ProcessGroup:
         master, self._terminal = os.openpty() if self.has_terminal else (-1, -1)
         name = os.ttyname(self._terminal) if self.has_terminal else ""
         gate_read, self._gate = os.pipe2(os.O_CLOEXEC)
+        close_on_fork(self._gate)
         out_read, out_write = os.pipe2(os.O_CLOEXEC)
         err_read, err_write = os.pipe2(os.O_CLOEXEC)
         try:
@@ -121,11 +123,11 @@ class ProcessGroup:
         except BaseException:
             for end in (self._gate, out_read, err_read, master, self._terminal):
                 if end >= 0:
-                    os.close(end)
+                    close_descriptor(end)
             raise
         finally:
             for end in (gate_read, out_write, err_write):
-                os.close(end)
+                close_descriptor(end)
         self.outputs = {out_read: "stdout", err_read: "stderr"}
         self.input = self._gate if stdin is Stdin.PIPE else -1
         if self.has_terminal:
@@ -141,13 +143,13 @@ class ProcessGroup:
         with contextlib.suppress(BrokenPipeError):
             os.write(self._gate, b"\n")
         if self._gate != self.input:
-            os.close(self._gate)
+            close_descriptor(self._gate)
         self._gate = -1
 
     def close_input(self) -> None:
         """End its input; no-op without one."""
         if self.input >= 0:
-            os.close(self.input)
+            close_descriptor(self.input)
             self.input = -1
 
     def take_outputs(self) -> dict[int, str]:
@@ -199,7 +201,7 @@ class ProcessGroup:
     def close_output(self, end: int) -> None:
         """Close one of its pipes; who still writes into it gets SIGPIPE."""
         del self.outputs[end]
-        os.close(end)
+        close_descriptor(end)
 
     def kill_and_reap(self, timeout_s: float) -> int | None:
         """End it all, waiting for the leader; None when the kernel would not let it go."""
@@ -216,7 +218,7 @@ class ProcessGroup:
             self.close_output(end)
         for end in {self.pidfd, self._gate, self._terminal, self.input}:
             if end >= 0:
-                os.close(end)
+                close_descriptor(end)
         self.pidfd = self._gate = self._terminal = self.input = -1
 
 
@@ -302,7 +304,7 @@ def _kill_and_wait(pids: Sequence[int]) -> None:
             ended.poll(_DEATH_MS_MAX)
     finally:
         for handle in handles:
-            os.close(handle)
+            close_descriptor(handle)
 
 
 def _pids() -> list[int]:

@@ -11,6 +11,8 @@ import os
 import signal
 import subprocess
 
+from kube_actors.host import close_descriptor, close_on_fork
+
 _SCRIPT = """
 trap '' INT TERM HUP
 groups=' '
@@ -56,11 +58,12 @@ class Keeper:
         if self._popen is not None:
             self._popen.kill()
             self._popen.wait()
-            os.close(self._pipe)
+            close_descriptor(self._pipe)
             self._popen = None
 
     def _start(self) -> None:
         read, self._pipe = os.pipe2(os.O_CLOEXEC)
+        close_on_fork(self._pipe)
         try:
             self._popen = subprocess.Popen(
                 ["/bin/sh", "-c", _SCRIPT, "kube-actors-keeper"],

@@ -22,7 +22,7 @@ from kube_actors.node.timestamps import format_log_timestamp
 LINE_BYTES_MAX = 16384
 FILE_BYTES_MAX = 10 * 1024 * 1024
 CHUNK_BYTES = 65536
-_APPENDING = os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_NOFOLLOW
+_APPENDING = os.O_WRONLY | os.O_CREAT | os.O_APPEND | getattr(os, "O_NOFOLLOW", 0)
 
 
 class Log(Protocol):

@@ -6,19 +6,22 @@ it and falls ``BEHIND_BYTES_MAX`` behind is cut off.
 """
 
 import contextlib
-import fcntl
 import os
 import select
 import stat
 import struct
-import termios
 from collections import deque
 from collections.abc import AsyncGenerator
 
 import anyio
 
+from kube_actors.host import close_descriptor, close_on_fork
 from kube_actors.node.runtimes.process.group import READ_BYTES, ProcessGroup
 from kube_actors.node.runtimes.protocol import RuntimeRefused
+
+with contextlib.suppress(ImportError):  # Only real pods use these, and they need Linux.
+    import fcntl
+    import termios
 
 BEHIND_BYTES_MAX = 1 << 20
 _END_OF_INPUT = b"\x04"
@@ -49,7 +52,7 @@ class Keyboard:
 
     def __init__(self, group: ProcessGroup) -> None:
         self._group = group
-        self._end = os.dup(group.input) if group.input >= 0 else -1
+        self._end = close_on_fork(os.dup(group.input)) if group.input >= 0 else -1
         if self._end >= 0:
             os.set_blocking(self._end, False)
 
@@ -90,7 +93,7 @@ class Keyboard:
 
     def _let_go(self) -> None:
         if self._end >= 0:
-            os.close(self._end)
+            close_descriptor(self._end)
             self._end = -1
 
 

@@ -17,6 +17,7 @@ from typing import Any
 
 import anyio
 
+from kube_actors.host import close_on_fork
 from kube_actors.node.runtimes.process.descriptors import (
     memfd_create,
     pidfd_open,
@@ -152,6 +153,7 @@ class Launcher:
 
     def _start(self) -> socket.socket:
         self._orders, other = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+        close_on_fork(self._orders)
         with other:
             self._popen = subprocess.Popen(
                 [*self._inside, sys.executable, "-I", "-S", "-c", _SCRIPT],

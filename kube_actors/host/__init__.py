@@ -1,0 +1,46 @@
+"""The operating system and the process that a cluster is a guest of.
+
+Calls that differ between Linux, macOS and Windows have one portable form here, chosen by what the
+interpreter offers. Descriptors that are registered here are closed in a forked child. This package
+imports nothing else of the project.
+"""
+
+from kube_actors.host.files import (
+    allocate,
+    open_file,
+    read_at,
+    rename_open,
+    sync_data,
+    sync_directory,
+    sync_file,
+    write_at,
+)
+from kube_actors.host.forking import close_descriptor, close_on_fork, exit_child, on_fork
+from kube_actors.host.locks import lock_file, unlock_file
+from kube_actors.host.resources import (
+    descriptors_max,
+    is_readable,
+    peak_memory_bytes,
+    runs_processes,
+)
+
+__all__ = [
+    "allocate",
+    "close_descriptor",
+    "close_on_fork",
+    "descriptors_max",
+    "exit_child",
+    "is_readable",
+    "lock_file",
+    "on_fork",
+    "open_file",
+    "peak_memory_bytes",
+    "read_at",
+    "rename_open",
+    "runs_processes",
+    "sync_data",
+    "sync_directory",
+    "sync_file",
+    "unlock_file",
+    "write_at",
+]

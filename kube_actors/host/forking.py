@@ -1,0 +1,80 @@
+"""Fork safety: a child process keeps none of a cluster's ports, connections and locks.
+
+A child inherits every descriptor but only the forking thread. A copy that nobody serves would keep
+a port bound, a connection open or a directory locked after the parent has closed its own.
+"""
+
+import os
+import socket
+import sys
+import traceback
+from collections.abc import Callable
+from contextlib import suppress
+from typing import NoReturn, TypeVar
+from weakref import WeakSet
+
+Resource = TypeVar("Resource", int, socket.socket)
+
+_sockets: WeakSet[socket.socket] = WeakSet()
+_descriptors: set[int] = set()
+
+
+def on_fork(in_child: Callable[[], None]) -> None:
+    """Call ``in_child`` in every child that this process forks, where there is ``fork``."""
+    if hasattr(os, "register_at_fork"):
+        os.register_at_fork(after_in_child=in_child)
+
+
+def close_on_fork(resource: Resource) -> Resource:
+    """Keep a socket or descriptor from forked children, and return it.
+
+    A bare descriptor must be closed with ``close_descriptor``, because its number is reused.
+    """
+    if isinstance(resource, int):
+        _descriptors.add(resource)
+    else:
+        _sockets.add(resource)
+    return resource
+
+
+def close_descriptor(descriptor: int) -> None:
+    """Close a descriptor that may have been given to ``close_on_fork``."""
+    _descriptors.discard(descriptor)
+    os.close(descriptor)
+
+
+def exit_child(message: str) -> NoReturn:
+    """End a forked child without any cleanup, which would destroy what belongs to its parent.
+
+    A ``SystemExit`` that is being handled gives the exit status. Otherwise the status is 1, and
+    the exception being handled, or else ``message``, goes to standard error.
+    """
+    error, status = sys.exception(), 1
+    try:
+        if not isinstance(error, SystemExit):
+            traceback.print_exception(error or RuntimeError(message))
+        elif isinstance(error.code, int | None):
+            status = error.code or 0
+        else:
+            sys.stderr.write(f"{error.code}\n")
+        sys.stdout.flush()
+        sys.stderr.flush()
+    finally:
+        os._exit(status)
+
+
+def _release_inherited() -> None:
+    inherited = {*_descriptors, *(each.fileno() for each in _sockets)} - {-1}
+    _descriptors.clear()
+    _sockets.clear()
+    if not inherited:
+        return
+    # The numbers stay taken: objects that own them would otherwise close the child's next files.
+    null = os.open(os.devnull, os.O_RDWR)
+    for descriptor in inherited:
+        with suppress(OSError):
+            os.dup2(null, descriptor, inheritable=False)
+    os.close(null)
+
+
+on_fork(_release_inherited)

@@ -1,0 +1,39 @@
+"""Limits and abilities of this process, as far as the operating system reports them."""
+
+import select
+import sys
+
+try:
+    import resource
+except ImportError:
+    resource = None  # type: ignore[assignment]
+
+
+def descriptors_max() -> int | None:
+    """Return how many descriptors the process may have open; None without a known limit."""
+    if resource is None:
+        return None
+    most, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
+    return None if most == resource.RLIM_INFINITY else most
+
+
+def peak_memory_bytes() -> int:
+    """Return the peak resident size; without ``getrusage``, an estimate of Python's heap."""
+    if resource is None:
+        return sys.getallocatedblocks() * 64
+    unit = 1 if sys.platform == "darwin" else 1024
+    return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * unit
+
+
+def is_readable(descriptor: int) -> bool:
+    """Return whether reading a socket would not wait: it has data, or its peer has closed it."""
+    if not hasattr(select, "poll"):
+        return bool(select.select([descriptor], [], [], 0)[0])
+    poller = select.poll()  # Unlike ``select``, it takes descriptors above 1023.
+    poller.register(descriptor, select.POLLIN)
+    return bool(poller.poll(0))
+
+
+def runs_processes() -> bool:
+    """Return whether pods can be real processes here, which takes Linux."""
+    return sys.platform == "linux" and resource is not None and hasattr(select, "epoll")

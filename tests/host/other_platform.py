@@ -1,0 +1,78 @@
+"""Run a program as far as possible as macOS or Windows would: ``python -m … NAME CODE``.
+
+What that platform's Python lacks is removed. The libraries that choose their implementation by
+``sys.platform`` are imported before.
+"""
+
+import asyncio
+import ctypes
+import fcntl
+import importlib
+import os
+import select
+import selectors
+import signal
+import socket
+import sys
+from typing import Any
+
+_NOT_ON_MACOS = {
+    os: "posix_fallocate fdatasync pipe2 O_PATH O_TMPFILE O_DIRECT sched_getaffinity pidfd_open",
+    select: "epoll EPOLLIN",
+    socket: "TCP_KEEPIDLE TCP_USER_TIMEOUT TCP_CORK SO_PEERCRED AF_NETLINK AF_PACKET",
+}
+_NOT_ON_WINDOWS = {
+    os: "pwritev pwrite pread writev O_DIRECTORY O_CLOEXEC O_NOFOLLOW O_NONBLOCK O_NOCTTY fchmod "
+    "getuid geteuid getgid getegid chown killpg sysconf uname statvfs fork register_at_fork "
+    "openpty getloadavg setsid",
+    select: "poll POLLIN",
+    signal: "SIGKILL SIGHUP SIGSTOP SIGCONT SIGUSR1 SIGQUIT SIGWINCH SIGALRM SIGPIPE setitimer "
+    "pthread_sigmask",
+    socket: "SO_REUSEPORT MSG_DONTWAIT",
+}
+
+
+def _remove(names: dict[Any, str]) -> None:
+    for module, missing in names.items():
+        for name in missing.split():
+            vars(module).pop(name, None)
+
+
+def _macos() -> None:
+    def control(descriptor: int, command: int, *rest: Any) -> Any:
+        if command != 51:
+            return real(descriptor, command, *rest)
+        os.environ["FULLY_SYNCED"] = "yes"
+        return fsync(descriptor)
+
+    real, fsync = fcntl.fcntl, os.fsync
+    vars(fcntl).update(F_FULLFSYNC=51, fcntl=control)
+    del os.fsync  # It is there, but makes nothing durable.
+
+
+def _windows() -> None:
+    def unsupported(*_: Any, **__: Any) -> None:
+        raise NotImplementedError
+
+    def no_library(*_: Any, **__: Any) -> None:
+        raise TypeError("argument of type 'NoneType' is not iterable")
+
+    _remove(_NOT_ON_WINDOWS)
+    for name in ("fcntl", "resource", "termios", "pwd", "grp", "tty", "pty"):
+        sys.modules[name] = None  # type: ignore[assignment]
+    vars(ctypes).update(CDLL=no_library, PyDLL=no_library)
+    asyncio.SelectorEventLoop.add_signal_handler = unsupported  # type: ignore[method-assign]
+
+
+if __name__ == "__main__":
+    for library in (
+        "trio",
+        "platformdirs",
+        "anyio._backends._asyncio",
+        "multiprocessing.connection",
+    ):
+        importlib.import_module(library)
+    vars(selectors)["DefaultSelector"] = selectors.SelectSelector
+    _remove(_NOT_ON_MACOS)
+    {"macos": _macos, "windows": _windows}[sys.argv.pop(1)]()
+    exec(sys.argv.pop(1), {"__name__": "program"})

@@ -1,0 +1,111 @@
+"""Simulated pods, the store on disk, ``sim`` and the CLI need nothing that only Linux has."""
+
+import errno
+import os
+import signal
+import subprocess
+import sys
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from kube_actors.host import allocate, files, read_at, sync_data, write_at
+
+ROOT = Path(__file__).parents[2]
+COMMAND = "from kube_actors.cli import main; main()"
+ON_DISK = """
+import os, sys
+from pathlib import Path
+from kube_actors import Cluster, InvalidConfig
+from kube_actors.cluster import DirectoryRefused
+from kube_actors.testing import BlockingCluster
+
+small = dict(masters=1, nodes=1, runtime="simulated", data_dir=sys.argv[1])
+pod = "{apiVersion: v1, kind: Pod, metadata: {name: a}, spec: {containers: [{name: a, image: a}]}}"
+with BlockingCluster(**small) as cluster:
+    cluster.apply(pod)
+    cluster.wait_for("pod/a", "Ready")
+    try:
+        BlockingCluster(**small).start()
+    except DirectoryRefused:
+        print("locked")
+with BlockingCluster(**small) as cluster:
+    print(cluster.get("pods", "a", "default")["status"]["phase"])
+try:
+    Cluster()
+except InvalidConfig as error:
+    print(error)
+print(os.environ.get("FULLY_SYNCED"))
+"""
+
+
+def on(platform: str, code: str, *arguments: object) -> list[str]:
+    return [sys.executable, "-m", "tests.host.other_platform", platform, code, *map(str, arguments)]
+
+
+def output_of(command: list[str]) -> list[str]:
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
+    assert (done.returncode, done.stderr) == (0, "")
+    return done.stdout.splitlines()
+
+
+@pytest.mark.parametrize(("platform", "fully_synced"), [("macos", "yes"), ("windows", "None")])
+def test_a_cluster_keeps_its_pods_on_disk(platform: str, fully_synced: str, tmp_path: Path) -> None:
+    locked, phase, rejection, synced = output_of(on(platform, ON_DISK, tmp_path))
+    assert (locked, phase, synced) == ("locked", "Running", fully_synced)
+    assert "needs Linux" in rejection
+    assert "--runtime simulated" in rejection
+
+
+def test_up_serves_and_stops_without_the_loops_signal_handlers(tmp_path: Path) -> None:
+    options = ("--runtime=simulated", "--masters=1", "--nodes=1", "--listen=127.0.0.1:0")
+    command = on("windows", COMMAND, "up", *options, f"--kubeconfig={tmp_path / 'config'}")
+    with subprocess.Popen(command, cwd=ROOT, stdout=subprocess.PIPE, text=True) as up:
+        assert up.stdout is not None
+        first = up.stdout.readline()
+        up.send_signal(signal.SIGTERM)
+        rest = up.stdout.read()
+    assert "are ready" in first
+    assert (up.returncode, rest.splitlines()[-1]) == (0, "stopped")
+
+
+def test_every_module_of_the_commands_and_the_simulations_imports() -> None:
+    code = """
+import importlib, pkgutil
+for name in ("cli", "simulation", "testing"):
+    package = importlib.import_module(f"kube_actors.{name}")
+    for each in pkgutil.walk_packages(package.__path__, f"{package.__name__}."):
+        print(importlib.import_module(each.name).__name__)
+"""
+    assert "kube_actors.cli.sim.check" in output_of(on("windows", code))
+
+
+@pytest.mark.parametrize(("number", "falls_back"), [(errno.ENOTSUP, True), (errno.EIO, False)])
+def test_only_an_unsupported_full_sync_is_replaced_by_fsync(
+    number: int, falls_back: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def fail(*_: int) -> None:
+        raise OSError(number, "no")
+
+    synced: list[int] = []
+    monkeypatch.setattr(files, "fcntl", SimpleNamespace(F_FULLFSYNC=51, fcntl=fail))
+    monkeypatch.setattr(os, "fsync", synced.append)
+    if falls_back:
+        sync_data(7)
+    else:
+        with pytest.raises(OSError, match="no"):
+            sync_data(7)
+    assert synced == [7] * falls_back
+
+
+def test_a_file_is_allocated_and_written_without_positional_calls(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.delattr(os, "posix_fallocate")
+    monkeypatch.delattr(os, "pwritev")
+    size = (1 << 20) + 5
+    with (tmp_path / "file").open("w+b", buffering=0) as file:
+        allocate(file.fileno(), size)
+        assert write_at(file.fileno(), [b"a", b"\nb"], 2) == 3
+        assert read_at(file.fileno(), 2 * size, 0) == b"\0\0a\nb".ljust(size, b"\0")
