@@ -97,7 +97,9 @@ def from_status(body: Any, code: int = 500) -> StatusError:
         return generic(code, body if isinstance(body, str) else "")
     number = body.get("code") or code
     reason, message = str(body.get("reason", "")), str(body.get("message", ""))
-    return StatusError(int(number), reason, message, body.get("details"))
+    metadata = body.get("metadata")
+    token = str(metadata.get("continue") or "") if isinstance(metadata, dict) else ""
+    return StatusError(int(number), reason, message, body.get("details"), token)
 
 
 _GENERIC: dict[int, tuple[str, str]] = {

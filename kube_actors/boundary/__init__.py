@@ -26,6 +26,7 @@ from kube_actors.boundary.private_files import (
 )
 from kube_actors.boundary.refusal import Malformed, shown
 from kube_actors.boundary.terminal import printable
+from kube_actors.boundary.trust import trusting
 from kube_actors.boundary.user_files import (
     FILE_BYTES_MAX,
     LOG_BYTES_MAX,
@@ -70,5 +71,6 @@ __all__ = [
     "read_text",
     "remove_tree",
     "shown",
+    "trusting",
     "write_private",
 ]

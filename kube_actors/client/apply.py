@@ -60,7 +60,7 @@ async def _apply(client: Verbs, obj: Object, namespace: str | None, force: bool)
     metadata = dict(obj.get("metadata") or {})
     place = None
     if kind.namespaced:
-        place = metadata["namespace"] = metadata.get("namespace") or namespace or "default"
+        place = metadata["namespace"] = metadata.get("namespace") or namespace or client.namespace
     wanted = {**obj, "metadata": metadata}
     name = metadata.get("name", "")
     if not name:

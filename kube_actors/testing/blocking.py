@@ -113,7 +113,12 @@ class BlockingCluster:
         self.run(self.cluster.client.delete, kind, name, namespace)
 
     def wait_for(
-        self, target: str, condition: str, *, timeout_s: float = 30.0, namespace: str = "default"
+        self,
+        target: str,
+        condition: str | list[str],
+        *,
+        timeout_s: float = 30.0,
+        namespace: str = "default",
     ) -> Object | None:
         """Wait until ``deployment/web`` is ``Available``; raises TimeoutError saying why not."""
         waiting = partial(self.cluster.wait_for, timeout_s=timeout_s, namespace=namespace)

@@ -123,6 +123,11 @@ class Delivery:
         """The caller stopped waiting, went away, or its deadline passed."""
         return self._cancelled or self._port.time() >= self._expires_s
 
+    @property
+    def remaining_s(self) -> float:
+        """The time until the caller's deadline; infinite for a stream."""
+        return self._expires_s - self._port.time()
+
     async def wait_cancelled(self) -> None:
         """Wait until ``cancelled``, also when it was answered meanwhile."""
         if self.cancelled:

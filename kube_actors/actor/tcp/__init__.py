@@ -8,10 +8,11 @@ and says so.
 
 from kube_actors.actor.tcp import listening
 from kube_actors.actor.tcp.bare_stream import BareStream
-from kube_actors.actor.tcp.config import TcpConfig, Tls, mutual_tls, trusting
+from kube_actors.actor.tcp.config import TcpConfig, Tls, mutual_tls
 from kube_actors.actor.tcp.listening import accept_stream
 from kube_actors.actor.tcp.network import TcpNetwork
 from kube_actors.actor.tcp.troubles import seldom
+from kube_actors.boundary import trusting
 
 __all__ = [
     "BareStream",
