@@ -15,7 +15,7 @@ import attrs
 import orjson
 
 from kube_actors.api import errors
-from kube_actors.api.manifest import decode_json, decode_yaml
+from kube_actors.api.manifest import decode_json_body, decode_yaml
 from kube_actors.apiserver import protobuf
 from kube_actors.apiserver.audit import (
     Asked,
@@ -320,7 +320,7 @@ def _asked(request: Request) -> Any:
         return decode_body(request).value
     if "yaml" in request.content_type:
         return decode_yaml(request.body).value
-    return decode_json(request.body, find_duplicates=False).value
+    return decode_json_body(request.body, find_duplicates=False).value
 
 
 def _tree(answer: Answer) -> Any:

@@ -9,7 +9,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from kube_actors.api import BUILTIN, Cause, Kind, Object, errors
-from kube_actors.api.manifest import Decoded, decode_json, decode_yaml
+from kube_actors.api.manifest import Decoded, decode_json_body, decode_yaml
 from kube_actors.api.schema import (
     Structure,
     decoding_error,
@@ -81,7 +81,7 @@ def decode_body(request: Request) -> Decoded:
     if kind == JSON:
         # Finding duplicates costs a second parse: it is done for those who asked.
         wanted = request.query.get("fieldValidation") in ("Warn", "Strict")
-        return decode_json(request.body, find_duplicates=wanted)
+        return decode_json_body(request.body, find_duplicates=wanted)
     if kind in _YAML_TYPES:
         return decode_yaml(request.body)
     if kind == protobuf.MEDIA_TYPE:

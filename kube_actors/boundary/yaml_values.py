@@ -92,7 +92,7 @@ def _scalar(event: "yaml.ScalarEvent") -> Any:
         return text
     if tag == f"{_TAG}binary":
         try:
-            return binascii.a2b_base64(text).decode()
+            return binascii.a2b_base64(text).decode(errors="replace")
         except ValueError as error:
             raise _error_at(event, "!!binary value contains invalid base64 data") from error
     if text in _NULL:

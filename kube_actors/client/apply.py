@@ -7,10 +7,8 @@ takes out what it no longer states. Fields that it does not know are refused, no
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
-import orjson
-
 from kube_actors.api import Object
-from kube_actors.api.manifest import parse_manifest
+from kube_actors.api.manifest import dump_json, parse_manifest
 from kube_actors.client.verbs import Verbs
 
 MANAGER = "kube-actors"
@@ -34,7 +32,7 @@ def objects_of(manifest: Object | Sequence[Object] | str | Path) -> list[Object]
         return _read(Path(manifest)) if manifest and is_path else parse_manifest(manifest)
     if isinstance(manifest, dict):
         try:
-            return parse_manifest(orjson.dumps(manifest))
+            return parse_manifest(dump_json(manifest))
         except TypeError as error:
             raise TypeError(f"a manifest holds what JSON can say: {error}") from None
     if not isinstance(manifest, Iterable) or isinstance(manifest, memoryview | bytes):

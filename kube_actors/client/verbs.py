@@ -12,6 +12,7 @@ import orjson
 
 from kube_actors.actor import Actor, Blob
 from kube_actors.api import Kind, Kinds, Object, UnknownKind
+from kube_actors.api.manifest import dump_json
 from kube_actors.client.discovery import discover
 from kube_actors.client.door import Door, status_of
 from kube_actors.client.messages import ApiRequest, ApiResponse
@@ -117,7 +118,7 @@ class Verbs:
         content_type: str = "application/json",
     ) -> Object:
         try:
-            payload = Blob(orjson.dumps(body))
+            payload = Blob(dump_json(body))
         except TypeError as error:
             raise TypeError(f"the API takes what JSON can say: {error}") from None
         answer: Object = await self._call(ApiRequest(method, path, query, content_type, payload))

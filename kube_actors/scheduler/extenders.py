@@ -13,6 +13,7 @@ import anyio
 import orjson
 
 from kube_actors.api import Object
+from kube_actors.api.manifest import load_json
 from kube_actors.scheduler.picture import Misfit, Snapshot
 from kube_actors.scheduler.plugins import Extender
 from kube_actors.scheduler.pods import PodInfo
@@ -119,7 +120,7 @@ class Extenders:
                 raise ExtenderFailed(
                     f"failed {verb} with extender at URL {url}, code {answer.status_code}"
                 )
-            return read(orjson.loads(answer.content))
+            return read(load_json(answer.content))
         except (httpx.HTTPError, httpx.InvalidURL, OSError) as error:
             raise ExtenderFailed(f'Post "{url}": {str(error) or "no answer in time"}') from None
         except (ValueError, KeyError, TypeError, AttributeError) as error:

@@ -18,6 +18,7 @@ from kube_actors.api.manifest.documents import (
     parse_manifest,
     parse_yaml,
 )
+from kube_actors.api.manifest.invalid_utf8 import decode_json_body, dump_json, load_json, valid_utf8
 from kube_actors.api.manifest.json_text import (
     Decoded,
     MalformedManifest,
@@ -45,6 +46,10 @@ __all__ = [
     "ManifestObject",
     "check_nodes",
     "decode_json",
+    "decode_json_body",
+    "dump_json",
+    "load_json",
+    "valid_utf8",
     "decode_yaml",
     "dump_yaml",
     "load_configuration",

@@ -10,6 +10,7 @@ from typing import Any
 import orjson
 
 from kube_actors.api import Object, aggregate, quote
+from kube_actors.api.manifest import load_json
 from kube_actors.api.validation import metadata_annotations, metadata_labels
 
 GROUP = "apiextensions.k8s.io"
@@ -33,7 +34,7 @@ def converted(
 ) -> list[Object]:
     """Return the objects of an answer, in the order asked; raises ``BadReview``."""
     try:
-        review = orjson.loads(answer)
+        review = load_json(answer)
     except orjson.JSONDecodeError as error:
         raise BadReview(f"failed: the answer is no JSON: {error}") from None
     if not isinstance(review, dict):

@@ -9,7 +9,7 @@ Format: https://protobuf.dev/programming-guides/encoding
 from kube_actors.api.manifest import NODES_MAX, too_many_nodes
 from kube_actors.apiserver.protobuf.types import Type, fields
 
-_FIXED = {1: 8, 5: 4}
+FIXED_SIZES = {1: 8, 5: 4}
 
 
 def check_values(name: str, data: bytes) -> None:
@@ -17,7 +17,7 @@ def check_values(name: str, data: bytes) -> None:
     if len(data) <= NODES_MAX:
         return
     count = 0
-    pending = [(_fields(["m", name]), memoryview(data))]
+    pending = [(field_types(["m", name]), memoryview(data))]
     while pending:
         known, part = pending.pop()
         at, end = 0, len(part)
@@ -25,28 +25,28 @@ def check_values(name: str, data: bytes) -> None:
             count += 1
             if count > NODES_MAX:
                 raise too_many_nodes()
-            tag, at = _varint(part, at)
+            tag, at = read_varint(part, at)
             wire = tag & 7
             if wire == 0:
-                _, at = _varint(part, at)
+                _, at = read_varint(part, at)
             elif wire == 2:
-                size, at = _varint(part, at)
-                inner = _fields(known.get(tag >> 3, _TEXT))
+                size, at = read_varint(part, at)
+                inner = field_types(known.get(tag >> 3, _TEXT))
                 if inner and size:
                     pending.append((inner, part[at : at + size]))
                 at += size
             else:
-                at += _FIXED.get(wire, 0)
+                at += FIXED_SIZES.get(wire, 0)
 
 
 _TEXT: Type = ["s"]
 
 
-def _fields(kind: Type) -> dict[int, Type]:
+def field_types(kind: Type) -> dict[int, Type]:
     """Return the types of what is in a value, by number; {} for what is no message."""
     code = kind[0]
     if code == "r":
-        return _fields(kind[1])
+        return field_types(kind[1])
     if code == "m":
         return {number: each for number, (_, _, each) in fields()[kind[1]].items()}
     if code == "k":
@@ -56,7 +56,7 @@ def _fields(kind: Type) -> dict[int, Type]:
     return dict(kind[1:]) if code == "u" else {}
 
 
-def _varint(data: memoryview, at: int) -> tuple[int, int]:
+def read_varint(data: memoryview, at: int) -> tuple[int, int]:
     """Return a number and where it ends, which is the end of the data if it is cut short."""
     result = shift = 0
     while at < len(data) and shift < 70:

@@ -12,7 +12,9 @@ from typing import TYPE_CHECKING, Any
 
 import orjson
 
+from kube_actors.api.manifest import load_json
 from kube_actors.apiserver.protobuf.counting import check_values
+from kube_actors.apiserver.protobuf.invalid_strings import with_valid_strings
 from kube_actors.apiserver.protobuf.types import (
     ENVELOPE,
     MAGIC,
@@ -41,8 +43,15 @@ def decode(data: bytes) -> dict[str, Any]:
     if name is None:
         raise MalformedProtobuf(f"no kind {about.f2!r} of {about.f1!r} is known in protobuf")
     check_values(name, envelope.f2)
-    found = _tree(name, _parse(name, envelope.f2))
+    found = _tree(name, _parse_object(name, envelope.f2))
     return {"apiVersion": about.f1, "kind": about.f2, **found}
+
+
+def _parse_object(name: str, data: bytes) -> Any:
+    try:
+        return _parse(name, data)
+    except MalformedProtobuf:
+        return _parse(name, with_valid_strings(["m", name], memoryview(data)))
 
 
 def _parse(name: str, data: bytes) -> Any:
@@ -150,7 +159,7 @@ def _int_or_string(value: Any) -> int | str:
 
 def _json(value: Any) -> Any:
     try:
-        return orjson.loads(value.f1) if value.f1 else None
+        return load_json(value.f1) if value.f1 else None
     except orjson.JSONDecodeError:
         raise MalformedProtobuf("a raw extension is not JSON") from None
 

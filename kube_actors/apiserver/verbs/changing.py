@@ -6,7 +6,7 @@ from typing import Any
 
 from kube_actors.api import Cause, Object, errors
 from kube_actors.api.apply import Convert, Writer, is_same, updated
-from kube_actors.api.manifest import MalformedManifest, decode_json, nested_deeper
+from kube_actors.api.manifest import MalformedManifest, decode_json_body, nested_deeper
 from kube_actors.api.patches import json_patch, merge_patch, strategic_merge_patch
 from kube_actors.api.validation import warnings_on_write
 from kube_actors.apiserver.admission import (
@@ -184,7 +184,7 @@ def _shallow(patched: Any) -> Any:
 def decode_patch(body: bytes) -> Any:
     """Parse the body of a JSON or merge patch. Raises StatusError 400, or 413 if it is vast."""
     try:
-        return decode_json(body, find_duplicates=False).value
+        return decode_json_body(body, find_duplicates=False).value
     except MalformedManifest as error:
         raise errors.bad_request(f"error decoding patch: {error}") from None
 

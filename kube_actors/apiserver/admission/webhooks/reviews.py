@@ -11,7 +11,7 @@ import orjson
 from attrs import field, frozen
 
 from kube_actors.api import Kind, Object, errors, quote
-from kube_actors.api.manifest import MalformedManifest, decode_json
+from kube_actors.api.manifest import MalformedManifest, decode_json_body
 from kube_actors.api.schema import validate_definition
 from kube_actors.apiserver.admission.expressions import review_of
 from kube_actors.apiserver.admission.matching import AdmissionRequest
@@ -80,7 +80,7 @@ def review(webhook: Webhook, request: AdmissionRequest, matched: Kind, uid: str)
 def read_answer(asked: Review, text: bytes, *, mutating: bool) -> Verdict:
     """Return what the answer to a review says; raises ``UnusableAnswer``."""
     try:
-        answer = decode_json(text, find_duplicates=False).value
+        answer = decode_json_body(text, find_duplicates=False).value
     except (MalformedManifest, errors.StatusError) as error:
         raise _undecodable(str(error)) from None
     answer = {} if answer is None else answer

@@ -16,7 +16,7 @@ import orjson
 
 from kube_actors.api import Kind, Object, errors, names, quote
 from kube_actors.api.defaults import apply_defaults
-from kube_actors.api.manifest import MalformedManifest, decode_json, nested_deeper
+from kube_actors.api.manifest import MalformedManifest, decode_json_body, nested_deeper
 from kube_actors.api.patches import check_operations, json_patch
 from kube_actors.apiserver.admission import (
     AdmissionRequest,
@@ -116,7 +116,7 @@ def _operations(webhook: Webhook, verdict: Verdict) -> Any:
     if not verdict.patch:
         return []
     try:
-        operations = decode_json(verdict.patch, find_duplicates=False).value
+        operations = decode_json_body(verdict.patch, find_duplicates=False).value
         if operations is not None:
             check_operations(operations)
     except (MalformedManifest, errors.StatusError) as error:
