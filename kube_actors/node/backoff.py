@@ -40,3 +40,10 @@ def retry_at(backoff: Backoff | None, policy: BackoffPolicy, failed_at: float, n
     if backoff is None or is_forgotten(backoff, policy, now):
         return failed_at
     return failed_at + backoff.delay_s
+
+
+def format_duration(seconds: float) -> str:
+    """Format a duration as Go does: 10s, 1m20s, 2.5s."""
+    minutes, rest = divmod(seconds, 60)
+    text = f"{rest:g}s"
+    return f"{int(minutes)}m{text}" if minutes else text

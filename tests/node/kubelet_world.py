@@ -76,6 +76,14 @@ class Node:
             if key[0] == "events" and obj["involvedObject"]["kind"] == "Pod"
         ]
 
+    def counts(self, reason: str) -> dict[str, int]:
+        """How often each message was recorded for this reason."""
+        return {
+            obj["message"]: obj["count"]
+            for key, obj in self.world.store.objects.items()
+            if key[0] == "events" and obj["reason"] == reason
+        }
+
     async def wait(self, holds: Callable[[], bool], timeout_s: float = 60) -> None:
         """Wait until something holds; it is looked at after every change of the store."""
         with anyio.fail_after(timeout_s):

@@ -10,7 +10,7 @@ from enum import StrEnum
 from attrs import evolve, frozen
 
 from kube_actors.api import Object, names, readonly
-from kube_actors.node.backoff import BackoffPolicy, retry_at
+from kube_actors.node.backoff import BackoffPolicy, format_duration, retry_at
 from kube_actors.node.lifecycle.observation import Observed
 from kube_actors.node.lifecycle.restarts import (
     Container,
@@ -142,7 +142,8 @@ def _assess(
     if due > now and backoff is not None and not is_outdated(container, run):
         meta = pod["metadata"]
         who = f"{meta['name']}_{meta['namespace']}({meta['uid']})"
-        text = f"back-off {_duration(backoff.delay_s)} restarting failed container={name} pod={who}"
+        delay = format_duration(backoff.delay_s)
+        text = f"back-off {delay} restarting failed container={name} pod={who}"
         return _wait(found, "CrashLoopBackOff", text, due)
     return _to_start(pod, observed, patience, now, found)
 
@@ -197,10 +198,3 @@ def _to_have(
 
 def _wait(found: Assessment, reason: str, message: str, until: float) -> Assessment:
     return evolve(found, need=Need.WAIT, reason=reason, message=message, until=until)
-
-
-def _duration(seconds: float) -> str:
-    """As Go prints it: 10s, 1m20s, 2.5s."""
-    minutes, rest = divmod(seconds, 60)
-    text = f"{rest:g}s"
-    return f"{int(minutes)}m{text}" if minutes else text

@@ -28,7 +28,7 @@ from kube_actors.node.pods.context import NodeContext
 from kube_actors.node.pods.entry import PodEntry
 from kube_actors.node.pods.mounter import VolumeMounter, VolumeProblem
 from kube_actors.node.pods.referenced_objects import ReferencedObjects, ReferencesUnavailable
-from kube_actors.node.probes import ProbeFailed, perform
+from kube_actors.node.probes import ProbeFailed, run_hook
 from kube_actors.node.runtimes import (
     ContainerConfig,
     ContainerState,
@@ -37,7 +37,8 @@ from kube_actors.node.runtimes import (
     RuntimeRefused,
 )
 
-HOOK_S_MAX = 600.0
+HOOK_S_MAX = 365 * 86400.0
+"""A kubelet sets hooks no timeout of their own; runtimes need a finite one."""
 
 
 class ContainerStarter:
@@ -231,13 +232,16 @@ class ContainerStarter:
         """Run it; a failure is an event."""
         container = container_of(pod, name)
         try:
-            await perform(
-                hook, container, container_id, entry.ip, self._runtime, HOOK_S_MAX, hook=True
+            warning = await run_hook(
+                hook, container, container_id, entry.ip, self._runtime, HOOK_S_MAX
             )
-        except ProbeFailed as failure:
-            reason = "FailedPostStartHook" if which == "postStart" else "FailedPreStopHook"
-            self._events.record(entry, "Warning", reason, f"{which} hook failed: {failure}", name)
+        except ProbeFailed:
+            # As in Kubernetes, the event leaves out the hook's output, which may hold secrets.
+            title = "PostStartHook" if which == "postStart" else "PreStopHook"
+            self._events.record(entry, "Warning", f"Failed{title}", f"{title} failed", name)
             return False
+        if warning:
+            self._events.record(entry, "Warning", "LifecycleHTTPFallback", warning)
         return True
 
     async def _post_start(

@@ -16,13 +16,14 @@ from kube_actors.node.pods.context import NodeContext
 from kube_actors.node.pods.entry import PodEntry, Probe
 from kube_actors.node.probes import (
     EAGER_S,
+    ProbeErrored,
     ProbeFailed,
-    ProbeTrack,
     first_track,
+    is_early,
     is_settled,
-    perform,
     probe_of,
     record,
+    run_probe,
 )
 from kube_actors.node.runtimes import ContainerStatus, ProbeKind
 
@@ -45,16 +46,16 @@ class Prober:
             run = running.get(key[0])
             if run is None or run.id != probe.container_id:
                 del entry.probes[key]
-        ending = entry.gone or bool(pod["metadata"].get("deletionTimestamp"))
+        ending = entry.gone or entry.ending_since or pod["metadata"].get("deletionTimestamp")
         for container in containers_of(pod["spec"]):
             run = running.get(container["name"])
             if run is None:
                 continue
             for kind in ProbeKind:
-                if ending and kind is not ProbeKind.READINESS:
-                    entry.probes.pop((run.name, kind), None)
-                elif (run.name, kind) not in entry.probes:
-                    self._begin(entry, pod, container, run, kind, now)
+                if (run.name, kind) not in entry.probes:
+                    self._begin(entry, pod, container, run, kind, now, ending=bool(ending))
+                elif ending and kind is not ProbeKind.READINESS:
+                    entry.probes[run.name, kind] = _passed(entry.probes[run.name, kind])
 
     def _begin(
         self,
@@ -64,6 +65,8 @@ class Prober:
         run: ContainerStatus,
         kind: ProbeKind,
         now: float,
+        *,
+        ending: bool,
     ) -> None:
         spec = probe_of(container, kind)
         if spec is None:
@@ -75,7 +78,9 @@ class Prober:
         if _was_well(pod, run, kind):
             track = evolve(track, verdict=True, last=True, in_a_row=spec.success_threshold)
         probe = entry.probes[run.name, kind] = Probe(run.id, spec, track)
-        if track.next_at <= now:
+        if ending and kind is not ProbeKind.READINESS:
+            entry.probes[run.name, kind] = _passed(probe)
+        elif track.next_at <= now:
             self._fire(entry, run.name, probe)
         else:
             self._arm(entry, run.name, probe)
@@ -88,7 +93,10 @@ class Prober:
         if entry.probes.get((name, probe.spec.kind)) is not probe or probe.flying:
             return
         kind = probe.spec.kind
-        if kind is ProbeKind.STARTUP and probe.track.verdict is not None:
+        verdict = probe.track.verdict
+        if kind is ProbeKind.STARTUP and verdict is not None:
+            return
+        if kind is ProbeKind.LIVENESS and verdict is False:
             return
         now = self._clock.now()
         scripted = self._runtime.scripted_probe(probe.container_id, kind, now)
@@ -97,7 +105,7 @@ class Prober:
             self._tasks.start_soon(self._ask, entry, name, probe)
             return
         message = "" if scripted.success else scripted.message
-        self._answer(entry, name, probe, scripted.success, message)
+        self._answer(entry, name, probe, scripted.success, message, now)
         if is_settled(probe.track):
             later = max(probe.track.next_at, scripted.valid_until)
             probe.track = evolve(probe.track, next_at=later)
@@ -107,40 +115,52 @@ class Prober:
         self._arm(entry, name, probe)
 
     async def _ask(self, entry: PodEntry, name: str, probe: Probe) -> None:
-        success, message = True, ""
+        spec, began_at = probe.spec, self._clock.now()
         container = container_of(entry.object(), name)
+        outcome: str | ProbeFailed | ProbeErrored
         try:
-            warning = await perform(
-                probe.spec.action,
-                container,
-                probe.container_id,
-                entry.ip,
-                self._runtime,
-                probe.spec.timeout_s,
+            outcome = await run_probe(
+                spec.action, container, probe.container_id, entry.ip, self._runtime, spec.timeout_s
             )
-        except ProbeFailed as failure:
-            success, message, warning = False, str(failure), ""
-        if warning:
-            text = f"{probe.spec.kind.value.capitalize()} probe warning: {warning}"
-            self._events.record(entry, "Warning", "ProbeWarning", text, name)
+        except (ProbeFailed, ProbeErrored) as error:
+            outcome = error
         probe.flying = False
-        if entry.probes.get((name, probe.spec.kind)) is probe:
-            self._answer(entry, name, probe, success, message)
-            self._arm(entry, name, probe)
+        if entry.probes.get((name, spec.kind)) is not probe:
+            return
+        if isinstance(outcome, ProbeErrored):
+            # The result is discarded: it neither counts nor interrupts a run of equal results.
+            text = f"errored and resulted in {outcome.state} state: {outcome}"
+            self._warn(entry, name, probe, "Unhealthy", text)
+            probe.track = evolve(probe.track, next_at=began_at + spec.period_s)
+        elif isinstance(outcome, ProbeFailed):
+            self._answer(entry, name, probe, False, str(outcome), began_at)
+        else:
+            if outcome:
+                self._warn(entry, name, probe, "ProbeWarning", f"warning: {outcome}")
+            self._answer(entry, name, probe, True, "", began_at)
+        self._arm(entry, name, probe)
 
     def _answer(
-        self, entry: PodEntry, name: str, probe: Probe, success: bool, message: str
+        self, entry: PodEntry, name: str, probe: Probe, success: bool, message: str, began_at: float
     ) -> None:
-        before: ProbeTrack = probe.track
-        now = self._clock.now()
-        probe.track = record(before, probe.spec, success, now)
-        eager = before.verdict is None and probe.track.next_at - now < probe.spec.period_s
-        if not success and not is_settled(before) and not eager:
-            kind = probe.spec.kind.value.capitalize()
-            text = f"{kind} probe failed: {message}"
-            self._events.record(entry, "Warning", "Unhealthy", text, name)
+        before = probe.track
+        probe.track = record(before, probe.spec, success, began_at)
+        if not success and not is_early(before, probe.spec):
+            self._warn(entry, name, probe, "Unhealthy", f"failed: {message}")
         if probe.track.verdict is not before.verdict:
             self._queue.look(entry.uid)
+
+    def _warn(self, entry: PodEntry, name: str, probe: Probe, reason: str, text: str) -> None:
+        message = f"{probe.spec.kind.value.capitalize()} probe {text}"
+        self._events.record(entry, "Warning", reason, message, name)
+
+
+def _passed(probe: Probe) -> Probe:
+    """In a terminating pod, liveness and startup probes count as passed and no longer run.
+
+    The copy is not armed, and the timer or task of the original finds itself replaced.
+    """
+    return Probe(probe.container_id, probe.spec, evolve(probe.track, verdict=True))
 
 
 def _was_well(pod: Object, run: ContainerStatus, kind: ProbeKind) -> bool:

@@ -4,14 +4,15 @@
 names. Nothing here decides what becomes of a container: ``lifecycle`` does, from a ``ProbeView``.
 """
 
-from kube_actors.node.probes.connections import ProbeFailed
-from kube_actors.node.probes.handlers import perform
+from kube_actors.node.probes.connections import ProbeErrored, ProbeFailed
+from kube_actors.node.probes.handlers import run_hook, run_probe
 from kube_actors.node.probes.thresholds import (
     EAGER_S,
     ProbeSpec,
     ProbeTrack,
     ProbeView,
     first_track,
+    is_early,
     is_settled,
     probe_of,
     record,
@@ -20,14 +21,17 @@ from kube_actors.node.probes.thresholds import (
 
 __all__ = [
     "EAGER_S",
+    "ProbeErrored",
     "ProbeFailed",
     "ProbeSpec",
     "ProbeTrack",
     "ProbeView",
     "first_track",
+    "is_early",
     "is_settled",
-    "perform",
     "probe_of",
     "record",
+    "run_hook",
+    "run_probe",
     "view",
 ]

@@ -1,46 +1,61 @@
 """Probes and hooks that connect: TCP, HTTP and HTTPS.
 
-Rules and words are the kubelet's (``pkg/probe/http``): no certificate is verified, redirects are
-followed while they stay on the host, and a hook is content with any answer.
+Rules and messages are the kubelet's (``pkg/probe/http``): no certificate is verified, redirects are
+followed while they stay on the host, at most 10 kB of a body are read, and a hook accepts any
+response.
 """
 
-import re
 import ssl
-from collections.abc import Mapping
+from contextlib import suppress
 from functools import cache
-from typing import Any
-from urllib.parse import SplitResult, quote, urljoin, urlsplit
+from urllib.parse import urlsplit
 
 import anyio
 import h11
 from anyio.abc import ByteStream
 from anyio.streams.tls import TLSStream
-from attrs import field, frozen
+from attrs import define, evolve, field
 
 from kube_actors.api import with_port
 from kube_actors.network import connect_tcp, reason_of
+from kube_actors.node.probes.requests import Request
 
 BODY_BYTES_MAX = 10240
+HEAD_BYTES_MAX = 10 << 20
 REQUESTS_MAX = 10
 _REDIRECTS = (301, 302, 303, 307, 308)
 _PORTS = {"http": 80, "https": 443}
-_URL_SAFE = "/?:@!$&'()*+,;=%[]"
-_FRAMING = re.compile("connection|content-length|transfer-encoding", re.IGNORECASE)
-
-Headers = list[tuple[str, str]]
+_NOT_TLS = ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE")
+_PLAIN_HTTP = "http: server gave HTTP response to HTTPS client"
+_HEAD_TIMEOUT = "context deadline exceeded (Client.Timeout exceeded while awaiting headers)"
+_BODY_TIMEOUT = (
+    "context deadline exceeded (Client.Timeout or context cancellation while reading body)"
+)
 
 
 class ProbeFailed(Exception):
-    """The container is not well; the text says how that showed."""
+    """The container is unhealthy; the message says how that showed."""
 
 
-@frozen
-class _Answer:
-    """``body`` is read of a redirect only."""
+class ProbeErrored(Exception):
+    """The probe could not be carried out, so it says nothing about the container.
 
-    status: int
-    location: str
-    body: bytes = field(repr=False)
+    ``state`` is the result that the kubelet's event names beside the error.
+    """
+
+    def __init__(self, message: str, state: str = "unknown") -> None:
+        super().__init__(message)
+        self.state = state
+
+
+@define
+class _Response:
+    """``body_error`` says why the body ended early; ``redirect`` is the request to follow with."""
+
+    status: int = 0
+    redirect: Request | None = None
+    body: bytes = field(default=b"", repr=False)
+    body_error: str = ""
 
 
 async def dial(host: str, port: int) -> ByteStream:
@@ -51,83 +66,134 @@ async def dial(host: str, port: int) -> ByteStream:
         raise ProbeFailed(
             f"dial tcp {with_port(host, port)}: connect: {reason_of(error)}"
         ) from None
+    except ValueError:
+        raise ProbeFailed(f"dial tcp: lookup {host}: no such host") from None
 
 
-async def http_get(host: str, port: int, action: Mapping[str, Any], *, hook: bool) -> str:
-    """Carry out an ``HTTPGetAction``; return what to warn of. Raises ProbeFailed."""
-    scheme, path = (action.get("scheme") or "HTTP").lower(), action.get("path") or ""
-    url = f"{scheme}://{with_port(host, port)}/{path.removeprefix('/')}"
-    given = [(each["name"], each.get("value", "")) for each in action.get("httpHeaders") or ()]
-    agent = f"kube-{'lifecycle' if hook else 'probe'}/1.36"
-    for _ in range(REQUESTS_MAX):
-        try:
-            there = urlsplit(url)
-            answer = await _get(there, _headers(there, given, agent))
-            url = urljoin(url, answer.location)
-            stays = urlsplit(url).hostname == there.hostname
-        except (ProbeFailed, ValueError, h11.ProtocolError) as error:
-            raise ProbeFailed(f'Get "{url}": {error}') from None
-        if not (answer.status in _REDIRECTS and answer.location and stays):
-            return "" if hook else _judged(answer)
-    raise ProbeFailed(f'Get "{url}": stopped after {REQUESTS_MAX} redirects')
+async def tcp_probe(host: str, port: int, timeout_s: float) -> None:
+    """Open a connection and close it. Raises ProbeFailed."""
+    with anyio.move_on_after(timeout_s):
+        await (await dial(host, port)).aclose()
+        return
+    raise ProbeFailed(f"dial tcp {with_port(host, port)}: i/o timeout")
 
 
-def _judged(answer: _Answer) -> str:
-    if not 200 <= answer.status < 400:
-        raise ProbeFailed(f"HTTP probe failed with statuscode: {answer.status}")
-    if answer.status < 300:
+async def http_probe(request: Request, timeout_s: float) -> str:
+    """Send a probe's request; return a warning or "". Raises ProbeFailed, ProbeErrored."""
+    response = await _fetch(request, timeout_s)
+    if response.body_error:
+        raise ProbeErrored(response.body_error, "failure")
+    if not 200 <= response.status < 400:
+        raise ProbeFailed(f"HTTP probe failed with statuscode: {response.status}")
+    if response.status < 300:
         return ""
-    return f"Probe terminated redirects, Response body: {answer.body.decode(errors='replace')}"
+    return f"Probe terminated redirects, Response body: {response.body.decode(errors='replace')}"
 
 
-def _headers(url: SplitResult, given: Headers, agent: str) -> Headers:
-    """What is given goes in place of the usual; given without a value, that is left out."""
-    usual = {"Host": url.netloc, "User-Agent": agent, "Accept": "*/*"}
-    own = [(name, value.strip()) for name, value in given if not _FRAMING.fullmatch(name)]
-    named = {name.lower() for name, value in own if value or name.lower() != "host"}
-    headers = [(name, value) for name, value in usual.items() if name.lower() not in named]
-    headers += [(name, value) for name, value in own if value or name.title() not in usual]
-    return [*headers, ("Connection", "close")]
+async def http_hook(request: Request, timeout_s: float) -> str:
+    """Send a hook's request; return a warning if it had to drop TLS. Raises ProbeFailed."""
+    try:
+        await _fetch(request, timeout_s)
+    except ProbeFailed as failure:
+        if str(failure).endswith(_PLAIN_HTTP):
+            with suppress(ProbeFailed):
+                await _fetch(evolve(request.without("Authorization"), scheme="http"), timeout_s)
+                return (
+                    f"request to HTTPS lifecycle hook {request.authority} got HTTP response, "
+                    "retry with HTTP succeeded"
+                )
+        raise
+    return ""
 
 
-async def _get(url: SplitResult, headers: Headers) -> _Answer:
-    if url.scheme not in _PORTS:
-        raise ProbeFailed(f'unsupported protocol scheme "{url.scheme}"')
-    target = quote((url.path or "/") + (f"?{url.query}" if url.query else ""), _URL_SAFE)
-    talk = h11.Connection(h11.CLIENT)
-    encoded = [(name.encode(), value.encode()) for name, value in headers]
-    request = talk.send(h11.Request(method="GET", target=target, headers=encoded))
-    async with await dial(url.hostname or "", url.port or _PORTS[url.scheme]) as plain:
+async def _fetch(request: Request, timeout_s: float) -> _Response:
+    """Follow redirects to the last response; one timeout covers all requests and the body."""
+    deadline = anyio.current_time() + timeout_s
+    for _ in range(REQUESTS_MAX):
+        response = _Response()
+        try:
+            with anyio.CancelScope(deadline=deadline) as timeout:
+                await _exchange(request, response)
+            if timeout.cancelled_caught and not response.status:
+                raise ProbeFailed(_HEAD_TIMEOUT)
+        except (ProbeFailed, ValueError) as error:
+            raise ProbeFailed(f'Get "{request.url}": {error}') from None
+        if response.redirect is None:
+            return response
+        request = response.redirect
+    raise ProbeFailed(f'Get "{request.url}": stopped after {REQUESTS_MAX} redirects')
+
+
+async def _exchange(request: Request, response: _Response) -> None:
+    """Fill in ``response`` as it arrives, so that a timeout leaves what was received."""
+    if request.scheme not in _PORTS:
+        raise ProbeFailed(f'unsupported protocol scheme "{request.scheme}"')
+    url, data = urlsplit(request.url), request.encode()
+    host = url.hostname or ""
+    async with await dial(host, url.port or _PORTS[request.scheme]) as plain:
         stream = plain
         try:
-            if url.scheme == "https":
+            if request.scheme == "https":
                 stream = await TLSStream.wrap(
-                    plain, server_side=False, ssl_context=_unverified(), standard_compatible=False
+                    plain, hostname=host, ssl_context=_unverified(), standard_compatible=False
                 )
-            await stream.send(request)
-            return await _read(talk, stream)
-        except OSError as error:
-            raise ProbeFailed(reason_of(error)) from None
-        except (anyio.EndOfStream, anyio.BrokenResourceError):
-            raise ProbeFailed("EOF") from None
+            await stream.send(data)
+            await _read(stream, request, response)
+        except (
+            OSError,
+            EOFError,
+            anyio.EndOfStream,
+            anyio.BrokenResourceError,
+            h11.ProtocolError,
+        ) as error:
+            if not response.status:
+                raise ProbeFailed(_describe(error)) from None
+            response.body_error = _describe(error)
 
 
-async def _read(talk: h11.Connection, stream: ByteStream) -> _Answer:
-    status, location, body = 0, b"", b""
-    while not status or (300 <= status < 400 and len(body) < BODY_BYTES_MAX):
-        event = talk.next_event()
+async def _read(stream: ByteStream, request: Request, response: _Response) -> None:
+    # h11 only parses here: it would not send every request that Go sends.
+    parser = h11.Connection(h11.CLIENT, HEAD_BYTES_MAX)
+    parser.send(h11.Request(method="GET", target="/", headers=[("Host", "")]))
+    closed = False
+    while response.redirect is None and len(response.body) < BODY_BYTES_MAX:
+        try:
+            event = parser.next_event()
+        except h11.RemoteProtocolError:
+            if closed:
+                raise EOFError("unexpected EOF" if response.status else "EOF") from None
+            raise
         if event is h11.NEED_DATA:
             data = await anext(stream, b"")
-            if not (data or status):
-                raise anyio.EndOfStream
-            talk.receive_data(data)
+            closed = not data
+            parser.receive_data(data)
         elif isinstance(event, h11.Response):
-            status, location = event.status_code, dict(event.headers).get(b"location", b"")
+            location = dict(reversed(event.headers)).get(b"location", b"")
+            if event.status_code in _REDIRECTS and location:
+                response.redirect = _local_redirect(request, location.decode(errors="replace"))
+            # This error stands unless the body is read to its end or to the limit.
+            response.status, response.body_error = event.status_code, _BODY_TIMEOUT
         elif isinstance(event, h11.Data):
-            body += event.data
+            response.body += event.data[: BODY_BYTES_MAX - len(response.body)]
         elif not isinstance(event, h11.InformationalResponse):
             break
-    return _Answer(status, location.decode(errors="replace"), body[:BODY_BYTES_MAX])
+    response.body_error = ""
+
+
+def _local_redirect(request: Request, location: str) -> Request | None:
+    following = request.redirected(location)
+    stays = urlsplit(following.url).hostname == urlsplit(request.url).hostname
+    return following if stays else None
+
+
+def _describe(error: Exception) -> str:
+    if isinstance(error, ssl.SSLError) and getattr(error, "reason", "") in _NOT_TLS:
+        return _PLAIN_HTTP
+    if isinstance(error, EOFError):
+        return str(error)
+    if isinstance(error, h11.ProtocolError):
+        return f"malformed HTTP response: {error}"
+    return reason_of(error) or "EOF"
 
 
 @cache

@@ -1,85 +1,145 @@
-"""Asking a container's probe: http, tcp, gRPC or exec. Hooks use the same actions.
+"""Carries out a container's probes and lifecycle hooks: HTTP, TCP, gRPC, exec and sleep.
 
-The answer is a success or a text that says why not, in the words that events use.
+Messages are the kubelet's (``pkg/kubelet/prober`` and ``pkg/kubelet/lifecycle``).
 """
 
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import suppress
 from typing import Any
 
 import anyio
+import orjson
 
-from kube_actors.node.probes.connections import ProbeFailed, dial, http_get
+from kube_actors.node.backoff import format_duration
+from kube_actors.node.env import expand_all
+from kube_actors.node.probes.connections import (
+    ProbeErrored,
+    ProbeFailed,
+    http_hook,
+    http_probe,
+    tcp_probe,
+)
+from kube_actors.node.probes.requests import request_for
 from kube_actors.node.runtimes import ContainerRuntime
 
+ATTEMPTS_MAX = 3
 
-async def perform(
-    action: dict[str, Any],
+
+async def run_probe(
+    probe: dict[str, Any],
     container: dict[str, Any],
     container_id: str,
     pod_ip: str,
     runtime: ContainerRuntime,
     timeout_s: float,
-    *,
-    hook: bool = False,
 ) -> str:
-    """Carry out one ``httpGet``, ``tcpSocket``, ``grpc``, ``exec`` or ``sleep``.
+    """Run a probe; one that errors, but not one that fails, is tried up to three times.
 
-    Returns what a success is to warn of, mostly nothing. Raises ProbeFailed.
+    Returns:
+        The warning of a probe that succeeded with one, else "".
+
+    Raises:
+        ProbeFailed: The container is unhealthy.
+        ProbeErrored: The last attempt, too, could not be carried out.
     """
-    if (target := action.get("httpGet")) is not None:
-        host, port = target.get("host") or pod_ip, port_of(container, target["port"])
-        with _within(timeout_s):
-            return await http_get(host, port, target, hook=hook)
-    if (target := action.get("tcpSocket")) is not None:
-        host, port = target.get("host") or pod_ip, port_of(container, target["port"])
-        with _within(timeout_s):
-            await (await dial(host, port)).aclose()
-    elif action.get("grpc") is not None:
-        await _grpc(action["grpc"], pod_ip, timeout_s)
-    elif action.get("exec") is not None:
-        await _exec(action["exec"].get("command") or (), container_id, runtime, timeout_s)
-    elif action.get("sleep") is not None:
-        await anyio.sleep(float(action["sleep"].get("seconds") or 0))
+    for _ in range(ATTEMPTS_MAX - 1):
+        with suppress(ProbeErrored):
+            return await _attempt(probe, container, container_id, pod_ip, runtime, timeout_s)
+    return await _attempt(probe, container, container_id, pod_ip, runtime, timeout_s)
+
+
+async def _attempt(
+    probe: dict[str, Any],
+    container: dict[str, Any],
+    container_id: str,
+    pod_ip: str,
+    runtime: ContainerRuntime,
+    timeout_s: float,
+) -> str:
+    if (action := probe.get("httpGet")) is not None:
+        request = request_for(action, *_address(action, container, pod_ip), "probe")
+        return await http_probe(request, timeout_s)
+    if (action := probe.get("tcpSocket")) is not None:
+        await tcp_probe(*_address(action, container, pod_ip), timeout_s)
+    elif (action := probe.get("grpc")) is not None:
+        await _grpc(action, pod_ip, timeout_s)
+    elif (action := probe.get("exec")) is not None:
+        # Only literal values count: a variable with valueFrom expands to nothing.
+        literal = {each["name"]: each.get("value", "") for each in container.get("env") or ()}
+        argv = expand_all(action.get("command") or (), literal)
+        result = await runtime.exec(container_id, argv, timeout_s)
+        if result.timed_out:
+            command, limit = _quoted(" ".join(argv)), format_duration(timeout_s)
+            raise ProbeFailed(f"command timed out: {command} timed out after {limit}")
+        if result.errored:
+            raise ProbeErrored(result.output)
+        if result.exit_code != 0:
+            raise ProbeFailed(result.output)
     else:
-        raise ProbeFailed("this kind of probe is not supported on this node")
+        raise ProbeErrored(f"missing probe handler for {container['name']}")
     return ""
 
 
-def port_of(container: dict[str, Any], port: int | str) -> int:
-    """A number, or the container's port of that name. Raises ProbeFailed."""
-    if isinstance(port, int) or port.isdigit():
-        return int(port)
+async def run_hook(
+    hook: dict[str, Any],
+    container: dict[str, Any],
+    container_id: str,
+    pod_ip: str,
+    runtime: ContainerRuntime,
+    timeout_s: float,
+) -> str:
+    """Run a ``postStart`` or ``preStop`` hook once. Its command is not expanded.
+
+    Returns:
+        A warning if an HTTPS hook fell back to HTTP, else "".
+
+    Raises:
+        ProbeFailed: The hook failed or could not be carried out.
+    """
+    if (action := hook.get("httpGet")) is not None:
+        try:
+            request = request_for(action, *_address(action, container, pod_ip), "lifecycle")
+        except ProbeErrored as error:
+            raise ProbeFailed(str(error)) from None
+        return await http_hook(request, timeout_s)
+    if (action := hook.get("exec")) is not None:
+        argv = action.get("command") or ()
+        result = await runtime.exec(container_id, argv, timeout_s)
+        if result.errored:
+            raise ProbeFailed(result.output)
+        if result.exit_code != 0:
+            command = " ".join(argv)
+            raise ProbeFailed(
+                f"command '{command}' exited with {result.exit_code}: {result.output}"
+            )
+    elif (action := hook.get("sleep")) is not None:
+        await anyio.sleep(float(action.get("seconds") or 0))
+    else:
+        # The API accepts tcpSocket in a hook, and no kubelet runs it.
+        raise ProbeFailed("invalid handler: a hook is one of exec, httpGet and sleep")
+    return ""
+
+
+def _address(action: dict[str, Any], container: dict[str, Any], pod_ip: str) -> tuple[str, int]:
+    """Resolve an action's host and its port, by name or number. Raises ProbeErrored."""
+    host, port = action.get("host") or pod_ip, action["port"]
     for known in container.get("ports") or ():
         if known.get("name") == port:
-            return int(known["containerPort"])
-    raise ProbeFailed(f"couldn't find port: {port}")
-
-
-@contextmanager
-def _within(timeout_s: float) -> Iterator[None]:
+            return host, int(known["containerPort"])
     try:
-        with anyio.fail_after(timeout_s):
-            yield
-    except TimeoutError:
-        raise ProbeFailed("context deadline exceeded (probe timed out)") from None
+        return host, int(port)
+    except ValueError:
+        raise ProbeErrored(f"strconv.Atoi: parsing {_quoted(port)}: invalid syntax") from None
 
 
-async def _exec(
-    argv: Sequence[str], container_id: str, runtime: ContainerRuntime, timeout_s: float
-) -> None:
-    result = await runtime.exec(container_id, argv, timeout_s)
-    if result.timed_out:
-        raise ProbeFailed(f"command timed out after {timeout_s:g}s")
-    if result.exit_code != 0:
-        raise ProbeFailed(result.output.strip() or f"command exited with {result.exit_code}")
+def _quoted(text: str) -> str:
+    return orjson.dumps(text).decode()
 
 
-async def _grpc(target: dict[str, Any], pod_ip: str, timeout_s: float) -> None:
+async def _grpc(action: dict[str, Any], pod_ip: str, timeout_s: float) -> None:
     try:
         from kube_actors.grpc import Endpoint, health
     except ImportError:
-        raise ProbeFailed("gRPC probes need an extra: pip install 'kube-actors[grpc]'") from None
-    endpoint = Endpoint(pod_ip, target["port"])
-    if trouble := await health.check(endpoint, target.get("service", ""), timeout_s):
-        raise ProbeFailed(trouble)
+        raise ProbeErrored("gRPC probes need an extra: pip install 'kube-actors[grpc]'") from None
+    endpoint, service = Endpoint(pod_ip, action["port"]), action.get("service") or ""
+    if failure := await health.check(endpoint, service, timeout_s, format_duration(timeout_s)):
+        raise ProbeFailed(failure)

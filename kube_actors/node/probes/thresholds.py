@@ -75,22 +75,35 @@ def first_track(spec: ProbeSpec, running_since: float, now: float) -> ProbeTrack
     return ProbeTrack(next_at=max(running_since + delay_s, now))
 
 
-def record(track: ProbeTrack, spec: ProbeSpec, success: bool, now: float) -> ProbeTrack:
-    """Count one result and plan the next probe one period later.
+def is_early(track: ProbeTrack, spec: ProbeSpec) -> bool:
+    """Say whether the next probe is an extra one, whose failure is neither counted nor reported.
 
-    A container that was never ready is asked again after 40 ms, 80 ms … up to the period: failing
-    tells nothing new of it, and waiting would.
+    A kubelet's probes tick independently of the container's start, so it usually has a period
+    before the first. Here a startup probe without a delay also runs at the very start, and the
+    readiness probe of a container that was never ready after 40 ms, 80 ms … up to the period.
     """
-    in_a_row = track.in_a_row + 1 if track.last is success else 1
-    eager_s = EAGER_S * 2.0 ** min(in_a_row, 20)
+    if spec.kind is ProbeKind.STARTUP:
+        return track.last is None and not spec.initial_delay_s
     never_ready = spec.kind is ProbeKind.READINESS and track.verdict is None
-    if never_ready and not success and eager_s < spec.period_s:
-        return evolve(track, next_at=now + eager_s, last=False, in_a_row=in_a_row)
+    return never_ready and _eager_s(track) < spec.period_s
+
+
+def _eager_s(track: ProbeTrack) -> float:
+    failures = track.in_a_row if track.last is False else 0
+    return EAGER_S * 2.0 ** min(failures + 1, 20)
+
+
+def record(track: ProbeTrack, spec: ProbeSpec, success: bool, began_at: float) -> ProbeTrack:
+    """Count one result, and plan the next probe one period after this one began."""
+    in_a_row = track.in_a_row + 1 if track.last is success else 1
+    next_at = began_at + spec.period_s
+    if not success and is_early(track, spec):
+        if spec.kind is ProbeKind.STARTUP:
+            return evolve(track, next_at=next_at, last=False)
+        return evolve(track, next_at=began_at + _eager_s(track), last=False, in_a_row=in_a_row)
     threshold = spec.success_threshold if success else spec.failure_threshold
     verdict = success if in_a_row >= threshold else track.verdict
-    return evolve(
-        track, next_at=now + spec.period_s, verdict=verdict, last=success, in_a_row=in_a_row
-    )
+    return evolve(track, next_at=next_at, verdict=verdict, last=success, in_a_row=in_a_row)
 
 
 def is_settled(track: ProbeTrack) -> bool:

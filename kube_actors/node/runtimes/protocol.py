@@ -227,11 +227,15 @@ class ContainerStatus:
 
 @frozen
 class ExecResult:
-    """``exit_code`` is -1 when ``timed_out``; ``output`` is stdout and stderr, at most 10 kB."""
+    """``exit_code`` is -1 when ``timed_out``; ``output`` is stdout and stderr, at most 10 kB.
+
+    ``errored``: the command could not be started, and ``output`` says why.
+    """
 
     exit_code: int
     output: str = ""
     timed_out: bool = False
+    errored: bool = False
 
 
 @frozen
@@ -368,7 +372,7 @@ class ContainerRuntime(Protocol):
     async def exec(self, container_id: str, argv: Sequence[str], timeout_s: float) -> ExecResult:
         """Run a command beside the container's program for at most ``timeout_s``.
 
-        Nothing is raised: what cannot be run fails, with the reason as its output.
+        Nothing is raised: what cannot be run has ``errored``, with the reason as its output.
         """
 
     def open_session(

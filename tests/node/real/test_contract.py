@@ -387,3 +387,15 @@ def test_the_demos_application_runs(site: Site) -> None:
     site.comes(lambda: b"memory" in bytes(site.cluster.run(site.client.raw, page).body), True)
     site.patch("deployments", "web", "spec: {replicas: 0}")
     site.wait("deployment/web", lambda web: not web["status"].get("replicas"))
+
+
+def test_a_probe_whose_program_is_missing_errors_and_one_that_exits_fails(site: Site) -> None:
+    timing = "periodSeconds: 1, timeoutSeconds: 60, failureThreshold: 1"
+    probes = f"""livenessProbe: {{exec: {{command: [no-such-checker]}}, {timing}}},
+        readinessProbe: {{exec: {{command: [busybox, sh, -c, 'echo $(A); exit 126']}}, {timing}}}"""
+    site.pod("a", "exec sleep 999", f"{probes}, env: [{{name: A, value: b}}]")
+    site.comes(lambda: len({text[:9] for text in site.events("Unhealthy")}), 2)
+    errored, *_, failed = sorted(site.events("Unhealthy"))
+    assert errored.startswith("Liveness probe errored and resulted in unknown state: ")
+    assert "no-such-checker" in errored
+    assert (failed, site.events("Killing")) == ("Readiness probe failed: b\n", [])

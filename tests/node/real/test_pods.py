@@ -22,10 +22,10 @@ s.add_insecure_port('0.0.0.0:90'); s.start(); s.wait_for_termination()" """
 
 
 def test_a_grpc_probe_restarts_only_what_does_not_answer(site: Site) -> None:
-    for name, port in (("good", 90), ("bad", 91)):
+    for name, port, timeout_s in (("good", 90, 60), ("bad", 91, 1)):
         probes = f"""startupProbe: {{tcpSocket: {{port: 90}}, periodSeconds: 1,
             failureThreshold: 999}}, livenessProbe: {{grpc: {{port: {port}}}, periodSeconds: 1,
-            timeoutSeconds: 60, failureThreshold: 1}}"""
+            timeoutSeconds: {timeout_s}, failureThreshold: 1}}"""
         site.pod(name, HEALTHY, probes, "restartPolicy: Always")
     site.wait("pod/bad", lambda pod: state(pod)["restartCount"] > 0)
     site.wait("pod/good", "Ready")

@@ -338,7 +338,8 @@ class CriRuntime:
         try:
             done = await self._engine.call("ExecSync", asked, pb.Executed, timeout_s + CALL_S)
         except EngineError as error:
-            return protocol.ExecResult(-1, str(error), error.code == "DEADLINE_EXCEEDED")
+            late = error.code == "DEADLINE_EXCEEDED"
+            return protocol.ExecResult(-1, str(error), timed_out=late, errored=not late)
         return protocol.ExecResult(
             done.exit_code, (done.stdout + done.stderr)[:10240].decode(errors="replace")
         )

@@ -33,7 +33,7 @@ class ProcessExec:
         self._code = code
         self.done.set()
 
-    def result(self) -> ExecResult:
+    def result(self, *, errored: bool) -> ExecResult:
         """Return what is known by now; before its end, that it timed out."""
         text = self._output.decode("utf-8", "replace")
-        return ExecResult(self._code, text, timed_out=not self.done.is_set())
+        return ExecResult(self._code, text, timed_out=not self.done.is_set(), errored=errored)

@@ -26,6 +26,7 @@ from kube_actors.node.runtimes.process.descriptors import (
 )
 
 READ_BYTES = 65536
+_CANNOT_EXECUTE = 126
 _KILL_ROUNDS = 8
 _DEATH_MS_MAX = 1000
 
@@ -102,10 +103,11 @@ class ProcessGroup:
 
     ``input`` is where its input is written, -1 without one. With a terminal all it says is stdout.
     A leader that ``stands_in`` for its children, as runc does, has them in groups of their own.
-    One that ``kills_when_asked`` ends them on its ``stop_signal``, also those that it is starting.
+    One that ``kills_when_asked`` ends them on its ``stop_signal``, also those that it is starting;
+    it dies of SIGUSR1 if it could not start them, and has ``failed_to_start`` once it is reaped.
     """
 
-    stands_in = kills_when_asked = False
+    stands_in = kills_when_asked = failed_to_start = False
     stop_signal: int = signal.SIGTERM
 
     def __init__(self, spawn: Spawn, stdin: Stdin = Stdin.NOTHING) -> None:
@@ -186,6 +188,9 @@ class ProcessGroup:
         code = self._child.poll()
         if code is None:
             return None
+        if self.kills_when_asked and code == -signal.SIGUSR1:
+            self.failed_to_start = True
+            return _CANNOT_EXECUTE
         return 128 - code if code < 0 else code
 
     def read(self, end: int) -> bytes | None:

@@ -324,12 +324,13 @@ class ProcessRuntime:
         """
         container = self._containers.get(container_id)
         if container is None or container.group is None:
-            return ExecResult(-1, "container is not running")
+            return ExecResult(-1, "container is not running", errored=True)
         execution = ProcessExec(container)
         try:
             group = await anyio.to_thread.run_sync(execution.spawn, argv)
         except (RuntimeRefused, OSError) as error:
-            return ExecResult(126, str(error))
+            text = error.message if isinstance(error, RuntimeRefused) else str(error)
+            return ExecResult(126, text, errored=True)
         self._watch.admit(group, execution.write, execution.ended)
         try:
             with anyio.move_on_after(timeout_s):
@@ -337,7 +338,7 @@ class ProcessRuntime:
         finally:
             if not execution.done.is_set():
                 self._watch.abandon(group)
-        return execution.result()
+        return execution.result(errored=group.failed_to_start)
 
     @asynccontextmanager
     async def open_session(

@@ -27,6 +27,9 @@ def run_detached(program: str, argv: list[str], env: dict[str, str]) -> NoReturn
     runtime = os.posix_spawn(program, argv, env, setsigmask=())
     os.closerange(0, 1 << 20)
     if status := os.waitpid(runtime, 0)[1]:
+        # Any exit code could be the command's own, so a signal says that there was no command.
+        signal.signal(signal.SIGUSR1, signal.SIG_DFL)
+        os.kill(os.getpid(), signal.SIGUSR1)
         _end_as(status)
     with open(noted) as file:
         command = int(file.read())
