@@ -176,7 +176,7 @@ class Cluster(Life, Talking):
     async def wait_for(
         self,
         target: str,
-        condition: str | list[str] = "",
+        condition: str | Sequence[str] = "",
         *,
         timeout_s: float = 30.0,
         namespace: str = "default",

@@ -115,7 +115,7 @@ class BlockingCluster:
     def wait_for(
         self,
         target: str,
-        condition: str | list[str],
+        condition: str | Sequence[str],
         *,
         timeout_s: float = 30.0,
         namespace: str = "default",
