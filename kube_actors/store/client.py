@@ -7,7 +7,7 @@ the caller is told so (``OutcomeUnknown``) and decides. ``NoQuorum`` is an answe
 the member: it is passed on at once.
 """
 
-from collections.abc import AsyncGenerator, AsyncIterator, Callable, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from math import inf
 from typing import Any, TypeVar
@@ -103,22 +103,22 @@ class StoreClient(Administration):
 
     async def range(self, request: Range) -> Ranged:
         """Read at the first member that answers. Raises what ``Store.range`` does."""
-        answer: Ranged = await self._read(request)
+        return await self._read_pages(request, self._read)
+
+    async def _read_pages(self, request: Range, read: Callable[[Range], Awaitable[Any]]) -> Ranged:
+        answer: Ranged = await read(request)
         while answer.next_key:
+            pages = [answer]
             try:
-                return await self._read_on(request, answer)
+                while pages[-1].next_key:
+                    pages.append(await read(following(request, pages)))
+                return joined(request, pages)
             except (Compacted, FutureRevision):
                 # Its revision was compacted, or who is asked now has not come as far.
                 if request.revision > 0:
                     raise
-            answer = await self._read(request)
+            answer = await read(request)
         return answer
-
-    async def _read_on(self, request: Range, first: Ranged) -> Ranged:
-        pages = [first]
-        while pages[-1].next_key:
-            pages.append(await self._read(following(request, pages)))
-        return joined(request, pages)
 
     async def txn(self, request: Txn) -> TxnDone:
         """Write; a member that surely did not receive it is passed over. Raises OutcomeUnknown."""
@@ -161,6 +161,11 @@ class StoreClient(Administration):
 
     async def on_behalf(self, request: OnBehalf) -> Any:
         """Ask something for a user; answered as without him. Raises AccessRefused as well."""
+        if isinstance(request.request, Range):
+            token, certified = request.token, request.certified
+            return await self._read_pages(
+                request.request, lambda page: self._read(OnBehalf(page, token, certified))
+            )
         changes = isinstance(request.request, Request)
         return await (self._write(request) if changes else self._read(request))
 
