@@ -69,7 +69,7 @@ class LeaseService:
             answer = await self._origin.fill(pb.LeaseKeepAliveResponse(ID=request.ID))
             try:
                 state = await self._visitors.ask(peer, LeaseKeepAlive(request.ID))
-                answer.TTL = state.ttl_s
+                answer.TTL = max(0, state.ttl_s)
             except LeaseNotFound:
                 answer.TTL = 0
             await answers.send(answer)

@@ -44,7 +44,7 @@ class WatchService:
         return {"/etcdserverpb.Watch/Watch": Streaming(Parser(pb.WatchRequest), self.watch)}
 
     async def watch(self, requests: AsyncIterator[Any], answers: Answers, peer: Peer) -> None:
-        """Serve until the client has asked its last and everything is cancelled."""
+        """Serve until the client cancels the call; watches outlive its last request, as in etcd."""
         await self._origin.status()
         failures: list[ActorError | GrpcError] = []
         async with self._store.watch_session() as session, anyio.create_task_group() as tasks:
@@ -79,7 +79,7 @@ class WatchService:
                 await self._do(session, request, answers, peer)
         except (ActorError, GrpcError) as error:
             failures.append(error)
-        scope.cancel()
+            scope.cancel()
 
     async def _do(
         self, session: WatchSessionClient, request: Any, answers: Answers, peer: Peer
