@@ -39,7 +39,9 @@ class ClientCertificates:
         """
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.minimum_version = ssl.TLSVersion.TLSv1_2
-        context.set_alpn_protocols(["h2"])
+        # The server's order decides. gRPC clients offer only h2; curl and others that offer both
+        # want the JSON gateway, which is served over HTTP/1.1.
+        context.set_alpn_protocols(["http/1.1", "h2"])
         context.load_cert_chain(certificate_chain, key)
         context.verify_mode = ssl.CERT_REQUIRED
         context.load_verify_locations(authority)

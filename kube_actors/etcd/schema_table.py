@@ -1,4 +1,4 @@
-"""etcd v3's messages as a table: names and numbers from its api/mvccpb, authpb and etcdserverpb.
+"""etcd v3's messages as a table: names and numbers from its .proto files.
 
 See ``grpc.messages_of`` for what a line is.
 """
@@ -334,6 +334,44 @@ message AuthStatusResponse
   header 1 ResponseHeader
   enabled 2 bool
   authRevision 3 uint64
+package v3lockpb
+message LockRequest
+  name 1 bytes
+  lease 2 int64
+message LockResponse
+  header 1 etcdserverpb.ResponseHeader
+  key 2 bytes
+message UnlockRequest
+  key 1 bytes
+message UnlockResponse
+  header 1 etcdserverpb.ResponseHeader
+package v3electionpb
+message LeaderKey
+  name 1 bytes
+  key 2 bytes
+  rev 3 int64
+  lease 4 int64
+message CampaignRequest
+  name 1 bytes
+  lease 2 int64
+  value 3 bytes
+message CampaignResponse
+  header 1 etcdserverpb.ResponseHeader
+  leader 2 LeaderKey
+message ProclaimRequest
+  leader 1 LeaderKey
+  value 2 bytes
+message ProclaimResponse
+  header 1 etcdserverpb.ResponseHeader
+message LeaderRequest
+  name 1 bytes
+message LeaderResponse
+  header 1 etcdserverpb.ResponseHeader
+  kv 2 mvccpb.KeyValue
+message ResignRequest
+  leader 1 LeaderKey
+message ResignResponse
+  header 1 etcdserverpb.ResponseHeader
 package grpc.health.v1
 enum ServingStatus UNKNOWN SERVING NOT_SERVING SERVICE_UNKNOWN
 message HealthCheckRequest

@@ -2,19 +2,22 @@
 
 import os
 import ssl
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
+from functools import partial
 from typing import Any
 
-from anyio.abc import Listener
+from anyio.abc import ByteStream, Listener
 
 from kube_actors.actor import Actor, Address
 from kube_actors.etcd.client_certificates import ClientCertificates
 from kube_actors.etcd.failures import to_grpc
+from kube_actors.etcd.gateway import Gateway
 from kube_actors.etcd.services import (
     CLUSTER_ID,
     Administration,
     AuthService,
     ClusterService,
+    ConcurrencyService,
     Entropy,
     HealthService,
     KvService,
@@ -37,6 +40,7 @@ async def serve_etcd(
     entropy: Entropy = os.urandom,
     tls: ClientCertificates | ssl.SSLContext | None = None,
     cluster_id: int = CLUSTER_ID,
+    serve_http: Callable[[Gateway, ByteStream], Awaitable[None]] | None = None,
 ) -> None:
     """Serve the group as etcd v3 to every connection of ``listener``, until cancelled.
 
@@ -44,12 +48,19 @@ async def serve_etcd(
     its maintenance are asked of it alone; keys are read and written through another while it is
     away. ``entropy`` gives salts and keys, as ``os.urandom`` does. ``tls`` decides which clients
     are accepted: a plain ``SSLContext`` accepts every certificate that it verifies.
+
+    ``serve_http`` serves an ASGI application on one HTTP/1.1 connection, as
+    ``kube_actors.apiserver.http.serve_connection`` does. With it the same port also answers
+    ``/version``, ``/health`` and the JSON gateway.
     """
     server = etcd_server(actor, members, cluster_id, entropy=entropy)
+    http1 = None
+    if serve_http is not None:
+        http1 = partial(serve_http, Gateway(server, actor, members[0], secure=tls is not None))
     if isinstance(tls, ClientCertificates):
-        await server.serve(listener, tls=tls.context, admits=tls.admits)
+        await server.serve(listener, tls=tls.context, admits=tls.admits, http1=http1)
     else:
-        await server.serve(listener, tls=tls)
+        await server.serve(listener, tls=tls, http1=http1)
 
 
 def etcd_server(
@@ -71,6 +82,7 @@ def etcd_server(
         **ClusterService(administration, visitors, origin).methods(),
         **MaintenanceService(administration, visitors, origin).methods(),
         **AuthService(store, visitors, origin, entropy).methods(),
+        **ConcurrencyService(store, visitors, origin).methods(),
         **HealthService(origin).methods(),
     }
     return GrpcServer(methods, to_grpc, guard=LeaderGuard(origin).run)

@@ -13,6 +13,7 @@ from kube_actors.grpc import health, link
 from kube_actors.grpc.call import Call
 from kube_actors.grpc.channel import Channel, Dial, Endpoint, Spawn, dial_tcp
 from kube_actors.grpc.server import (
+    MESSAGE_BYTES_MAX,
     Answers,
     Certificate,
     GrpcServer,
@@ -39,6 +40,7 @@ __all__ = [
     "GrpcError",
     "GrpcServer",
     "Headers",
+    "MESSAGE_BYTES_MAX",
     "Methods",
     "Peer",
     "Spawn",

@@ -20,11 +20,13 @@ from kube_actors.actor.tcp import listening as tcp_listening
 from kube_actors.grpc.call import Call
 from kube_actors.grpc.connection import GONE, Connection
 from kube_actors.grpc.framing import parse_timeout
+from kube_actors.grpc.sniffing import sniff
 from kube_actors.grpc.status import Code, GrpcError, Headers
 
 MESSAGE_BYTES_MAX = 2 << 20
 CONNECTIONS_MAX = 4096
 HANDSHAKE_TIMEOUT_S = 10.0
+FIRST_BYTES_TIMEOUT_S = 60.0
 _log = logging.getLogger(__name__)
 
 
@@ -94,10 +96,24 @@ async def _unguarded(
     await handler()
 
 
+class ResponseSink(Protocol):
+    """Where the responses of a streaming call go: a ``Call``, or a gateway's client."""
+
+    def answer_headers(self) -> None:
+        """Begin the response, once."""
+
+    async def send(self, *pieces: bytes) -> None:
+        """Send one serialized message."""
+
+
+Http1 = Callable[[ByteStream], Awaitable[None]]
+"""Serves a connection that does not begin with HTTP/2's preface."""
+
+
 class Answers:
     """The answers of a streaming call."""
 
-    def __init__(self, call: Call) -> None:
+    def __init__(self, call: ResponseSink) -> None:
         self._call = call
 
     async def send(self, answer: Parsed) -> None:
@@ -125,6 +141,7 @@ class GrpcServer:
         connections_max: int = CONNECTIONS_MAX,
         guard: Guard | None = None,
     ) -> None:
+        self.methods = methods
         self._methods = {path.encode(): method for path, method in methods.items()}
         self._translate = translate
         self._message_bytes_max = message_bytes_max
@@ -139,10 +156,12 @@ class GrpcServer:
         *,
         tls: ssl.SSLContext | None = None,
         admits: Callable[[Certificate], bool] = bool,
+        http1: Http1 | None = None,
     ) -> None:
         """Serve every connection that ``listener`` accepts, until cancelled.
 
         With ``tls`` that asks for certificates, ``admits`` says whose connections are served.
+        With ``http1`` the port is shared: the first bytes of a connection decide who serves it.
 
         Whoever comes when there are ``connections_max`` already is hung up on: each of them may
         have a thousand streams open, and others shall be served on.
@@ -163,7 +182,7 @@ class GrpcServer:
         async def serve_it(stream: ByteStream) -> None:
             try:
                 if tls is None:
-                    await self.serve_connection(stream)
+                    await self._dispatch(stream, "", http1)
                     return
                 secured = await tcp_listening.secure(
                     stream, tls, timeout_s=HANDSHAKE_TIMEOUT_S, trouble=not_secured
@@ -175,7 +194,7 @@ class GrpcServer:
                     _log.warning("hung up on %r: not let in", common_name(certificate))
                     await anyio.aclose_forcefully(secured)
                     return
-                await self.serve_connection(secured, common_name(certificate))
+                await self._dispatch(secured, common_name(certificate), http1)
             except GONE as error:
                 _log.debug("a connection ended early: %s", error)
 
@@ -187,6 +206,17 @@ class GrpcServer:
 
         async with anyio.create_task_group() as connections:
             await tcp_listening.serve(listener, handle, connections, trouble)
+
+    async def _dispatch(self, stream: ByteStream, certified: str, http1: Http1 | None) -> None:
+        if http1 is None:
+            await self.serve_connection(stream, certified)
+            return
+        try:
+            with anyio.fail_after(FIRST_BYTES_TIMEOUT_S):
+                is_http2, replayed = await sniff(stream)
+            await (self.serve_connection(replayed, certified) if is_http2 else http1(replayed))
+        finally:
+            await anyio.aclose_forcefully(stream)
 
     def _turn_away(self) -> None:
         if not self._crowded:
@@ -230,34 +260,42 @@ class GrpcServer:
 
     async def run(self, call: Call, method: Unary | Streaming, certified: str) -> None:
         """Run a handler and say how it ended."""
-        timeout_s: float | None = None
         peer = Peer(call.headers, certified)
+        handle: Callable[[], Awaitable[None]]
+        if isinstance(method, Unary):
+            handle = partial(self._run_unary, call, method, peer)
+        else:
+            requests = _Requests(call, method.request)
+            handle = partial[Awaitable[None]](method.handler, requests, Answers(call), peer)
+        error = await self.invoke(call.headers, handle, lasting=isinstance(method, Streaming))
+        if error is None:
+            call.answer_headers()
+            call.finish(Code.OK)
+        else:
+            call.finish(error.code, error.text)
+
+    async def invoke(
+        self, headers: Headers, handle: Callable[[], Awaitable[None]], *, lasting: bool
+    ) -> GrpcError | None:
+        """Run ``handle`` under the guard and the deadline of ``headers``; return its failure."""
+        timeout_s: float | None = None
         try:
-            for name, value in call.headers:
+            for name, value in headers:
                 if name == b"grpc-timeout":
                     timeout_s = parse_timeout(value)
-            with anyio.move_on_after(timeout_s) as scope:
-                handle: Callable[[], Awaitable[None]]
-                if isinstance(method, Unary):
-                    handle = partial(self._run_unary, call, method, peer)
-                else:
-                    requests = _Requests(call, method.request)
-                    handle = partial[Awaitable[None]](method.handler, requests, Answers(call), peer)
-                await self._guard(call.headers, handle, lasting=isinstance(method, Streaming))
-            if scope.cancelled_caught:
-                call.finish(Code.DEADLINE_EXCEEDED, "context deadline exceeded")
-            else:
-                call.answer_headers()
-                call.finish(Code.OK)
+            with anyio.move_on_after(timeout_s):
+                await self._guard(headers, handle, lasting=lasting)
+                return None
+            return GrpcError(Code.DEADLINE_EXCEEDED, "context deadline exceeded")
         except GrpcError as error:
-            call.finish(error.code, error.text)
+            return error
         except Exception as error:
             # The last line of defence, as an HTTP server's 500: one call's bug ends that call.
             told = self._translate(error)
             if told is None:
                 _log.exception("a handler failed")
                 told = GrpcError(Code.UNKNOWN, f"{type(error).__name__}: {error}")
-            call.finish(told.code, told.text)
+            return told
 
     async def _run_unary(self, call: Call, method: Unary, peer: Peer) -> None:
         data = await call.receive()

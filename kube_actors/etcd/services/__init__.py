@@ -1,17 +1,18 @@
-"""etcd's services over the store: KV, Watch, Lease, Cluster, Maintenance, Auth, and gRPC's health.
+"""etcd's services over the store: KV, Watch, Lease, Cluster, Maintenance, Auth, Lock and Election.
 
 Each method checks what etcd checks, asks the store on behalf of who calls, and answers in etcd's
-words.
+words. gRPC's health service is here too.
 """
 
 from kube_actors.etcd.services.administration import Administration
 from kube_actors.etcd.services.auth import AuthService
 from kube_actors.etcd.services.cluster import ClusterService
+from kube_actors.etcd.services.concurrency import ConcurrencyService
 from kube_actors.etcd.services.health import HealthService
 from kube_actors.etcd.services.kv import KvService
 from kube_actors.etcd.services.leader_guard import LeaderGuard
 from kube_actors.etcd.services.lease import LeaseService
-from kube_actors.etcd.services.maintenance import MaintenanceService
+from kube_actors.etcd.services.maintenance import VERSION, MaintenanceService
 from kube_actors.etcd.services.origin import CLUSTER_ID, Origin
 from kube_actors.etcd.services.passwords import Entropy
 from kube_actors.etcd.services.visitors import Visitors
@@ -21,6 +22,7 @@ __all__ = [
     "AuthService",
     "CLUSTER_ID",
     "ClusterService",
+    "ConcurrencyService",
     "HealthService",
     "KvService",
     "LeaderGuard",
@@ -29,6 +31,7 @@ __all__ = [
     "Origin",
     "Administration",
     "Entropy",
+    "VERSION",
     "Visitors",
     "WatchService",
 ]
