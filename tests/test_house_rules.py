@@ -67,7 +67,8 @@ ALLOWED = {
     "kube_actors/cluster/processes/master.py": {"os.urandom"},
     "kube_actors/cluster/processes/node.py": {"os.urandom"},
     # Certificates are made for this machine's time, of its own chance; so are salts and keys.
-    "kube_actors/cli/etcd/door.py": {"time.time", "os.urandom"},
+    "kube_actors/cluster/etcd/endpoints.py": {"time.time", "os.urandom"},
+    "kube_actors/cluster/etcd/standalone.py": {"time.time", "os.urandom"},
     "kube_actors/etcd/serving.py": {"os.urandom"},
     "kube_actors/cli/pki.py": {"time.time", "os.urandom"},
     # Tells a person how long each step of the demo took.

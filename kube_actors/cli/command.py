@@ -321,6 +321,47 @@ def node(**options: Any) -> None:
     run_node_process(**options)
 
 
+@click.command()
+@click.option("--members", type=int, help="1, 3 or 5 [default: as many as --data-dir holds, or 1].")
+@click.option(
+    "--listen",
+    "--etcd-listen",
+    "listen",
+    metavar="https://HOST:PORT|unix:PATH",
+    help="Member 1's address; the others take the next ports, or PATH.2 and so on. https is for "
+    "clients with a certificate, a Unix socket for this user [default: unix:DATA_DIR/etcd.sock or "
+    "unix:.kube-actors/etcd.sock].",
+)
+@click.option(
+    "--advertise-host",
+    default="",
+    metavar="HOST",
+    help="With https, the host that clients connect to, if it is not that of --listen.",
+)
+@click.option(
+    "--etcd-insecure-admit-every-local-process",
+    "insecure",
+    is_flag=True,
+    help="Allow --listen HOST:PORT without TLS, on a loopback address: every process of the "
+    "machine may then read and write everything.",
+)
+@click.option(
+    "--data-dir",
+    type=click.Path(file_okay=False, path_type=Path),
+    help="Keep the data here; without it everything is in memory.",
+)
+@_quota
+@_log
+@click.option(
+    "--backend", type=click.Choice(["asyncio", "trio"]), default="asyncio", show_default=True
+)
+def serve(**options: Any) -> None:
+    """Run the store as an etcd cluster, without Kubernetes, until Ctrl-C."""
+    from kube_actors.cli.etcd import run_store_server
+
+    run_store_server(**options)
+
+
 @main.group()
 def pki() -> None:
     """Make and show the certificates of separate processes."""
@@ -398,5 +439,6 @@ from kube_actors.cli.operators import test, trace  # noqa: E402
 from kube_actors.cli.sim import sim  # noqa: E402
 from kube_actors.cli.store import store  # noqa: E402
 
+store.add_command(serve)
 for _command in (chaos, images, sim, store, test, top, trace):
     main.add_command(_command)

@@ -7,7 +7,7 @@ from typing import Any
 import anyio
 import click
 
-from kube_actors.cli.etcd import EtcdListen, load_etcd, serve_master
+from kube_actors.cli.etcd import listen_of, serve_master
 from kube_actors.cli.foreground import patiently, run_until_signal
 from kube_actors.cli.log_lines import begin_log
 from kube_actors.cli.options import audit_of, issuers_of, quota_of, scheduler_of
@@ -26,15 +26,9 @@ def run_master_process(*, backend: str, **given: Any) -> None:
     """Run one master until SIGINT or SIGTERM."""
     begin_log(given)
     data_dir: Path = given["data_dir"]
-    listen = None
-    if given["etcd_listen"]:
-        listen = EtcdListen.parse(
-            given["etcd_listen"], given["etcd_subjects"], insecure=given["etcd_insecure"]
-        )
+    listen = listen_of(given)
     if listen is not None and not (listen.port or listen.path):
         raise click.UsageError("--etcd-listen: the others tell clients the port, 0 says nothing")
-    if listen is not None:
-        load_etcd()
     try:
         options = MasterOptions(
             name=given["name"],

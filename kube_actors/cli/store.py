@@ -12,7 +12,7 @@ from kube_actors.host import sync_file
 
 @click.group()
 def store() -> None:
-    """Members, alarms, snapshots and repair of the store."""
+    """Members, alarms, snapshots and repair of the store; `serve` runs it without Kubernetes."""
 
 
 def _ask(kubeconfig: Path, verb: str, **asked: Any) -> dict[str, Any]:

@@ -16,7 +16,7 @@ from kube_actors.actor.loop import short_collections
 from kube_actors.api import StatusError, UnknownKind
 from kube_actors.apiserver.http import serve
 from kube_actors.cli.default_directory import DEFAULT_DIRECTORY
-from kube_actors.cli.etcd import EtcdDoor, EtcdListen, store_engine
+from kube_actors.cli.etcd import listen_of, serve_cluster, store_engine
 from kube_actors.cli.log_lines import begin_log
 from kube_actors.cli.memory_guard import end_without_memory
 from kube_actors.cli.options import audit_of, issuers_of, quota_of, scheduler_of
@@ -55,9 +55,7 @@ def _first(group: BaseExceptionGroup[Any]) -> str:
 async def _up(options: dict[str, Any]) -> None:
     data_dir: Path | None = options["data_dir"]
     kubeconfig = options["kubeconfig"] or (data_dir or DEFAULT_DIRECTORY) / "kubeconfig"
-    listen = options["etcd_listen"] and EtcdListen.parse(
-        options["etcd_listen"], options["etcd_subjects"], insecure=options["etcd_insecure"]
-    )
+    listen = listen_of(options)
     engine = options["store"] and store_engine(options)
     if listen and engine:
         raise click.UsageError("--etcd-listen serves our own store: it cannot go with --store")
@@ -96,7 +94,7 @@ async def _up(options: dict[str, Any]) -> None:
             lines: list[str] = []
             if listen:
                 directory = kubeconfig.parent / "etcd"
-                lines = await stack.enter_async_context(EtcdDoor(cluster, listen, directory))
+                lines = await stack.enter_async_context(serve_cluster(cluster, listen, directory))
             if options["page"]:
                 lines.append(await stack.enter_async_context(_page(cluster)))
             _greet(cluster, path, lines, options["store"])

@@ -136,11 +136,23 @@ async def _be_member(actor: Actor, plan: MasterPlan, machine: Machine) -> None:
         heartbeat_ticks=timings.store_heartbeat_ticks,
         commit_notice_s=plan.commit_notice_s,
     )
+    await run_store_member(actor, config, plan.disk, machine, plan.removed)
+
+
+async def run_store_member(
+    actor: Actor,
+    config: MemberConfig,
+    disk: Callable[[], Disk],
+    machine: Machine,
+    removed: Callable[[], None] = lambda: None,
+) -> None:
+    """Run a member; return, with ``machine.trouble`` set, if a restart could not help it."""
+    number = config.member
     machine.trouble = ""
     try:
-        await run_member(actor, config, plan.disk())
+        await run_member(actor, config, disk())
         machine.trouble = f"store/{number}: it was removed from its group"
-        plan.removed()
+        removed()
     except DiskError as error:
         machine.trouble = f"store/{number}: {error}"
         if not isinstance(error, CannotRebuild | CorruptLog | ForeignDisk | LostLog):

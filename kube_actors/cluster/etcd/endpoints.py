@@ -1,0 +1,128 @@
+"""An etcd endpoint per store member: listeners, certificates and the advertised client URLs."""
+
+import math
+import os
+import tempfile
+import time
+from collections.abc import AsyncIterator, Sequence
+from contextlib import AsyncExitStack, asynccontextmanager
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import anyio
+
+from kube_actors.actor import Actor, ActorError, Address
+from kube_actors.apiserver.http import Limits, serve_connection
+from kube_actors.boundary import make_private_directory, write_private
+from kube_actors.cluster.etcd.address import EtcdListen
+from kube_actors.cluster.keys import ClusterKeys
+from kube_actors.cluster.processes import PkiDirectory
+from kube_actors.store import member_address
+from kube_actors.store.messages import ROOT, GetStatus, MemberNotFound, UpdateMember
+
+if TYPE_CHECKING:
+    from kube_actors.etcd import ClientCertificates
+
+ANNOUNCE_AGAIN_S = 0.25
+# The body of a watch or of a keep-alive stream lasts as long as its response does.
+_HTTP_LIMITS = Limits(body_timeout_s=math.inf, behind_bytes_max=4 << 20)
+
+
+async def serve_endpoint(
+    actor: Actor,
+    members: Sequence[Address],
+    listener: Any,
+    address: EtcdListen,
+    tls: "ClientCertificates | None",
+    cluster_id: int,
+) -> None:
+    """Serve gRPC and HTTP for the first of ``members`` on ``listener``, until cancelled."""
+    from kube_actors.etcd import serve_etcd
+
+    http = partial(serve_connection, limits=_HTTP_LIMITS)
+    try:
+        await serve_etcd(actor, members, listener, tls=tls, cluster_id=cluster_id, serve_http=http)
+    finally:
+        address.remove()
+
+
+@asynccontextmanager
+async def serve_members(
+    actor: Actor,
+    count: int,
+    listen: EtcdListen,
+    *,
+    tls: "ClientCertificates | None",
+    cluster_id: int,
+    name: str,
+) -> AsyncIterator[list[str]]:
+    """Serve ``count`` members of this process while the block lasts; yield their URLs.
+
+    Each is listed as ``name-N`` with its URL, in the background, so that clients can sync their
+    endpoints. Raises CannotListen and InvalidConfig.
+    """
+    numbers = range(1, count + 1)
+    opened: list[tuple[Any, EtcdListen]] = []
+    async with AsyncExitStack() as undo:
+        for wanted in [listen.of_member(number) for number in numbers]:
+            listener, address = await wanted.open()
+            undo.callback(address.remove)
+            undo.push_async_callback(anyio.aclose_forcefully, listener)
+            opened.append((listener, address))
+        undo.pop_all()
+    async with anyio.create_task_group() as tasks:
+        for number, (listener, address) in zip(numbers, opened, strict=True):
+            order = (number, *(other for other in numbers if other != number))
+            members = [member_address(each) for each in order]
+            tasks.start_soon(serve_endpoint, actor, members, listener, address, tls, cluster_id)
+            tasks.start_soon(_announce, actor, members[0], address.url, f"{name}-{number}")
+        yield [address.url for _, address in opened]
+        tasks.cancel_scope.cancel()
+
+
+async def _announce(actor: Actor, member: Address, url: str, name: str) -> None:
+    while True:
+        try:
+            # A rebuilt member has another id than the number in its address.
+            status = await actor.call(member, GetStatus())
+            await actor.call(member, UpdateMember(status.member, client_urls=(url,), name=name))
+        except MemberNotFound:
+            return
+        except ActorError:
+            # No quorum, or the member is down: a client's list of members can wait for it.
+            await anyio.sleep(ANNOUNCE_AGAIN_S)
+        else:
+            return
+
+
+def issue_certificates(
+    keys: ClusterKeys, directory: Path, subjects: Sequence[str] = ()
+) -> "ClientCertificates":
+    """Write ``ca.crt`` and the client ``etcd-root`` to ``directory``; return the server's TLS.
+
+    Raises PkiRefused.
+    """
+    pki = PkiDirectory(directory)
+    make_private_directory(directory)
+    write_private(directory / "ca.crt", keys.authority.certificate_pem)
+    for suffix in ("crt", "key"):
+        # Made anew each time, as the server's: it must not run out while nobody looks.
+        (directory / f"etcd-{ROOT}.{suffix}").unlink(missing_ok=True)
+    pki.issue_etcd_client(ROOT, now_s=time.time(), entropy=os.urandom)
+    with tempfile.TemporaryDirectory() as scratch:
+        pair = Path(scratch) / "pair.pem"
+        write_private(pair, keys.server.key_pem + keys.server.certificate_pem)
+        return client_certificates(pair, pair, pki, subjects)
+
+
+def client_certificates(
+    chain: Path, key: Path, pki: PkiDirectory, subjects: Sequence[str]
+) -> "ClientCertificates":
+    """Accept certificates of the etcd clients' authority, and the cluster's for ``subjects``."""
+    from kube_actors.etcd import ClientCertificates
+
+    other = str(pki.path / "ca.crt") if subjects else None
+    return ClientCertificates.of_files(
+        str(chain), str(key), str(pki.etcd_authority), other, subjects
+    )
