@@ -31,7 +31,7 @@ class Document:
 
     def line_of(self, *keys: str | int) -> int:
         """Find the line of a key path, such as ``"users", 0, "name"``, or of its nearest parent."""
-        if not keys:
+        if not keys or not self._text:
             return self.line
         return self._lines_before + find_line(self._text, self.line - self._lines_before, keys)
 

@@ -61,7 +61,8 @@ def read_bytes(path: Path, bytes_max: int = FILE_BYTES_MAX) -> bytes:
                 return _read_limited(file, path, bytes_max)
         if sys.stdin is None:
             raise InputError(path, "is closed")
-        return _read_limited(sys.stdin.buffer, path, bytes_max)
+        # A thread that waits in a buffered read would abort the interpreter at its exit.
+        return _read_limited(getattr(sys.stdin.buffer, "raw", sys.stdin.buffer), path, bytes_max)
     except OSError as error:
         # Windows reports a directory as "Permission denied".
         problem = "is a directory, not a file" if os.path.isdir(path) else error.strerror

@@ -12,7 +12,7 @@ from typing import Any, Literal, cast, get_args
 
 from attrs import evolve, field, frozen
 
-from kube_actors.boundary import Boundary, Malformed, parse_json, shown
+from kube_actors.boundary import Boundary, InputError, Malformed, decode_text, parse_json, shown
 
 __all__ = [
     "Datum",
@@ -198,17 +198,19 @@ class Recording:
         return "".join(line + "\n" for line in lines)
 
     @classmethod
-    def from_json_lines(cls, text: str) -> "Recording":
+    def from_json_lines(cls, text: str | bytes) -> "Recording":
         """Read what ``to_json_lines`` wrote. Raises RecordingError naming the line."""
         number = 1
         try:
-            first, *lines = text.split("\n")
+            first, *lines = decode_text(text).split("\n")
             recording = cls._from_header(_decode(first))
             lists = dict(recording._records())
             for number, line in enumerate(lines, start=2):  # noqa: B007 - named in the refusal
-                if line:
+                if line.strip():
                     word, record = _read_record(_decode(line))
                     lists[word].append(record)
+        except InputError as error:
+            raise RecordingError(error.line, error.problem) from None
         except Malformed as error:
             raise RecordingError(number, str(error)) from None
         return recording

@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from attrs import field, frozen
 
-from kube_actors.boundary import Boundary, Malformed, parse_json
+from kube_actors.boundary import Boundary, InputError, Malformed, decode_text, parse_json
 
 FAULTS_MAX: Final = 10_000
 _BOUNDARY: Final = Boundary(omit_defaults=True)
@@ -99,13 +99,17 @@ class FaultSchedule:
         return "".join(fault.to_json() + "\n" for fault in self.faults)
 
     @classmethod
-    def from_json_lines(cls, text: str) -> "FaultSchedule":
+    def from_json_lines(cls, text: str | bytes) -> "FaultSchedule":
         """Read what ``to_json_lines`` wrote; empty lines and ``#`` lines are skipped.
 
         Raises ScheduleError naming the first line that is no fault.
         """
         found: list[tuple[Fault, int]] = []
-        for number, line in enumerate(text.splitlines(), 1):
+        try:
+            lines = decode_text(text).split("\n")
+        except InputError as error:
+            raise ScheduleError(error.line, error.problem) from None
+        for number, line in enumerate(lines, 1):
             if line.strip() and not line.lstrip().startswith("#"):
                 if len(found) == FAULTS_MAX:
                     raise ScheduleError(number, f"more than {FAULTS_MAX} faults")

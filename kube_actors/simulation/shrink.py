@@ -98,7 +98,7 @@ class _Search:
             while True:
                 fixed = [f for f in self.best.faults if f.verb == OPERATIONS]
                 faults = [f for f in self.best.faults if f.verb != OPERATIONS]
-                if at >= len(faults):
+                if at >= len(faults) or self.over:
                     break
                 if not self.fails([*fixed, *faults[:at], *faults[at + size :]]):
                     at += size

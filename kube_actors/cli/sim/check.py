@@ -1,6 +1,7 @@
 """``kube-actors sim check``: judge a history of operations from a file."""
 
 import sys
+import threading
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -9,17 +10,19 @@ from typing import TYPE_CHECKING
 import click
 
 from kube_actors.cli.output import echo_report
+from kube_actors.cli.parameters import InputPath, Limit
 from kube_actors.host import peak_memory_bytes
 
 if TYPE_CHECKING:
     from kube_actors.simulation import linearizability
 
 UNDECIDED_EXIT = 3
+_POLL_S, _GRACE_S = 0.05, 1.0
 MODELS = ("register", "cas-register", "key-value", "set", "append")
 
 
 @click.command()
-@click.argument("history", type=click.Path(exists=True, dir_okay=False, path_type=Path))
+@click.argument("history", type=InputPath())
 @click.option("--model", type=click.Choice(MODELS), required=True, help="What the object is.")
 @click.option(
     "--format",
@@ -43,16 +46,16 @@ MODELS = ("register", "cas-register", "key-value", "set", "append")
 @click.option(
     "--timeout",
     "timeout_s",
-    type=click.FloatRange(min=0, min_open=True),
+    type=Limit(),
     default=60.0,
     show_default=True,
     metavar="SECONDS",
-    help="Give up, unknown, after this long.",
+    help="Stop after this long, reading and shrinking included.",
 )
 @click.option(
     "--memory",
     "memory_mib",
-    type=click.FloatRange(min=0, min_open=True),
+    type=Limit(),
     default=2048.0,
     show_default=True,
     metavar="MIB",
@@ -71,31 +74,87 @@ def check(
     """Judge whether a HISTORY of concurrent operations is linearizable.
 
     A transaction (:txn with :append, :r, :w) is one operation if it stays on one key; over several
-    keys it is refused.
+    keys it is refused. A HISTORY of - is standard input.
 
     Exits with 0 when it is, 1 when it is not, 2 for a file that is no history and 3 when it is
     unknown: time or memory did not suffice to decide.
     """
-    from kube_actors.simulation import linearizability
-
-    specification = _specification(model, initial, strict_cas=strict_cas)
     expired = _budget(timeout_s, memory_mib)
-    try:
-        text = history.read_text(encoding="utf-8")
-        events = linearizability.read_history(text, format=form, keyed=keyed)
-        judgement = linearizability.check(events, specification, expired=expired)
-    except UnicodeDecodeError as error:
-        text = f"not text in UTF-8: {error.reason} at byte {error.start}"
-        raise click.UsageError(f"{history}: {text}") from None
-    except OSError as error:
-        raise click.UsageError(f"{history}: {error.strerror}") from None
-    except linearizability.HistoryError as error:
-        raise click.UsageError(f"{history}: {error}") from None
-    echo_report(linearizability.explain(judgement, specification))
-    if judgement.verdict is linearizability.Verdict.NOT:
-        sys.exit(1)
-    if judgement.verdict is linearizability.Verdict.UNDECIDED:
-        sys.exit(UNDECIDED_EXIT)
+    specification = _specification(model, initial, strict_cas=strict_cas)
+    work = _Check(history, specification, form, keyed, expired)
+    work.start()
+    while work.is_alive() and not expired():
+        work.join(_POLL_S)
+    work.join(_GRACE_S)
+    if work.error is not None:
+        raise work.error
+    exit_code, report = work.result
+    echo_report(report)
+    if exit_code:
+        sys.exit(exit_code)
+
+
+class _Check(threading.Thread):
+    """Reads, checks, shrinks and explains; ``result`` is always the best answer so far.
+
+    The search and the shrinker stop by themselves when the budget ends. Waiting for a pipe, parsing
+    and preparing a search do not, so the command waits for this thread only as long as it may.
+    """
+
+    def __init__(
+        self,
+        history: Path,
+        model: "linearizability.Model",
+        form: str,
+        keyed: bool | None,
+        expired: Callable[[], bool],
+    ) -> None:
+        super().__init__(name="sim check", daemon=True)
+        self._history, self._model, self._expired = history, model, expired
+        self._form, self._keyed = form, keyed
+        self.result = UNDECIDED_EXIT, "unknown: --timeout or --memory ended while reading the file"
+        self.error: Exception | None = None
+
+    def run(self) -> None:
+        from kube_actors.boundary import InputError
+        from kube_actors.simulation import linearizability
+
+        try:
+            self._check()
+        except linearizability.HistoryError as error:
+            self.error = click.UsageError(f"{self._history}: {error}")
+        except InputError as error:
+            self.error = click.UsageError(str(error))
+        except MemoryError:
+            pass
+        except Exception as error:
+            self.error = error
+
+    def _check(self) -> None:
+        from kube_actors.boundary import LOG_BYTES_MAX, InputError, read_bytes
+        from kube_actors.simulation import linearizability
+
+        events = linearizability.read_history(
+            read_bytes(self._history, LOG_BYTES_MAX), format=self._form, keyed=self._keyed
+        )
+        operations = linearizability.operations(events, self._model)
+        if not any(each.known for each in operations):
+            problem = "no operation completed with :ok, so there is nothing to check"
+            raise InputError(self._history, problem)
+        self._note(
+            linearizability.Judgement(linearizability.Verdict.UNDECIDED, len(operations), 0, 0)
+        )
+        self._note(
+            linearizability.check_operations(
+                operations, self._model, expired=self._expired, on_violation=self._note
+            )
+        )
+
+    def _note(self, judgement: "linearizability.Judgement") -> None:
+        from kube_actors.simulation.linearizability import Verdict, explain
+
+        codes = {Verdict.LINEARIZABLE: 0, Verdict.NOT: 1, Verdict.UNDECIDED: UNDECIDED_EXIT}
+        self.result = codes[judgement.verdict], explain(judgement, self._model)
 
 
 def _specification(model: str, initial: str | None, *, strict_cas: bool) -> "linearizability.Model":

@@ -12,6 +12,7 @@ from pathlib import Path
 import click
 
 from kube_actors import simulation
+from kube_actors.cli.output import echo
 
 FOUND_EXIT = 1
 INTERRUPTED_EXIT = 130
@@ -72,10 +73,15 @@ def read_schedule(path: Path | None) -> "simulation.FaultSchedule | None":
     """Read a file of faults, one a line; None without a file. Raises UsageError naming the line."""
     if path is None:
         return None
+    from kube_actors.boundary import InputError, read_bytes
+
     try:
-        return simulation.FaultSchedule.from_json_lines(path.read_text(encoding="utf-8"))
+        schedule = simulation.FaultSchedule.from_json_lines(read_bytes(path))
     except simulation.ScheduleError as error:
         raise click.UsageError(f"{path}, {error}") from None
-    except UnicodeDecodeError as error:
-        text = f"not text in UTF-8: {error.reason} at byte {error.start}"
-        raise click.UsageError(f"{path}: {text}") from None
+    except InputError as error:
+        raise click.UsageError(str(error)) from None
+    if not schedule.faults:
+        # Not an error: `sim shrink` writes this for a seed that fails without any fault.
+        echo(f"warning: {path} has no faults, so none are injected", err=True)
+    return schedule

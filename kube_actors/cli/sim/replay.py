@@ -7,6 +7,7 @@ import click
 
 from kube_actors import simulation
 from kube_actors.cli.output import echo, echo_report
+from kube_actors.cli.parameters import InputPath
 from kube_actors.cli.sim.findings import run_seed, tell
 from kube_actors.cli.sim.questions import (
     FOUND_EXIT,
@@ -23,7 +24,7 @@ from kube_actors.cli.sim.questions import (
 @click.command()
 @click.argument("seed", type=SEED)
 @scenario_option
-@click.option("--schedule", type=click.Path(exists=True, dir_okay=False, path_type=Path))
+@click.option("--schedule", type=InputPath())
 @click.option("--report", type=click.Path(dir_okay=False, path_type=Path), metavar="FILE.html")
 @click.option("--trace", type=click.Path(dir_okay=False, path_type=Path), metavar="FILE.json")
 @click.option("--faults", is_flag=True, help="Print the schedule, to be changed and given again.")

@@ -8,6 +8,7 @@ from pathlib import Path
 import click
 
 from kube_actors import simulation
+from kube_actors.cli.parameters import Limit
 from kube_actors.cli.sim.pages import write_pages
 from kube_actors.cli.sim.progress import Progress
 from kube_actors.cli.sim.questions import (
@@ -31,7 +32,7 @@ from kube_actors.cli.sim.questions import (
     "limit_s",
     default=120.0,
     show_default=True,
-    type=click.FloatRange(min=0, min_open=True),
+    type=Limit(),
     help="Seconds after which a run is taken for hung.",
 )
 @click.option("--findings-max", default=20, show_default=True, type=click.IntRange(1))
@@ -40,7 +41,7 @@ from kube_actors.cli.sim.questions import (
     "shrink_s",
     default=30.0,
     show_default=True,
-    type=click.FloatRange(min=0),
+    type=Limit(zero_okay=True),
     help="Seconds for making failing schedules smaller.",
 )
 @click.option(

@@ -8,6 +8,7 @@ import click
 
 from kube_actors import simulation
 from kube_actors.cli.output import echo, echo_report
+from kube_actors.cli.parameters import InputPath, Limit
 from kube_actors.cli.sim.findings import run_seed
 from kube_actors.cli.sim.questions import (
     FOUND_EXIT,
@@ -24,11 +25,9 @@ from kube_actors.cli.sim.questions import (
 @click.command()
 @click.argument("seed", type=SEED)
 @scenario_option
-@click.option("--schedule", type=click.Path(exists=True, dir_okay=False, path_type=Path))
+@click.option("--schedule", type=InputPath())
 @click.option("--out", type=click.Path(dir_okay=False, path_type=Path), help="Write it here.")
-@click.option(
-    "--time", "time_s", default=60.0, show_default=True, type=click.FloatRange(min=0, min_open=True)
-)
+@click.option("--time", "time_s", default=60.0, show_default=True, type=Limit())
 @import_option
 def shrink(
     seed: int,
@@ -39,7 +38,7 @@ def shrink(
     modules: tuple[str, ...],
 ) -> None:
     """Find the shortest schedule with which SEED still fails."""
-
+    end_s = time.monotonic() + time_s
     import_modules(modules)
     found = find_scenario(scenario)
     outcome = run_seed(found, seed, read_schedule(schedule), schedule, None)
@@ -47,7 +46,6 @@ def shrink(
         check_writable(out)
     if not outcome.findings:
         raise click.UsageError(f"seed {seed} of {scenario} breaks no promise: nothing to shrink")
-    end_s = time.monotonic() + time_s
     smaller = simulation.shrink_schedule(
         outcome,
         lambda other: found.run(seed, schedule=other),

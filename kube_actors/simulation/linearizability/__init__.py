@@ -2,7 +2,7 @@
 
 ``check(events, model)`` judges it; ``read_history(text)`` reads events from Jepsen's EDN or its log
 or from JSON lines, ``read_value(text)`` one EDN value; ``explain(judgement, model)`` says the
-verdict for a person. The package imports nothing of ours and can be used alone.
+verdict for a person. The package imports nothing of Kubernetes and can be used alone.
 """
 
 from kube_actors.simulation.linearizability.checker import (

@@ -66,8 +66,12 @@ def check_operations(
     steps_max: int | None = None,
     expired: Callable[[], bool] = lambda: False,
     explain: bool = True,
+    on_violation: Callable[[Judgement], None] = lambda judgement: None,
 ) -> Judgement:
-    """Judge operations that are paired already, ordered by invocation."""
+    """Judge operations that are paired already, ordered by invocation.
+
+    ``on_violation`` gets the verdict NOT as soon as it is known, before the bad part is sought.
+    """
     by_key: dict[Hashable, list[Operation]] = {}
     for operation in done:
         by_key.setdefault(operation.key, []).append(operation)
@@ -84,6 +88,7 @@ def check_operations(
             verdict = _advance(search, allowed, expired)
             steps += search.steps - before
             if verdict is False:
+                on_violation(Judgement(Verdict.NOT, len(done), keys, steps))
                 bad = smallest_bad_part(model, search, expired) if explain else None
                 return Judgement(Verdict.NOT, len(done), keys, steps, bad)
             if verdict is None:

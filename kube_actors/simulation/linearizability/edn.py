@@ -1,11 +1,15 @@
-"""A reader for the part of EDN that histories are written in.
+"""A reader for EDN, and for what Clojure's printer adds to it in Jepsen's histories.
 
-Numbers, texts, characters, booleans, nil, keywords, symbols, lists, vectors, maps, sets, tagged
-values (the tag is dropped), comments and ``#_``. Every error says the line and column.
+Numbers (with ratios, hexadecimal, ``N``, ``M``, ``##NaN`` and ``##Inf``), strings, characters,
+booleans, nil, keywords, symbols, lists, vectors, maps (also ``#:namespace{}``), sets, comments and
+``#_``. The tag of a tagged value, record or ``#object[]`` is dropped, and so is metadata. Regular
+expressions, vars and ``#<objects>`` become strings. Every error says the line and column.
 """
 
+import math
 import re
 from collections.abc import Iterator
+from fractions import Fraction
 from typing import Any, Final
 
 from attrs import frozen
@@ -29,6 +33,31 @@ class Keyword(str):
     __slots__ = ()
 
 
+class _Map(dict[Any, Any]):
+    """A map that can be a key or a member of a set, as in EDN."""
+
+    __slots__ = ()
+
+    def __hash__(self) -> int:  # type: ignore[override]
+        return hash(frozenset(self.items()))
+
+
+class _NotANumber(float):
+    """NaN that equals itself: a register that is written NaN must be able to return it."""
+
+    __slots__ = ()
+    __hash__ = object.__hash__
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, _NotANumber)
+
+    def __ne__(self, other: object) -> bool:
+        return not self == other
+
+
+NAN: Final = _NotANumber("nan")
+
+
 @frozen
 class Placed:
     """A value and where it begins."""
@@ -40,20 +69,32 @@ class Placed:
 
 TOKEN = re.compile(
     r"""[\s,]+ | ;[^\n]*
-    | (?P<open>\#\{|[(\[{]) | (?P<close>[)\]}])
-    | (?P<text>"(?:[^"\\]|\\.)*")
-    | (?P<discard>\#_)
+    | (?P<open>\#\{|\#:[^\s,()\[\]{}"\\;]+\s*\{|[(\[{]) | (?P<close>[)\]}])
+    | (?P<text>"(?:[^"\\]++|\\.)*+")
+    | (?P<opaque>\#"(?:[^"\\]++|\\.)*+" | \#<[^\n]*?>(?=[\s,)\]}]|\Z) | \#'[^\s,()\[\]{}"\\;]+)
+    | (?P<discard>\#_|\^)
     | (?P<tag>\#[A-Za-z][\w.*+!?$%&=<>/'|:-]*)
-    | (?P<character>\\(?:newline|return|space|tab|u[0-9a-fA-F]{4}|.))
+    | (?P<character>\\(?:newline|return|space|tab|formfeed|backspace|u[0-9a-fA-F]{4}|.))
     | (?P<atom>[^\s,()\[\]{}"\\;]+)
     """,
     re.VERBOSE | re.DOTALL,
 )
-CLOSES: Final = {"(": ")", "[": "]", "{": "}", "#{": "}"}
+CLOSES: Final = {"(": ")", "[": "]", "{": "}"}
+CONSTANTS: Final = {"nil": None, "true": True, "false": False}
+SYMBOLIC: Final = {"##NaN": NAN, "##Inf": math.inf, "##-Inf": -math.inf}
+HEXADECIMAL = re.compile(r"[+-]?0[xX][0-9a-fA-F]+N?\Z")
+RATIO = re.compile(r"[+-]?\d+/0*[1-9]\d*\Z")
 INTEGER = re.compile(r"[+-]?\d+N?\Z")
 FLOAT = re.compile(r"[+-]?\d+(\.\d*)?([eE][+-]?\d+)?M?\Z")
 ESCAPES: Final = {"n": "\n", "t": "\t", "r": "\r", '"': '"', "\\": "\\", "b": "\b", "f": "\f"}
-CHARACTERS: Final = {"newline": "\n", "return": "\r", "space": " ", "tab": "\t"}
+CHARACTERS: Final = {
+    "newline": "\n",
+    "return": "\r",
+    "space": " ",
+    "tab": "\t",
+    "formfeed": "\f",
+    "backspace": "\b",
+}
 ESCAPE = re.compile(r"\\(u[0-9a-fA-F]{4}|.)", re.DOTALL)
 DEPTH_MAX = 100
 DIGITS_MAX = 1000
@@ -111,7 +152,7 @@ class _Reader:
                 return None
             start, kind = match.start(), match.lastgroup
             if kind == "close":
-                if opened is None or CLOSES[opened[0]] != match.group():
+                if opened is None or CLOSES[opened[0][-1]] != match.group():
                     raise self._error(start, f"{match.group()} closes nothing")
                 if discards:
                     raise self._error(discards[-1], "#_ with nothing behind it")
@@ -145,6 +186,8 @@ class _Reader:
             return self._collection(token, match.start(), depth + 1)
         if kind == "text":
             return ESCAPE.sub(lambda escape: self._escape(match.start(), escape), token[1:-1])
+        if kind == "opaque":
+            return token
         if kind == "character":
             name = token[1:]
             if len(name) == 5 and name[0] == "u":
@@ -161,17 +204,23 @@ class _Reader:
         return ESCAPES[escape]
 
     def _atom(self, token: str, start: int) -> Any:
-        constants = {"nil": None, "true": True, "false": False}
-        if token in constants:
-            return constants[token]
         if token[0] == ":" and len(token) > 1:
             return Keyword(token[1:])
+        if token in CONSTANTS:
+            return CONSTANTS[token]
+        if token in SYMBOLIC:
+            return SYMBOLIC[token]
+        if len(token) > DIGITS_MAX and token.lstrip("+-")[:1].isdigit():
+            raise self._error(start, f"a number of {len(token)} digits, at most {DIGITS_MAX}")
         if INTEGER.match(token):
-            if len(token) > DIGITS_MAX:
-                raise self._error(start, f"a number of {len(token)} digits, at most {DIGITS_MAX}")
             return int(token.rstrip("N"))
         if FLOAT.match(token):
             return float(token.rstrip("M"))
+        if HEXADECIMAL.match(token):
+            return int(token.rstrip("N"), 16)
+        if RATIO.match(token):
+            ratio = Fraction(token)
+            return ratio.numerator if ratio.denominator == 1 else ratio
         if token[0].isdigit() or token[0] in ":#":
             raise self._error(start, f"{token[:60]!r} is neither a number nor a name")
         return token
@@ -188,27 +237,36 @@ class _Reader:
         self.position += 1
         if opening in "([":
             return tuple(items)
-        try:
-            if opening == "#{":
-                return frozenset(items)
-            if len(items) % 2:
-                raise self._error(start, "the map has a key without a value")
-            found = dict(zip(items[::2], items[1::2], strict=True))
-            if len(found) < len(items) // 2:
-                raise self._error(start, "the map has a key twice")
-            return found
-        except TypeError:
-            raise self._error(start, "a map cannot be a key or a member of a set here") from None
+        if opening == "#{":
+            return frozenset(items)
+        if len(items) % 2:
+            raise self._error(start, "the map has a key without a value")
+        keys = items[::2]
+        if opening != "{":
+            keys = [_qualified(opening[2:-1].strip(), key) for key in keys]
+        found = _Map(zip(keys, items[1::2], strict=True))
+        # To Python, :a and "a" are one key, and so are 1, 1.0 and true.
+        if len(found) < len(keys) and len({(type(key), key) for key in keys}) < len(keys):
+            raise self._error(start, "the map has a key twice")
+        return found
 
     def _place(self, position: int) -> tuple[int, int]:
         if position < self._counted:
             before = self.text.count("\n", 0, position)
             return before + 1, position - (self.text.rfind("\n", 0, position) + 1) + 1
-        self._line += self.text.count("\n", self._counted, position)
-        self._line_start = self.text.rfind("\n", 0, position) + 1
+        if passed := self.text.count("\n", self._counted, position):
+            self._line += passed
+            self._line_start = self.text.rfind("\n", 0, position) + 1
         self._counted = position
         return self._line, position - self._line_start + 1
 
     def _error(self, position: int, text: str) -> EdnError:
         line, column = self._place(position)
         return EdnError(line, column, text)
+
+
+def _qualified(namespace: str, key: Any) -> Any:
+    """Give a key of ``#:namespace{}`` its namespace; ``:_/name`` asks for none."""
+    if not isinstance(key, Keyword):
+        return key
+    return Keyword(key.removeprefix("_/") if "/" in key else f"{namespace}/{key}")

@@ -15,6 +15,8 @@ __all__ = ["explain"]
 WIDTH = 48
 UNKNOWN_DRAWN = 8
 CUT = 60
+SHOWN_MAX = 100
+"""A part that could not be shrunk is shown only up to its culprits, and only so much of it."""
 
 
 def explain(judgement: Judgement, model: Model) -> str:
@@ -48,15 +50,23 @@ def _explain_bad(bad: BadPart, model: Model) -> list[str]:
     enough = "this one operation is" if count == 1 else f"these {count} operations are"
     least = "" if bad.smallest else " (perhaps not the fewest: the search for them was cut short)"
     lines = ["", f"{enough} enough{where}, whatever else happened before{least}:", ""]
-    lines += _timeline(evolve(bad, operations=known) if listed else bad, model)
+    drawn = known if listed else bad.operations
+    if len(drawn) > SHOWN_MAX:
+        end = max((culprit.invoked for culprit in bad.culprits), default=drawn[-1].invoked)
+        drawn = tuple(operation for operation in drawn if operation.invoked <= end)[-SHOWN_MAX:]
+        lines.append(f"  (only the last {len(drawn)} before the violation are shown)")
+    lines += _timeline(evolve(bad, operations=drawn), model) if drawn else []
     if listed:
         lines += [
             "",
             "these may have happened any time from then on, often or never; none helps:",
         ]
-        said = (f"{_said(model, operation)} ({operation.where})" for operation in unknown)
-        lines += _wrapped("  " + ", ".join(said))
-    order = " · ".join(_said(model, operation) for operation in bad.placed)
+        said = (
+            f"{_said(model, operation)} ({operation.where})" for operation in unknown[:SHOWN_MAX]
+        )
+        lines += _wrapped("  " + ", ".join(said) + ", …" * (len(unknown) > SHOWN_MAX))
+    order = "… " * (len(bad.placed) > SHOWN_MAX)
+    order += " · ".join(_said(model, operation) for operation in bad.placed[-SHOWN_MAX:])
     state = _cut(model.describe_state(bad.state))
     lines += ["", *_wrapped(f"the longest order that fits: {order or '(none)'}")]
     lines.append(f"then the value is {state},")

@@ -1,8 +1,10 @@
 """Read the log that Jepsen writes while it runs, as Porcupine's test data has it.
 
-A line is ``INFO  jepsen.util - 3 :invoke :cas [1 2]``: process, type, function, value. Lines of
-other loggers, and the nemesis', are no operations. ``:timed-out`` in place of a value says that
-nobody knows the outcome, also of what is said to have failed.
+A line is ``INFO  jepsen.util - 3 :invoke :cas [1 2]``: process, type, function, value, and after a
+tab perhaps an error. The prefixes of today's console and ``jepsen.log`` are read too, and
+``history.txt`` has none. Lines of other loggers, and the nemesis', are no operations.
+``:timed-out`` in place of a value says that nobody knows the outcome, also of what is said to have
+failed.
 """
 
 import re
@@ -14,14 +16,19 @@ from kube_actors.simulation.linearizability.history import HistoryError
 
 __all__ = ["is_log", "read_log"]
 
-_LOGGED = re.compile(r"[A-Z]{4,5}\s+[\w.$-]+\s+-\s")
-_OPERATION = re.compile(r"INFO\s+jepsen\.util\s+-\s+(?P<process>\d+)\s+(?P<rest>:.*)")
+_LOGGED = re.compile(
+    r"\s*(?:[A-Z]{4,5}\s+(?:[\w.$-]+\s+-\s|\[\d)|\d{4}-\d\d-\d\d |(?:\d+|:nemesis)[ \t]+:\w)"
+)
+_OPERATION = re.compile(
+    r"(?:(?:\d\S+ \S+\s)?INFO\s(?:[^\t]{0,200}?\s)?jepsen\.(?:util|print)(?::|\s+-)?\s+)?"
+    r"(?P<process>\d{1,20})\s+(?P<rest>:.*)"
+)
 TIMED_OUT: Final = "timed-out"
 
 
 def is_log(text: str) -> bool:
     """Say whether the first line with anything on it is one of a logger."""
-    return _LOGGED.match(text.lstrip("\ufeff \t\r\n")) is not None
+    return _LOGGED.match(text) is not None
 
 
 def read_log(text: str) -> Iterator[tuple[str, Any]]:
@@ -32,8 +39,9 @@ def read_log(text: str) -> Iterator[tuple[str, Any]]:
             continue
         where = f"line {number}"
         column = line.index(found["rest"]) + 1
+        operation = "\t".join(found["rest"].split("\t")[:3])
         try:
-            words = [placed.value for placed in read_edn(found["rest"])]
+            words = [placed.value for placed in read_edn(operation)]
         except EdnError as error:
             raise HistoryError(f"{where}:{column + error.column - 1}", error.text) from None
         if len(words) != 3:

@@ -6,6 +6,7 @@ which answers can never come true again.
 """
 
 from collections.abc import Hashable, Sequence
+from numbers import Rational
 from typing import Any, ClassVar, Final, Protocol
 
 __all__ = ["REFUSED", "Act", "IllTyped", "Model", "Refused", "exact", "same"]
@@ -129,7 +130,7 @@ class Model:
 
 def scalar(model: Model, function: str, value: Any) -> Any:
     """Require a value that is no collection. Raises IllTyped."""
-    if value is not None and not isinstance(value, int | float | str | bool):
+    if value is not None and not isinstance(value, int | float | str | Rational):
         raise IllTyped(f"{function} of a {model.name} has the value {brief(value)}, not a scalar")
     return value
 

@@ -8,13 +8,21 @@ key (``:txn``) name theirs inside. What the nemesis does is skipped.
 """
 
 import json
+import re
 from collections.abc import Iterator
 from typing import Any, Final, Literal
 
-from attrs import evolve, frozen
+from attrs import evolve, fields_dict, frozen
 
-from kube_actors.boundary import Boundary, Malformed
-from kube_actors.simulation.linearizability.edn import DIGITS_MAX, EdnError, Keyword, read_items
+from kube_actors.boundary import Boundary, InputError, Malformed, decode_text
+from kube_actors.simulation.linearizability.edn import (
+    DEPTH_MAX,
+    DIGITS_MAX,
+    NAN,
+    EdnError,
+    Keyword,
+    read_items,
+)
 from kube_actors.simulation.linearizability.history import Event, HistoryError
 from kube_actors.simulation.linearizability.jepsen_log import is_log, read_log
 from kube_actors.simulation.linearizability.transactions import TRANSACTION, split_transactions
@@ -22,14 +30,21 @@ from kube_actors.simulation.linearizability.transactions import TRANSACTION, spl
 __all__ = ["read_history"]
 
 FORMATS = ("edn", "json", "log")
+_FILLED = re.compile(r"\S")
 
 
-def read_history(text: str, *, format: str = "auto", keyed: bool | None = None) -> list[Event]:
+def read_history(
+    text: str | bytes, *, format: str = "auto", keyed: bool | None = None
+) -> list[Event]:
     """Read a history. Raises HistoryError with ``line:column`` or ``line N``.
 
     ``format`` is edn, json, log or auto (by how the text begins); ``keyed`` says whether values are
     pairs ``[key value]``, None finds out.
     """
+    try:
+        text = decode_text(text)
+    except InputError as error:
+        raise HistoryError(f"line {error.line}", error.problem) from None
     if format == "auto":
         format = _guess(text)
     assert format in FORMATS, f"format is {format!r}"
@@ -45,8 +60,7 @@ def read_history(text: str, *, format: str = "auto", keyed: bool | None = None) 
 def _guess(text: str) -> str:
     if is_log(text):
         return "log"
-    first = text.lstrip("\ufeff \t\r\n,[(")
-    return "json" if first[:40].replace(" ", "").startswith('{"') else "edn"
+    return "json" if re.match(r'[\s,\[(]*\{\s*"', text) else "edn"
 
 
 def _read_edn(text: str) -> Iterator[tuple[str, Any]]:
@@ -58,28 +72,41 @@ def _read_edn(text: str) -> Iterator[tuple[str, Any]]:
 
 
 def _read_json(text: str) -> Iterator[tuple[str, Any]]:
-    if text.lstrip().startswith("["):
-        yield from _read_json_array(text)
-        return
-    for number, line in enumerate(text.split("\n"), start=1):
-        if line.strip():
-            try:
-                value = json.loads(line, object_pairs_hook=_object, parse_int=_integer)
-            except (ValueError, RecursionError) as error:
-                column = getattr(error, "colno", 1)
-                raise HistoryError(f"line {number}:{column}", f"not JSON: {error}") from None
-            yield f"line {number}", _frozen(value)
+    """Yield values that follow each other, or the items of one array, however they are laid out."""
+    decoder = json.JSONDecoder(
+        object_pairs_hook=_object, parse_int=_integer, parse_constant=_constant
+    )
+    start, line, position = 0, 1, _skip(text, 0)
+    in_array = text.startswith("[", position)
+    position = _skip(text, position + in_array)
+    while not text.startswith("]", position) if in_array else position < len(text):
+        line += text.count("\n", start, position)
+        start = position
+        try:
+            value, end = decoder.raw_decode(text, start)
+            value = _plain(value)
+        except json.JSONDecodeError as error:
+            where = f"line {error.lineno}:{error.colno}"
+            raise HistoryError(where, f"not JSON: {error.msg}") from None
+        except (ValueError, RecursionError) as error:
+            column = start - text.rfind("\n", 0, start)
+            raise HistoryError(f"line {line}:{column}", f"not JSON: {error}") from None
+        yield f"line {line}", value
+        position = _skip(text, end)
+        if in_array and text.startswith(",", position):
+            position = _skip(text, position + 1)
+    if in_array and (end := _skip(text, position + 1)) < len(text):
+        line += text.count("\n", start, end)
+        raise HistoryError(f"line {line}", "not JSON: there is more after the array")
 
 
-def _read_json_array(text: str) -> Iterator[tuple[str, Any]]:
-    try:
-        values = json.loads(text, object_pairs_hook=_object, parse_int=_integer)
-    except json.JSONDecodeError as error:
-        raise HistoryError(f"line {error.lineno}:{error.colno}", f"not JSON: {error.msg}") from None
-    except (ValueError, RecursionError) as error:
-        raise HistoryError("line 1", f"not JSON: {error}") from None
-    for number, value in enumerate(values, start=1):
-        yield f"event {number}", _frozen(value)
+def _skip(text: str, position: int) -> int:
+    found = _FILLED.search(text, position)
+    return found.start() if found else len(text)
+
+
+def _constant(word: str) -> float:
+    return NAN if word == "NaN" else float(word)
 
 
 def _object(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
@@ -95,12 +122,17 @@ def _integer(digits: str) -> int:
     return int(digits)
 
 
-def _frozen(value: Any) -> Any:
-    if isinstance(value, list):
-        return tuple(_frozen(item) for item in value)
-    if isinstance(value, dict):
-        return {name: _frozen(item) for name, item in value.items()}
-    return value
+def _plain(value: Any, depth: int = 0) -> Any:
+    """Make lists tuples and keywords strings, so that equal values have equal types."""
+    if depth > DEPTH_MAX:
+        raise ValueError(f"brackets more than {DEPTH_MAX} deep")
+    if isinstance(value, list | tuple):
+        return tuple(_plain(item, depth + 1) for item in value)
+    if isinstance(value, frozenset):
+        return frozenset(_plain(item, depth + 1) for item in value)
+    if type(value) is dict:
+        return {name: _plain(item, depth + 1) for name, item in value.items()}
+    return str(value) if isinstance(value, Keyword) else value
 
 
 @frozen
@@ -114,6 +146,7 @@ class _Operation:
     key: str | int | float | bool | None = None
 
 
+_FIELDS: Final = tuple(fields_dict(_Operation))
 _OPERATIONS: Final = Boundary(foreign=True)
 
 
@@ -122,7 +155,7 @@ def _event(where: str, value: Any) -> Event | None:
     if isinstance(value, dict):
         if value.get("process") == "nemesis":
             return None
-        value = {name: str(v) if isinstance(v, Keyword) else v for name, v in value.items()}
+        value = {name: _plain(value[name]) for name in _FIELDS if name in value}
     try:
         said = _OPERATIONS.read(_Operation, value)
     except Malformed as error:

@@ -19,6 +19,7 @@ from kube_actors.simulation.linearizability.search import Search
 __all__ = ["BadPart", "smallest_bad_part"]
 
 TRY_STEPS = 4_000
+STEPS_PER_OPERATION = 20
 
 
 @frozen
@@ -46,11 +47,10 @@ def smallest_bad_part(
     """Shrink what a search found to be wrong. It stops early, still wrong, when time is up."""
     assert search.verdict is False
     shrinker = _Shrinker(model, expired)
-    part = shrinker.prefix(list(search.operations))
-    part = shrinker.relax(part)
-    final = Search(model, part)
-    while final.advance(TRY_STEPS) is None and not expired():
-        pass
+    shrinker.relax(shrinker.prefix(list(search.operations)))
+    # Only a finished search knows which operation cannot be placed.
+    final = shrinker.last_wrong or search
+    part = list(final.operations)
     taken = set(final.order)
     return BadPart(
         operations=tuple(part),
@@ -75,35 +75,47 @@ class _Shrinker:
         self.model = model
         self.expired = expired
         self.sure = True
+        self.last_wrong: Search | None = None
+
+    def gives_up(self) -> bool:
+        if expired := self.expired():
+            self.sure = False
+        return expired
 
     def is_wrong(self, part: Sequence[Operation]) -> bool:
-        if self.expired():
-            self.sure = False
-            return False
-        verdict = Search(self.model, part).advance(TRY_STEPS)
-        if verdict is None:
-            self.sure = False
-        return verdict is False
+        search = Search(self.model, part)
+        # A long history needs a few steps for each operation even where there is no choice.
+        while search.advance(TRY_STEPS) is None:
+            if search.steps >= STEPS_PER_OPERATION * len(part) or self.expired():
+                self.sure = False
+                return False
+        if search.verdict is False:
+            self.last_wrong = search
+        return search.verdict is False
 
     def prefix(self, part: list[Operation]) -> list[Operation]:
         """Cut the history after the first return with which it is wrong."""
         returns = sorted(o.returned for o in part if o.returned is not None)
         low, high = 0, len(returns) - 1
-        while low < high:
+        while low < high and not self.gives_up():
             middle = (low + high) // 2
             if self.is_wrong(_until(self.model, part, returns[middle])):
                 high = middle
             else:
                 low = middle + 1
-        return _until(self.model, part, returns[high])
+        if self.last_wrong is None and not self.gives_up():
+            self.is_wrong(_until(self.model, part, returns[high]))
+        return list(self.last_wrong.operations) if self.last_wrong else part
 
-    def relax(self, part: list[Operation]) -> list[Operation]:
+    def relax(self, part: list[Operation]) -> None:
         """Take demands away, many at a time and then one by one, while the rest is wrong."""
         size = max(1, len(part) // 2)
         while True:
             removed = False
             start = 0
             while start < len(part):
+                if self.gives_up():
+                    return
                 tried = self._without(part, range(start, min(start + size, len(part))))
                 if tried != part and self.is_wrong(tried):
                     part, removed = tried, True
@@ -112,7 +124,7 @@ class _Shrinker:
             if size > 1:
                 size //= 2
             elif not removed:
-                return part
+                return
 
     def _without(self, part: list[Operation], which: range) -> list[Operation]:
         relaxed = []

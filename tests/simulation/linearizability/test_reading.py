@@ -1,7 +1,10 @@
 """What is no history is refused in one line that says where."""
 
 import json
+import math
+import os
 from contextlib import suppress
+from fractions import Fraction
 from pathlib import Path
 
 import pytest
@@ -16,6 +19,7 @@ from kube_actors.simulation.linearizability import (
     RevisionWrite,
     Verdict,
     check,
+    check_operations,
     explain,
     operations,
     read_history,
@@ -91,6 +95,13 @@ def test_what_is_no_history_is_refused_with_its_place(text: str, model: str, sai
         ('{:a #inst "2020", :b #jepsen.history.Op{:x 1}} ; end', {"a": "2020", "b": {"x": 1}}),
         ("[#_ 1 2 #_#_ 3 4 5]", (2, 5)),
         ("(symbol, :kw/x)", ("symbol", "kw/x")),
+        ("[1/3 -7/2 4/2 0x1F]", (Fraction(1, 3), Fraction(-7, 2), 2, 31)),
+        ("[##Inf ##-Inf 1.0E10]", (math.inf, -math.inf, 1e10)),
+        ('#object[java.lang.Object 0x3d1e "x"]', ("java.lang.Object", 0x3D1E, "x")),
+        ('#:db{:id 1, :a/b 2, :_/c 3, "d" 4}', {"db/id": 1, "a/b": 2, "c": 3, "d": 4}),
+        (r"[\formfeed \backspace \, \]]", ("\f", "\b", ",", "]")),
+        (r"""[#"\d\"" #'a.b/c #<Atom@1 2>]""", (r'#"\d\""', "#'a.b/c", "#<Atom@1 2>")),
+        ("^{:line 1} [^:private a]", ("a",)),
     ],
 )
 def test_edn_is_read(text: str, value: object) -> None:
@@ -107,7 +118,9 @@ def test_edn_is_read(text: str, value: object) -> None:
         ("12x", "1:1: '12x' is neither a number nor a name"),
         ('"\\q"', "1:1: the text has the unknown escape \\q"),
         ("[" * 200, "1:101: brackets more than 100 deep"),
-        ("#{{}}", "1:1: a map cannot be a key"),
+        ("[1/0]", "1:2: '1/0' is neither a number nor a name"),
+        ("##Nope", "1:1: '##Nope' is neither a number nor a name"),
+        ("#:a{:b 1, :a/b 2}", "1:1: the map has a key twice"),
     ],
 )
 def test_what_is_no_edn_is_refused_with_line_and_column(text: str, said: str) -> None:
@@ -221,6 +234,94 @@ def test_the_command_exits_with_the_verdict(tmp_path: Path) -> None:
     assert (code, said) == (0, "linearizable: 5 operations on 2 keys, as a cas-register\n")
     code, said = run(histories / "stale-read.edn", "--model", "cas-register", "--timeout", "1e-9")
     assert (code, "unknown: " in said) == (3, True)
-    (tmp_path / "bytes").write_bytes(b"\xff\xfe")
+    (tmp_path / "bytes").write_bytes(b"\n\xff\xfe")
     code, said = run(tmp_path / "bytes", "--model", "set")
-    assert (code, "bytes: not text in UTF-8: invalid start byte at byte 0" in said) == (2, True)
+    assert (code, "bytes: line 2: byte 0xff is not valid UTF-8" in said) == (2, True)
+    (tmp_path / "failed").write_text(W + OK.replace(":ok", ":fail") + W)
+    code, said = run(tmp_path / "failed", "--model", "register")
+    assert (code, "no operation completed with :ok" in said) == (2, True)
+    code, said = run(histories / "stale-read.edn", "--model", "cas-register", "--timeout", "nan")
+    assert (code, "'nan' is not a number" in said) == (2, True)
+    reading, writing = os.pipe()
+    with open(reading, "rb"), open(writing, "wb"):
+        code, said = run(f"/dev/fd/{reading}", "--model", "set", "--timeout", "0.01")
+    assert (code, "while reading" in said) == (3, True)
+    result = CliRunner().invoke(check, ["-", "--model", "register"], (W + OK).encode("utf-16"))
+    assert result.output == "linearizable: 1 operations, as a register\n"
+
+
+JEPSEN = """\
+#jepsen.history.Op{:index 0, :time 1, :type :invoke, :process 0, :f :write, :value VALUE}
+{:type :info, :process :nemesis, :f :start, :value [:isolated {"n1" #{"n2"}, {:a 1} #{{:b 2}}}]}
+#jepsen.history.Op{:index 2, :time 3, :type :ok, :process 0, :f :write, :value VALUE}
+{:type :invoke, :process 1, :f :write, :value 7, :clock-offsets {"n1" -1/8, :n1 ##NaN}}
+{:type :info, :process 1, :f :write, :value 7, :error [:timeout #inst "2026-03-04T05:06:07Z"],
+ :exception #error {:via [{:type java.net.SocketTimeoutException, :message "Read \\"timed\\" out",
+ :at [java.net.Socket$Input <init> nil -2]}], :data {:socket #object[java.net.Socket 0x5b1 "S"]}}}
+{:type :invoke, :process 0, :f :cas, :value [VALUE VALUE]}
+{:type :ok, :process 0, :f :cas, :value [VALUE VALUE]}
+{:type :invoke, :process 0, :f :read, :value nil}
+{:type :ok, :process 0, :f :read, :value READ}
+"""
+
+
+@pytest.mark.parametrize(
+    ("written", "other"), [("1/3", "0.3333333333333333"), ("##NaN", "##Inf"), (":a", ":b")]
+)
+def test_a_history_as_jepsen_prints_it_gets_the_right_verdict(written: str, other: str) -> None:
+    for read, verdict in ((written, Verdict.LINEARIZABLE), (other, Verdict.NOT)):
+        events = read_history(JEPSEN.replace("VALUE", written).replace("READ", read))
+        assert check(events, MODELS["cas-register"]).verdict is verdict
+
+
+@pytest.mark.parametrize(
+    "prefix",
+    [
+        "",
+        "INFO  jepsen.util - ",
+        "INFO [2026-03-04 05:06:07,890] jepsen worker 0 - jepsen.util ",
+        "2026-03-04 05:06:07,890{GMT}\tINFO\t[jepsen worker 0] jepsen.util: ",
+    ],
+)
+def test_every_layout_of_jepsens_log_is_read(prefix: str) -> None:
+    lines = [
+        ":nemesis\t:info\t:start\tnil",
+        "0\t:invoke\t:cas\t[1 2]",
+        "0\t:fail\t:cas\t[1 2]\tno: (",
+    ]
+    events = read_history("".join(f"{prefix}{line}\r\n" for line in lines))
+    assert [(each.type, each.value) for each in events] == [("invoke", (1, 2)), ("fail", (1, 2))]
+
+
+def test_json_may_be_indented_and_its_events_know_their_lines() -> None:
+    events = [{"process": 0, "type": kind, "f": "read"} for kind in ("invoke", "ok")]
+    array = read_history(json.dumps(events, indent=2))
+    stream = read_history("\n".join(json.dumps(each, indent=2) for each in events))
+    assert array == stream
+    assert [each.where for each in (*array, *stream)] == ["line 2", "line 7", "line 1", "line 6"]
+
+
+def long_wrong_history(writes: int) -> str:
+    pairs = ((W + OK).replace("1}", f"{n % 5}}}") for n in range(writes))
+    return "".join(pairs) + (W + OK).replace("write", "read").replace("1}", "99}")
+
+
+def test_a_history_longer_than_one_turn_of_the_search_is_shrunk() -> None:
+    bad = check(read_history(long_wrong_history(2100)), MODELS["register"]).bad
+    assert bad is not None
+    assert [each.result for each in bad.operations] == [99]
+
+
+def test_shrinking_stops_with_the_budget_and_still_names_the_culprit() -> None:
+    model, found, asked_late = MODELS["register"], [], []
+
+    def expired() -> bool:
+        asked_late.extend(found)
+        return bool(found)
+
+    history = operations(read_history(long_wrong_history(300)), model)
+    judgement = check_operations(history, model, expired=expired, on_violation=found.append)
+    report = explain(judgement, model)
+    assert 0 < len(asked_late) < 5
+    assert "so that it cannot be: read → 99 (process 0, line 601:1)" in report
+    assert len(report.splitlines()) < 150

@@ -1,0 +1,35 @@
+"""Parameter types that several commands share: files to read, and limits."""
+
+import math
+from pathlib import Path
+from typing import Any
+
+import click
+
+
+class InputPath(click.Path):
+    """An existing file that ``kube_actors.boundary`` will read; ``-`` is standard input."""
+
+    def __init__(self, *, dir_okay: bool = False) -> None:
+        super().__init__(exists=True, dir_okay=dir_okay, path_type=Path)
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+        """Check the path, or return ``STDIN``."""
+        if value == "-":
+            from kube_actors.boundary import STDIN
+
+            return STDIN
+        return super().convert(value, param, ctx)
+
+
+class Limit(click.FloatRange):
+    """A positive number. NaN passes every range check, and a limit of NaN is never reached."""
+
+    def __init__(self, *, zero_okay: bool = False) -> None:
+        super().__init__(min=0, min_open=not zero_okay)
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+        """Check the number."""
+        if math.isnan(number := super().convert(value, param, ctx)):
+            self.fail(f"{value!r} is not a number.", param, ctx)
+        return number
