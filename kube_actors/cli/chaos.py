@@ -1,6 +1,8 @@
 """``kube-actors chaos``: break a part of a running ``up`` on purpose, or what its API answers."""
 
+import json
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -8,6 +10,7 @@ import click
 
 from kube_actors.cli.default_directory import kubeconfig_option
 from kube_actors.cli.output import echo, echo_json
+from kube_actors.cli.parameters import InputPath
 
 _VERBS = {
     "kill": "End it as without power; it stays down until `revive` or `heal`.",
@@ -122,8 +125,8 @@ def _rule_options(command: Any) -> Any:
 @click.option(
     "-f",
     "file",
-    type=click.Path(exists=True, dir_okay=False, path_type=Path),
-    help="Rules as YAML or JSON, a list of them, instead of options.",
+    type=InputPath(),
+    help="Rules as YAML or JSON, a list of them, instead of options; - is stdin.",
 )
 def add_rule(kubeconfig: Path, fault: str | None, file: Path | None, **said: Any) -> None:
     """Let FAULT happen to the requests that the options mean, until it is healed."""
@@ -143,15 +146,28 @@ def _plain(given: dict[str, Any]) -> dict[str, Any]:
     return {name: list(v) if isinstance(v, tuple) else v for name, v in given.items()}
 
 
-def _read(file: Path) -> Any:
-    import yaml
+def _read(file: Path) -> list[Any]:
+    """Read rules and check them here, where their lines are known. Raises UsageError."""
+    from kube_actors.boundary import InputError, read_documents
+    from kube_actors.debug import REQUEST_BYTES_MAX, REQUESTS, FaultRule
 
+    rules: list[Any] = []
     try:
-        rules = yaml.safe_load(file.read_text(encoding="utf-8"))
-    except (UnicodeDecodeError, yaml.YAMLError) as error:
-        raise click.UsageError(f"{file} is no YAML: {error}") from None
-    if not isinstance(rules, list) or not rules:
-        raise click.UsageError(f"{file} is no list of rules")
+        for document in read_documents(file):
+            is_list = isinstance(document.value, list)
+            document.convert(
+                partial(REQUESTS.read, tuple[FaultRule, ...] if is_list else FaultRule)
+            )
+            rules += document.value if is_list else [document.value]
+    except InputError as error:
+        raise click.UsageError(str(error)) from None
+    if not rules:
+        raise click.UsageError(f"{file} has no rules")
+    if len(json.dumps({"add": rules})) > REQUEST_BYTES_MAX:
+        raise click.UsageError(
+            f"{file}: its {len(rules)} rules exceed the limit of {REQUEST_BYTES_MAX:,} bytes of "
+            "JSON in one request; split the file"
+        )
     return rules
 
 

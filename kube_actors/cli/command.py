@@ -9,6 +9,7 @@ import click
 from kube_actors._dependencies import DependencyError
 from kube_actors.cli.default_directory import kubeconfig_option
 from kube_actors.cli.output import echo, echo_report
+from kube_actors.cli.parameters import InputPath
 
 
 class Commands(click.Group):
@@ -29,7 +30,7 @@ class Commands(click.Group):
             echo(f"error: {text}", err=True)
             sys.exit(error.exit_code)
         except DependencyError as error:
-            click.echo(f"error: {error}", err=True)
+            echo(f"error: {error}", err=True)
             sys.exit(2)
         except click.Abort:
             echo("stopped", err=True)
@@ -164,7 +165,11 @@ def _runtime(command: Any) -> Any:
             f"--{name}", type=kind, default=default, show_default=True, help=meaning
         )
         command = option(command)
-    return command
+    return click.option(
+        "--images",
+        type=InputPath(),
+        help="An image catalogue, YAML or JSON: the program that each image name stands for.",
+    )(command)
 
 
 @main.command()
@@ -196,8 +201,8 @@ def _runtime(command: Any) -> Any:
     "--filename",
     "manifests",
     multiple=True,
-    type=click.Path(exists=True, path_type=Path),
-    help="Apply this file or directory once the cluster is ready; may be repeated.",
+    type=InputPath(dir_okay=True),
+    help="Apply this file, directory or - (stdin) once the cluster is ready; may be repeated.",
 )
 @click.option(
     "--kubeconfig",

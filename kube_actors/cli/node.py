@@ -6,6 +6,7 @@ import anyio
 import click
 
 from kube_actors.cli.foreground import patiently, run_until_signal
+from kube_actors.cli.image_catalogue import read_images
 from kube_actors.cli.log_lines import begin_log
 from kube_actors.cli.output import echo
 from kube_actors.cluster import InvalidConfig, Timings
@@ -28,6 +29,7 @@ def run_node_process(*, backend: str, **given: Any) -> None:
             eviction_soft=given["eviction_soft"],
             eviction_soft_grace_period=given["eviction_soft_grace_period"],
             eviction_max_pod_grace_period=given["eviction_max_pod_grace_period"],
+            images=read_images(given["images"]),
             timings=Timings.quick() if given["quick"] else Timings(),
         )
         node = NodeProcess(options)

@@ -17,11 +17,13 @@ from kube_actors.api import StatusError, UnknownKind
 from kube_actors.apiserver.http import serve
 from kube_actors.cli.default_directory import DEFAULT_DIRECTORY
 from kube_actors.cli.etcd import listen_of, serve_cluster, store_engine
+from kube_actors.cli.image_catalogue import read_images
 from kube_actors.cli.log_lines import begin_log
 from kube_actors.cli.memory_guard import end_without_memory
 from kube_actors.cli.options import audit_of, issuers_of, quota_of, scheduler_of
 from kube_actors.cli.output import echo
 from kube_actors.cli.signals import until_signal
+from kube_actors.client import read_manifest
 from kube_actors.cluster import Cluster, InvalidConfig, NodeSpec, NotReady, Timings, sweep_scratch
 
 
@@ -59,6 +61,7 @@ async def _up(options: dict[str, Any]) -> None:
     engine = options["store"] and store_engine(options)
     if listen and engine:
         raise click.UsageError("--etcd-listen serves our own store: it cannot go with --store")
+    manifests = [_read(each) for each in options["manifests"]]
     sweep_scratch()
     node = NodeSpec(
         options["runtime"],
@@ -80,6 +83,7 @@ async def _up(options: dict[str, Any]) -> None:
         quota_bytes=quota_of(options["store_quota"]),
         audit=audit_of(options),
         token_issuers=issuers_of(options),
+        images=read_images(options["images"]),
         ip_family=options["ip_family"],
         stages=list(options["stages"]),
         admission_plugins=options["enable_admission_plugins"],
@@ -98,7 +102,7 @@ async def _up(options: dict[str, Any]) -> None:
             if options["page"]:
                 lines.append(await stack.enter_async_context(_page(cluster)))
             _greet(cluster, path, lines, options["store"])
-            for manifest in options["manifests"]:
+            for manifest in manifests:
                 await _apply(cluster, manifest)
             await anyio.sleep_forever()
     echo("stopped")
@@ -114,14 +118,22 @@ async def _page(cluster: Cluster) -> AsyncIterator[str]:
         tasks.cancel_scope.cancel()
 
 
-async def _apply(cluster: Cluster, manifest: Path) -> None:
-    """Apply a file or directory and say what; raises ClickException that names the path."""
+def _read(manifest: Path) -> list[Any]:
+    """Read a file or directory before the cluster starts; raises ClickException."""
+    try:
+        return read_manifest(manifest)
+    except StatusError as error:
+        raise click.ClickException(str(error)) from None
+    except OSError as error:
+        raise click.ClickException(f"{error.filename or manifest}: {error.strerror}") from None
+
+
+async def _apply(cluster: Cluster, manifest: list[Any]) -> None:
+    """Apply the objects and say which; raises ClickException that names the file and the line."""
     try:
         applied = await cluster.client.apply(manifest)
-    except (StatusError, UnknownKind, OSError) as error:
-        raise click.ClickException(f"{manifest}: {error}") from None
-    if not applied:
-        raise click.ClickException(f"{manifest}: no objects (.yaml, .yml or .json) to apply")
+    except (StatusError, UnknownKind) as error:
+        raise click.ClickException(str(error)) from None
     for each in applied:
         echo(f"applied {each['kind'].lower()}/{each['metadata']['name']}")
 

@@ -6,7 +6,7 @@ that survives that, and a ``LeaderElector`` makes one of many act.
 """
 
 from kube_actors.client import messages
-from kube_actors.client.apply import objects_of
+from kube_actors.client.apply import objects_of, read_manifest
 from kube_actors.client.client import Client
 from kube_actors.client.conditions import parse_condition, pod_trouble
 from kube_actors.client.door import MEANINGS as REQUEST_MEANINGS
@@ -98,6 +98,7 @@ __all__ = [
     "WorkQueue",
     "messages",
     "objects_of",
+    "read_manifest",
     "parse_condition",
     "pod_trouble",
     "status_of",

@@ -4,42 +4,74 @@ The server merges each object into what is there, knows which fields this manage
 takes out what it no longer states. Fields that it does not know are refused, not dropped.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
+from typing import Any
 
-from kube_actors.api import Object
-from kube_actors.api.manifest import dump_json, parse_manifest
+import attrs
+import orjson
+
+from kube_actors.api import Object, StatusError, UnknownKind
+from kube_actors.api.manifest import (
+    MANIFEST_SUFFIXES,
+    ManifestObject,
+    dump_json,
+    flatten_manifest,
+    load_manifest,
+    malformed,
+    parse_manifest,
+)
+from kube_actors.boundary import has_suffix
 from kube_actors.client.verbs import Verbs
 
 MANAGER = "kube-actors"
-_SUFFIXES = (".yaml", ".yml", ".json")
-
-
-def _read(path: Path) -> list[Object]:
-    if path.is_dir():
-        files = sorted(each for each in path.iterdir() if each.suffix in _SUFFIXES)
-        return [obj for file in files for obj in _read(file)]
-    return parse_manifest(path.read_bytes())
 
 
 def objects_of(manifest: Object | Sequence[Object] | str | Path) -> list[Object]:
-    """Give the objects of a manifest; raises ``MalformedManifest``, ``OSError`` or TypeError."""
-    if isinstance(manifest, Path):
-        return _read(manifest)
+    """Give the objects of a manifest; raises ``MalformedManifest``, ``OSError`` or TypeError.
+
+    Files and texts that hold no object at all are malformed; an empty sequence is not.
+    """
+    return [each.value for each in read_manifest(manifest)]
+
+
+def read_manifest(manifest: Any) -> list[ManifestObject]:
+    """Do as ``objects_of``, and keep where each object is written; ``apply`` takes the result."""
+    parts = list(_parts(manifest))
+    objects = [each for part in parts for each in _read(part)]
+    if not objects and any(isinstance(part, str | Path) for part in parts):
+        names = ", ".join(str(part) for part in parts if isinstance(part, Path))
+        raise malformed(f"{names or 'the manifest'}: no objects to apply")
+    return objects
+
+
+def _parts(manifest: Any) -> Iterator[Object | ManifestObject | str | Path]:
     if isinstance(manifest, str):
         # No object can be written without a colon.
-        is_path = "\n" not in manifest and (manifest.endswith(_SUFFIXES) or ":" not in manifest)
-        return _read(Path(manifest)) if manifest and is_path else parse_manifest(manifest)
-    if isinstance(manifest, dict):
-        try:
-            return parse_manifest(dump_json(manifest))
-        except TypeError as error:
-            raise TypeError(f"a manifest holds what JSON can say: {error}") from None
-    if not isinstance(manifest, Iterable) or isinstance(manifest, memoryview | bytes):
+        is_name = has_suffix(manifest, MANIFEST_SUFFIXES) or ":" not in manifest
+        yield Path(manifest) if manifest and "\n" not in manifest and is_name else manifest
+    elif isinstance(manifest, dict | Path | ManifestObject):
+        yield manifest
+    elif isinstance(manifest, Iterable) and not isinstance(manifest, memoryview | bytes):
+        for each in manifest:
+            yield from _parts(each)
+    else:
         raise TypeError(
             f"a manifest is an object, several, YAML or JSON text, or a path, not {manifest!r}"
         )
-    return [obj for each in manifest for obj in objects_of(each)]
+
+
+def _read(part: Object | ManifestObject | str | Path) -> list[ManifestObject]:
+    if isinstance(part, ManifestObject):
+        return [part]
+    if isinstance(part, Path):
+        return load_manifest(part)
+    if isinstance(part, str):
+        return [each for obj in parse_manifest(part) for each in flatten_manifest(obj)]
+    try:
+        return flatten_manifest(orjson.loads(dump_json(part)))
+    except TypeError as error:
+        raise TypeError(f"a manifest holds what JSON can say: {error}") from None
 
 
 async def apply_all(
@@ -49,8 +81,23 @@ async def apply_all(
     *,
     force: bool,
 ) -> list[Object]:
-    """Apply in order; the first failure ends it, and what was applied stays."""
-    return [await _apply(client, obj, namespace, force) for obj in objects_of(manifest)]
+    """Apply in order; the first failure ends it, and what was applied stays.
+
+    The error for an object that comes from a file begins with the file and the line.
+    """
+    applied = []
+    for each in read_manifest(manifest):
+        try:
+            applied.append(await _apply(client, each.value, namespace, force))
+        except StatusError as error:
+            if location := each.location():
+                raise attrs.evolve(error, message=f"{location}: {error.message}") from None
+            raise
+        except UnknownKind as error:
+            if location := each.location():
+                error.args = (f"{location}: {error}",)
+            raise
+    return applied
 
 
 async def _apply(client: Verbs, obj: Object, namespace: str | None, force: bool) -> Object:

@@ -21,6 +21,7 @@ from kube_actors.api import StatusError, forbidden, service_unavailable, unautho
 from kube_actors.apiserver.faults import RuleBook
 from kube_actors.apiserver.http import as_request
 from kube_actors.boundary import parse_json
+from kube_actors.debug import REQUEST_BYTES_MAX
 from kube_actors.host import close_on_fork
 from kube_actors.store import MemberStatus
 
@@ -33,7 +34,6 @@ DebugHandler = Callable[[str, object], Awaitable[dict[str, Any] | AsyncIterator[
 
 DEBUG_PREFIX = "/debug/kube-actors/"
 SAFE_METHODS = ("GET", "HEAD", "OPTIONS")
-DEBUG_BODY_MAX = 65536
 
 
 class _Master:
@@ -159,13 +159,15 @@ class FrontDoor:
         """Answer a question about the cluster itself, of somebody who is known to be allowed."""
         body = b""
         more = True
-        while more and len(body) <= DEBUG_BODY_MAX:
+        while more and len(body) <= REQUEST_BYTES_MAX:
             message = await receive()
             if message["type"] != "http.request":
                 return
             body += message.get("body", b"")
             more = message.get("more_body", False)
         try:
+            if len(body) > REQUEST_BYTES_MAX:
+                raise ValueError(f"the request exceeds the limit of {REQUEST_BYTES_MAX:,} bytes")
             answer = await self._debug(what, parse_json(body) if body else {})
             # What fails before the first bytes can still be said.
             first = await anext(answer, b"") if isinstance(answer, AsyncIterator) else b""

@@ -22,7 +22,7 @@ from kube_actors.apiserver.who import (
     issue_server,
     load_key,
 )
-from kube_actors.boundary import make_private_directory, write_private
+from kube_actors.boundary import decode_text, make_private_directory, write_private
 
 ADMIN_USER = "kubernetes-admin"
 ADMIN_GROUP = "system:masters"
@@ -81,7 +81,9 @@ class KeysUnreadable(OSError):
 
 def token_in(path: Path, data: bytes) -> str:
     """Return the bearer token of a file; raises ``ValueError`` with its name if there is none."""
-    token = data.decode("ascii").strip()
+    token = decode_text(data, path).strip()
+    if not token.isascii():
+        raise ValueError(f"{path} must hold a token in ASCII")
     if not token:
         # Whoever showed an empty token would otherwise be let in.
         raise ValueError(f"{path} is empty: it must hold a token")

@@ -16,6 +16,7 @@ from kube_actors.debug.api_faults import (
     StandingRule,
 )
 from kube_actors.debug.requests import (
+    REQUEST_BYTES_MAX,
     REQUESTS,
     AddedMember,
     AskedMember,
@@ -54,6 +55,7 @@ __all__ = [
     "NodeState",
     "Nothing",
     "REQUESTS",
+    "REQUEST_BYTES_MAX",
     "RebuiltStore",
     "StandingRule",
     "StoreState",

@@ -12,6 +12,7 @@ from kube_actors.boundary import Boundary, Malformed
 
 REQUESTS: Final = Boundary(camel=True)
 
+REQUEST_BYTES_MAX = 65536
 NUMBER_MAX = 2**64 - 1
 
 

@@ -14,6 +14,7 @@ from kube_actors.api.manifest.configuration import (
 from kube_actors.api.manifest.documents import (
     MANIFEST_SUFFIXES,
     ManifestObject,
+    flatten_manifest,
     load_manifest,
     parse_manifest,
     parse_yaml,
@@ -23,6 +24,7 @@ from kube_actors.api.manifest.json_text import (
     Decoded,
     MalformedManifest,
     decode_json,
+    malformed,
     nested_deeper,
 )
 from kube_actors.api.manifest.kept_json import go_json, kept_json
@@ -52,8 +54,10 @@ __all__ = [
     "valid_utf8",
     "decode_yaml",
     "dump_yaml",
+    "flatten_manifest",
     "load_configuration",
     "load_manifest",
+    "malformed",
     "nested_deeper",
     "parse_manifest",
     "parse_yaml",

@@ -87,14 +87,17 @@ def _as_malformed() -> Iterator[None]:
 def load_manifest(path: Path) -> list[ManifestObject]:
     """Read a file, or the manifest files of a directory in the order of their names.
 
-    Raises ``OSError``, and ``MalformedManifest`` naming file and line, also if there is no object.
+    Raises ``OSError``, and ``MalformedManifest`` naming the file and the line.
     """
     with _as_malformed():
         files = list_files(path, MANIFEST_SUFFIXES)
-        found = [o for f in files for o in _objects(read_documents(f, allow_duplicates=True))]
-        if not found:
-            raise InputError(path, "no objects to apply")
-        return found
+        return [o for f in files for o in _objects(read_documents(f, allow_duplicates=True))]
+
+
+def flatten_manifest(value: Any) -> list[ManifestObject]:
+    """Give the objects of one document that is JSON data already; raises ``MalformedManifest``."""
+    with _as_malformed():
+        return _objects([Document(value, "", 0, "")])
 
 
 def parse_manifest(text: str | bytes) -> list[Object]:

@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from kube_actors.boundary import InputError, read_secret
 from kube_actors.cli.etcd.extra import load_etcd
 
 if TYPE_CHECKING:
@@ -38,6 +39,6 @@ def _password_in(path: Path | None) -> str | None:
     if path is None:
         return None
     try:
-        return path.read_text().removesuffix("\n")
-    except (OSError, ValueError) as error:
-        raise click.UsageError(f"--store-password-file: cannot read {path}: {error}") from None
+        return read_secret(path)
+    except InputError as error:
+        raise click.UsageError(f"--store-password-file: {error}") from None

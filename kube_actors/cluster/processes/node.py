@@ -6,7 +6,7 @@ whose pods shall reach each other run on one host.
 """
 
 import os
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Any
@@ -35,6 +35,7 @@ from kube_actors.cluster.node import NodePlan, run_node
 from kube_actors.cluster.processes.join import Join
 from kube_actors.cluster.processes.pki_directory import PkiDirectory
 from kube_actors.cluster.processes.refusals import refusals
+from kube_actors.node.images import Image
 
 READY_POLL_S = 0.05
 
@@ -55,6 +56,7 @@ class NodeOptions:
     eviction_soft_grace_period: str = ""
     eviction_max_pod_grace_period: int = 0
     timings: Timings = attrs.field(factory=Timings)
+    images: Mapping[str, Image | tuple[str, ...]] = attrs.field(factory=dict, hash=False)
 
 
 class NodeProcess:
@@ -132,7 +134,7 @@ class NodeProcess:
                     # A master binds the port of DNS before it is heard of.
                     block = real_plan(options.pki.block())
                     known = attrs.evolve(plan, dns=await answering_dns(block) if plan.real else ())
-                    await run_node(system, known, machine, directory, {}, actor)
+                    await run_node(system, known, machine, directory, options.images, actor)
 
                 root.start(Child(plan.name, run, rests=True))
                 yield self
