@@ -109,8 +109,10 @@ def run_campaign(
     Ctrl-C ends it early, with ``interrupted`` set and all that was found so far. ``modules`` are
     imported by the workers: where more scenarios are registered. ``seek_rare``: as many runs, of
     scenarios chosen by what is rare (``Rarity``), each with its seeds from the first on, also past
-    the last. Raises UnknownScenario and DependencyError.
+    the last. Raises UnknownScenario, DependencyError, and ValueError if there is nothing to run.
     """
+    if not scenarios or not seeds:
+        raise ValueError("a campaign needs at least one scenario and one seed")
     for module in modules:
         import_module(module)
     for name in scenarios:

@@ -1,13 +1,14 @@
 """A search for an operator's bugs as one line of a test, under pytest's options."""
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Sized
 from pathlib import Path
 from typing import Any
 
 from attrs import frozen
 
 from kube_actors.trials import (
+    BadTrial,
     Command,
     OperatorBroken,
     Program,
@@ -50,9 +51,13 @@ class Trying:
         who = operator if isinstance(operator, Command | Program) else Command(operator)
         if self.place or self.seeds is not None:
             seeds, explore = self.seeds or (), False
+        seeds = range(seeds) if isinstance(seeds, int) else seeds
+        others = (self.place, explore, self.explore, options.get("expect"), options.get("always"))
+        if isinstance(seeds, Sized) and not seeds and not any(others):
+            raise BadTrial("without a seed no fault is injected: add explore, expect or always")
         verdict = search(
             Trial(who, **options),
-            seeds=range(seeds) if isinstance(seeds, int) else seeds,
+            seeds=seeds,
             explore=(self.place,) if self.place else explore or self.explore,
             option=f"python -m pytest {self.test} --world-",
             **limits,

@@ -1,26 +1,54 @@
 """What is expected of a cluster's objects: manifests with wildcards, jsonpath, CEL or Python."""
 
+import inspect
 import runpy
-from collections import defaultdict
+import traceback
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from fnmatch import fnmatchcase
-from functools import partial
 from pathlib import Path
 from typing import Any
 
-import yaml
-
 from kube_actors.api import Object
-from kube_actors.api.cel import DYN, CelError, Environment, Program, Variable
+from kube_actors.api.cel import DYN, CelError, Environment, Variable
+from kube_actors.api.manifest import MANIFEST_SUFFIXES
+from kube_actors.boundary import (
+    Document,
+    InputError,
+    has_suffix,
+    list_files,
+    parse_documents,
+    read_documents,
+    shown,
+)
 from kube_actors.client import parse_condition
 from kube_actors.trials.record import State
+from kube_actors.trials.vocabulary import Objects, pattern_problem, resource_problem
 
 Check = Callable[[Mapping[str, list[Object]]], object]
 """Gets all objects by resource, as in ``objects["pods"]``; raises AssertionError or is false."""
 
+_SUFFIXES = (*MANIFEST_SUFFIXES, ".py")
 
-class _Objects(defaultdict[str, list[Object]]):
+
+class UnknownName(AssertionError):
+    """A check names a kind, resource or field that the cluster does not have, or not yet."""
+
+
+class _Objects(dict[str, list[Object]]):
+    """Objects by resource. A resource without objects is empty, and is noted in ``absent``."""
+
     cel_type = "map"
+
+    def __init__(self, objects: Objects) -> None:
+        super().__init__(objects)
+        self.absent: dict[str, None] = {}
+
+    def __missing__(self, resource: str) -> list[Object]:
+        self.absent[resource] = None
+        return []
+
+    def problem(self) -> str:
+        return next(filter(None, (resource_problem(each, self) for each in self.absent)), "")
 
 
 def read_checks(given: Any) -> tuple[Check, ...]:
@@ -28,37 +56,36 @@ def read_checks(given: Any) -> tuple[Check, ...]:
 
     A document is ``{cel: EXPRESSION}`` over ``objects``, or part of an object, whose texts may have
     ``*``: some object has to have all that it says, or exactly ``count`` of them, and the condition
-    in ``for``, as ``kubectl wait`` takes it. Raises ValueError and OSError.
+    in ``for``, as ``kubectl wait`` takes it. A directory stands for its files. Raises ValueError,
+    naming file and line, also for a file or text without a check.
     """
     if callable(given):
-        return (given,)
-    if isinstance(given, str) and ":" not in given:
-        given = Path(given)
-    if isinstance(given, Path) and given.suffix == ".py":
-        if check := runpy.run_path(str(given)).get("check"):
-            return (check,)
-        raise ValueError(f"{given} has no function check(objects)")
-    try:
-        if isinstance(given, Path | str):
-            text = given.read_text() if isinstance(given, Path) else given
-            return tuple(_document(each) for each in yaml.safe_load_all(text) if each)
-        if isinstance(given, Sequence):
-            return tuple(check for each in given for check in read_checks(each))
-        return (_document(given),)
-    except (yaml.YAMLError, CelError) as error:
-        raise ValueError(str(error)) from None
+        return (_function(given),)
+    if isinstance(given, str) and given.strip() and "\n" not in given:
+        given = Path(given) if has_suffix(given, _SUFFIXES) or ":" not in given else given
+    if isinstance(given, Path):
+        return tuple(check for file in list_files(given, _SUFFIXES) for check in _file(file))
+    if isinstance(given, str):
+        return _documents(parse_documents(given), "")
+    if isinstance(given, Sequence) and not isinstance(given, bytes):
+        return tuple(check for each in given for check in read_checks(each))
+    return (_document(Document(given, "", 0, "")),)
 
 
-def failure(checks: Sequence[Check], state: State) -> str:
-    """Say why the first check fails that does; a field that is not there yet is a failure."""
-    objects = _Objects(list)
-    for key, obj in state.items() if checks else ():
-        objects[key.resource].append(obj)
+def failure(checks: Sequence[Check], state: State, *, skip_unknown: bool = False) -> str:
+    """Say why the first check fails that does; a field that is not there yet is a failure.
+
+    ``skip_unknown`` is for the time in which an operator may still install its definitions.
+    """
+    objects = _by_resource(state if checks else {})
     for check in checks:
         name = getattr(check, "__name__", "a check")
         try:
             if (result := check(objects)) is not None and not result:
                 return f"{name} is false"
+        except UnknownName as error:
+            if not skip_unknown:
+                return str(error)
         except AssertionError as error:
             return str(error) or f"{name} fails"
         except Exception as error:
@@ -66,25 +93,83 @@ def failure(checks: Sequence[Check], state: State) -> str:
     return ""
 
 
-def _document(said: Any) -> Check:
+def unknown_name(checks: Sequence[Check], state: State) -> str:
+    """Describe the first kind, resource or field in the checks that the cluster does not have."""
+    objects = _by_resource(state if checks else {})
+    for check in checks:
+        try:
+            check(objects)
+        except UnknownName as error:
+            return str(error)
+        except Exception:
+            pass  # That is for ``failure`` to report.
+        if problem := objects.problem():
+            return f"{getattr(check, '__name__', 'a check')}: {problem}"
+    return ""
+
+
+def _by_resource(state: State) -> _Objects:
+    objects = _Objects({})
+    for key, obj in state.items():
+        objects.setdefault(key.resource, []).append(obj)
+    return objects
+
+
+def _function(check: Check) -> Check:
+    lazy = (inspect.iscoroutinefunction, inspect.isgeneratorfunction, inspect.isasyncgenfunction)
+    if any(is_lazy(check) for is_lazy in lazy):
+        raise ValueError("a check must be a plain function: with async or yield it would never run")
+    return check
+
+
+def _file(path: Path) -> tuple[Check, ...]:
+    if not has_suffix(path, [".py"]):
+        return _documents(read_documents(path), path)
+    try:
+        check = runpy.run_path(str(path)).get("check")
+        if callable(check):
+            return (_function(check),)
+    except SyntaxError as error:
+        raise InputError(path, f"SyntaxError: {error.msg}", error.lineno or 0) from None
+    except (Exception, SystemExit) as error:
+        frames = traceback.extract_tb(error.__traceback__)
+        line = next((f.lineno for f in reversed(frames) if f.filename == str(path)), 0)
+        raise InputError(path, f"{type(error).__name__}: {error}", line or 0) from None
+    raise ValueError(f"{path} has no function check(objects)")
+
+
+def _documents(documents: list[Document], source: str | Path) -> tuple[Check, ...]:
+    if checks := tuple(_document(each) for each in documents if each.value is not None):
+        return checks
+    raise InputError(source, "there is no check in it, so it could never fail")
+
+
+def _document(document: Document) -> Check:
+    said = document.value
     if isinstance(said, dict) and set(said) == {"cel"}:
-        text = str(said["cel"])
-        return partial(_is_true, text, Environment({"objects": Variable(DYN)}).compile(text))
-    if (
-        not isinstance(said, dict)
-        or "kind" not in said
-        or not isinstance(said.get("count", 0), int)
-    ):
-        raise ValueError(f"say cel, or a kind with some fields and perhaps a count, not {said!r}")
+        return _expression(document)
+    if not isinstance(said, dict) or not isinstance(said.get("kind"), str):
+        raise document.error(
+            f"say cel, or a kind with some fields and perhaps a count, not {shown(said)}"
+        )
     pattern = dict(said)
-    condition, count = (
-        parse_condition(str(pattern.pop("for", "create"))),
-        pattern.pop("count", None),
-    )
-    name = (pattern.get("metadata") or {}).get("name", "*")
+    count, wait = pattern.pop("count", None), pattern.pop("for", "create")
+    if "count" in said and (type(count) is not int or count < 0):
+        raise document.error(f"count: expected 0 or more, got {shown(count)}", "count")
+    if not isinstance(metadata := pattern.get("metadata") or {}, dict):
+        raise document.error(f"metadata: expected an object, got {shown(metadata)}", "metadata")
+    if wait == "delete":
+        raise document.error("for: no object that exists is deleted; say count: 0 instead", "for")
+    try:
+        condition = parse_condition(wait)
+    except (ValueError, TypeError) as error:
+        raise document.error(f"for: {error}", "for") from None
+    name = metadata.get("name", "*")
     which = {"kind": pattern["kind"], "metadata": {"name": name}}
 
-    def check(objects: Mapping[str, list[Object]]) -> None:
+    def check(objects: Objects) -> None:
+        if problem := pattern_problem(pattern, objects):
+            raise UnknownName(document.error(problem[1], *problem[0]))
         meant = [o for some in objects.values() for o in some if not any(_lacks(which, o, ""))]
         unmet = f"{condition.text} does not hold"
         lacks = [next(_lacks(pattern, o, ""), "" if condition.holds(o) else unmet) for o in meant]
@@ -96,10 +181,23 @@ def _document(said: Any) -> Check:
     return check
 
 
-def _is_true(text: str, program: Program, objects: Mapping[str, list[Object]]) -> None:
-    outcome = program.evaluate({"objects": objects})
-    if outcome.value is not True:
-        raise AssertionError(f"{text.strip()}: {outcome.error or 'it is not true'}")
+def _expression(document: Document) -> Check:
+    text = document.value["cel"]
+    if not isinstance(text, str):
+        raise document.error(f"cel: expected an expression as a string, got {shown(text)}")
+    try:
+        program = Environment({"objects": Variable(DYN)}).compile(text)
+    except CelError as error:
+        raise document.error(str(error), "cel") from None
+
+    def check(objects: Objects) -> None:
+        outcome = program.evaluate({"objects": (asked := _Objects(objects))})
+        if problem := asked.problem():
+            raise UnknownName(document.error(problem, "cel"))
+        if outcome.value is not True:
+            raise AssertionError(f"{text.strip()}: {outcome.error or 'it is not true'}")
+
+    return check
 
 
 def _lacks(wanted: Any, found: Any, path: str) -> Iterator[str]:

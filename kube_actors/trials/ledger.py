@@ -109,7 +109,7 @@ class Ledger:
         if key.resource not in NOISE and self.step >= 0:
             self._note(Change(kv.mod_revision, key, before, self.state.get(key)), stirs=True)
             if self.step <= len(self._trial.steps):
-                self.breach("always", failure(self._trial.always, self.objects))
+                self.breach("always", failure(self._trial.always, self.objects, skip_unknown=True))
 
     def _hashed(self, key: Key, secret: Object) -> Object:
         for name, value in (secret.get("data") or {}).items():

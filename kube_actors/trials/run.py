@@ -14,7 +14,7 @@ from kube_actors.actor.loop import only
 from kube_actors.cluster import Cluster, Timings
 from kube_actors.simulation import determinism
 from kube_actors.simulation.surroundings import place
-from kube_actors.trials.checks import failure
+from kube_actors.trials.checks import failure, unknown_name
 from kube_actors.trials.comparison import Mask, loss, written
 from kube_actors.trials.injection import Injection
 from kube_actors.trials.ledger import Ledger
@@ -167,6 +167,10 @@ class _Run:
         ledger.relent()
         if faultless is None:
             await self._linger()
+            # By now the operator has installed whatever definitions it brings.
+            for option, checks in (("expect", trial.expect), ("always", trial.always)):
+                if problem := unknown_name(checks, ledger.objects):
+                    raise BadTrial(f"{option}: {problem}")
         await self._until(
             finalizers=self._stuck,
             expect=lambda: failure(trial.expect, ledger.objects),

@@ -63,6 +63,9 @@ def search(
         _Plan(n, draw(n, verdict.possible), f"{option}seed {n}") for n in islice(seeds, budget)
     ]
     del plans[budget:]
+    if (plans or explore) and not verdict.possible:
+        faults = ", ".join(sorted(trial.faults)) or "none were chosen"
+        raise BadTrial(f"no fault can be injected into this test ({faults}): choose other faults")
     live = partial(live_through, trial, faultless=verdict.faultless, mask=verdict.mask)
     known: set[tuple[str, str]] = set()
     with closing(_records(live, plans, jobs)) as records:

@@ -108,5 +108,5 @@ def _step(given: Any) -> Step:
             raise ValueError(f"say 'delete KIND/NAME [-n NAMESPACE]', not {given!r}")
         return Step(given, deleted=(match[1], match[2], match[3]))
     objects = objects_of(given)
-    names = (f"{o['kind'].lower()}/{o.get('metadata', {}).get('name', '')}" for o in objects)
+    names = (f"{o['kind'].lower()}/{(o.get('metadata') or {}).get('name', '')}" for o in objects)
     return Step(f"apply {', '.join(names)}", objects)

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from kube_actors.debug import Traced
-from kube_actors.trials.checks import failure, read_checks
+from kube_actors.trials.checks import failure, read_checks, unknown_name
 from kube_actors.trials.comparison import Mask
 from kube_actors.trials.record import Change, Key, Moment, Record
 
@@ -53,6 +53,89 @@ def test_a_check_says_what_is_not_so(check: Any, said: str) -> None:
 def test_a_python_file_brings_its_check(tmp_path: Path) -> None:
     (tmp_path / "c.py").write_text("def check(objects): assert objects['pods'], 'no pods'")
     assert failure(read_checks(tmp_path / "c.py"), {}) == "no pods"
+
+
+WIDGETS = {
+    "spec": {
+        "group": "x.io",
+        "names": {"kind": "Widget", "plural": "widgets"},
+        "versions": [{"name": "v1", "schema": {"openAPIV3Schema": {"type": "object", "properties": {
+            "spec": {"type": "object", "properties": {"size": {"type": "integer"}}},
+            "status": {"type": "object", "x-kubernetes-preserve-unknown-fields": True},
+        }}}}],
+    }
+}  # fmt: skip
+
+
+@pytest.mark.parametrize(
+    ("check", "said"),
+    [
+        (
+            "kind: configmap\ncount: 0",
+            "line 1: unknown kind 'configmap'; did you mean 'ConfigMap'?",
+        ),
+        ("count: 0\nkind: Widgit", "line 2: unknown kind 'Widgit'; did you mean 'Widget'?"),
+        ("{kind: Job, apiVersion: v1}", "line 1: Job has no apiVersion 'v1', only batch/v1"),
+        ("kind: Pod\ncout: 0", "line 2: unknown field .cout; did you mean 'count'?"),
+        (
+            "kind: Pod\nspec:\n  containers:\n  - imge: null",
+            "line 4: unknown field .spec.containers[0].imge; did you mean 'image'?",
+        ),
+        (
+            "kind: Widget\nspec: {sise: 1}",
+            "line 2: unknown field .spec.sise; did you mean 'size'?",
+        ),
+        (
+            "kind: ConfigMap\ndata: {a: 1}",
+            "line 2: .data.a is of type string and can never be 1; put it in quotes",
+        ),
+        ("cel: objects.pod.all(p, false)", "line 1: unknown resource 'pod'; did you mean 'pods'?"),
+        (
+            lambda objects: not objects["cm"],
+            "<lambda>: unknown resource 'cm'; did you mean 'configmaps'?",
+        ),
+        ("{kind: 'W*', metadata: {labels: {a: b}}, spec: {size: '1*'}, status: {any: 1}}", ""),
+        ("{kind: Service, spec: {ports: [{targetPort: 80, port: 80}]}}", ""),
+        ("cel: objects.widgets.size() + objects.jobs.size() == 0", ""),
+    ],
+)
+def test_a_name_that_no_object_can_have_is_reported(check: Any, said: str) -> None:
+    state = {Key("apiextensions.k8s.io", "customresourcedefinitions", "", "w"): WIDGETS}
+    assert unknown_name(read_checks(check), state) == said
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "said"),
+    [
+        ("e.yaml", "# nothing\n---\n", "e.yaml: there is no check in it"),
+        ("e.yaml", "kind: Pod\n---\n{}", "e.yaml, line 3: say cel, or a kind"),
+        ("e.yaml", "kind: Pod\ncount: no", "e.yaml, line 2: count: expected 0 or more, got false"),
+        ("e.yaml", "kind: Pod\ncount: 1\ncount: 0", 'e.yaml, line 3: duplicate field "count"'),
+        ("e.yaml", "kind: Pod\nmetadata: web", "e.yaml, line 2: metadata: expected an object"),
+        ("e.yaml", "kind: Pod\nfor: 'jsonpath={.a['", "e.yaml, line 2: for: "),
+        ("e.yaml", "kind: Pod\nfor: delete", "e.yaml, line 2: for: .* say count: 0"),
+        ("e.YML", "\ncel: 1 +", "e.YML, line 2: "),
+        ("e.PY", "\ndef check(", "e.PY, line 2: SyntaxError"),
+        ("e.py", "\nimport nowhere", "e.py, line 2: ModuleNotFoundError"),
+        ("e.py", "check = True", r"e.py has no function check"),
+        ("e.py", "async def check(objects): assert False", "must be a plain function"),
+        ("notes.txt", "kind: Pod", "the directory has no .yaml"),
+    ],
+)
+def test_a_file_that_checks_nothing_is_rejected_with_its_line(
+    name: str, text: str, said: str, tmp_path: Path
+) -> None:
+    (tmp_path / name).write_text(text)
+    with pytest.raises(ValueError, match=said):
+        read_checks(tmp_path)
+
+
+def test_expectations_are_kubernetes_yaml_in_any_encoding(tmp_path: Path) -> None:
+    (tmp_path / "e.yaml").write_text("kind: ConfigMap\r\ndata: {since: 2026-03-04}", "utf-16")
+    checks, key = read_checks(tmp_path / "e.yaml"), Key("", "configmaps", "n", "d")
+    there = {"kind": "ConfigMap", "metadata": {"name": "d"}, "data": {"since": "2026-03-04"}}
+    assert failure(checks, {key: there}) == ""
+    assert failure(checks, {key: there | {"data": {}}}).endswith("is None, not '2026-03-04'")
 
 
 def differs(mask: Mask, one: Record, other: Record) -> str:

@@ -7,10 +7,13 @@ from typing import Any
 
 import coverage
 import pytest
+from click.testing import CliRunner
 
 from kube_actors.apiserver.pipeline import apply
+from kube_actors.cli import main
 from kube_actors.client.remote import connect
 from kube_actors.testing import World
+from kube_actors.testing.trying import Trying
 from kube_actors.trials import (
     MISHAPS,
     BadTrial,
@@ -132,6 +135,9 @@ async def apply_badly(call: Any) -> Any:
         ({"steps": [42]}, "steps: a manifest is"),
         ({"steps": "apiVersion: v1\nkind: Cat\nmetadata: {name: a}"}, "apply cat/a: "),
         ({"expect": "cel: '1 +'"}, "expect: "),
+        ({"always": "{kind: Databse, count: 0}"}, "always: line 1: unknown kind 'Databse'"),
+        ({"expect": "{kind: Pod, count: 0, spek: {}}"}, "expect: line 1: unknown field .spek"),
+        ({"setup": "# nothing\n"}, "setup: the manifest: no objects"),
         ({"always": "nowhere.yaml"}, "always: .*No such file"),
         ({"account": "default/nobody"}, "put it into the setup"),
     ],
@@ -139,6 +145,15 @@ async def apply_badly(call: Any) -> Any:
 def test_a_wrong_question_is_one_sentence(options: dict[str, Any], said: str) -> None:
     with pytest.raises(BadTrial, match=said):
         search(trial("hot_loop", mended=True, **options))
+
+
+def test_a_search_that_can_inject_no_fault_does_not_pass() -> None:
+    with pytest.raises(BadTrial, match=r"no fault can be injected .* \(none were chosen\)"):
+        search(trial("hot_loop", mended=True, faults=()), seeds=range(3))
+    with pytest.raises(BadTrial, match="without a seed no fault is injected"):
+        Trying()("true", seeds=0)
+    done = CliRunner().invoke(main, ["test", "--operator", "true", "--seeds", "0"])
+    assert (done.exit_code, "--seeds 0 injects no fault" in done.stderr) == (2, True)
 
 
 @pytest.mark.world(seeds=2)

@@ -8,11 +8,13 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from kube_actors.cli.output import echo, echo_report, show_progress
+from kube_actors.cli.parameters import InputPath
 
 if TYPE_CHECKING:
     from kube_actors.trials import Verdict
 
 _PATH = click.Path(exists=True, path_type=Path)
+_INPUT = InputPath(dir_okay=True)
 _COUNT = click.IntRange(1)
 _SEEDS = 20
 
@@ -22,10 +24,10 @@ _SEEDS = 20
     "--operator", metavar="COMMAND", help="Any program, in real time; it has $KUBECONFIG."
 )
 @click.option("--python", type=_PATH, help="Or a kopf or asyncio file as it is, on virtual time.")
-@click.option("--setup", multiple=True, type=_PATH, help="Manifests; custom objects are step 1.")
+@click.option("--setup", multiple=True, type=_INPUT, help="Manifests; custom objects are step 1.")
 @click.option("--step", "steps", multiple=True, help="Then: a manifest, or 'delete KIND/NAME'.")
-@click.option("--expect", multiple=True, type=_PATH, help="What must come true: YAML or Python.")
-@click.option("--always", multiple=True, type=_PATH, help="What must hold after every change.")
+@click.option("--expect", multiple=True, type=_INPUT, help="What must come true: YAML or Python.")
+@click.option("--always", multiple=True, type=_INPUT, help="What must hold after every change.")
 @click.option(
     "--seeds", type=click.IntRange(0), help=f"Runs with drawn faults [default: {_SEEDS}]."
 )
@@ -94,6 +96,8 @@ def _search(said: dict[str, Any]) -> dict[str, Any]:
     seed, count, place, explore = map(said.pop, ("seed", "seeds", "place", "explore"))
     if count is None:
         count = 0 if place or explore else _SEEDS
+    if not (count or seed or place or explore or said["expect"] or said["always"]):
+        raise click.UsageError("--seeds 0 injects no fault: add --explore, --expect or --always")
     return {
         "seeds": seed or range(count),
         "explore": place or explore,

@@ -1,0 +1,104 @@
+"""The kinds, resources and fields that a check may name. Pure.
+
+A check that names something no object can have would pass without looking at anything, as soon as
+it says ``count: 0``, ``null`` or ``all(…)``. The known names are those of the built-in kinds and of
+the CustomResourceDefinitions in the cluster.
+"""
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from difflib import get_close_matches
+from fnmatch import fnmatchcase
+from typing import Any
+
+from kube_actors.api import BUILTIN, Object, UnknownKind
+from kube_actors.api.data import definitions
+from kube_actors.api.schema import OBJECT_META
+
+Keys = tuple[str | int, ...]
+Problem = tuple[Keys, str]
+Objects = Mapping[str, list[Object]]
+_STRING = {"type": "string"}
+_ROOT_FIELDS = {"apiVersion": _STRING, "kind": _STRING, "metadata": {"$ref": OBJECT_META}}
+
+
+def _custom(objects: Objects) -> list[Object]:
+    return [each["spec"] for each in objects.get("customresourcedefinitions", ())]
+
+
+def _kinds(objects: Objects) -> Iterator[tuple[str, str, Mapping[str, Any]]]:
+    """Yield the apiVersion, name and schema of every kind."""
+    for kind in BUILTIN.all():
+        yield kind.api_version, kind.kind, {"$ref": kind.schema}
+    for spec in _custom(objects):
+        for version in spec["versions"]:
+            schema = version.get("schema", {}).get("openAPIV3Schema", {})
+            yield f"{spec['group']}/{version['name']}", spec["names"]["kind"], _rooted(schema)
+
+
+def _rooted(schema: Mapping[str, Any]) -> Mapping[str, Any]:
+    return {**schema, "properties": {**schema.get("properties", {}), **_ROOT_FIELDS}}
+
+
+def _hint(name: str, known: Iterable[str], builtin_field: str = "") -> str:
+    by_lower = {each.lower(): each for each in known}
+    close = [by_lower[each] for each in get_close_matches(name.lower(), by_lower, 1)]
+    if builtin_field:
+        with suppress(UnknownKind):
+            close = [getattr(BUILTIN.find(name), builtin_field)]
+    return f"; did you mean {close[0]!r}?" if close else ""
+
+
+def resource_problem(resource: object, objects: Objects) -> str:
+    """Describe what is wrong with a resource's name, such as ``pods``; "" if it is known."""
+    known = {kind.plural for kind in BUILTIN.all()}
+    known |= {spec["names"]["plural"] for spec in _custom(objects)}
+    if resource in known:
+        return ""
+    return f"unknown resource {resource!r}{_hint(str(resource), known, 'plural')}"
+
+
+def pattern_problem(pattern: Object, objects: Objects) -> Problem | None:
+    """Find the first kind, field or value in a part of an object that no object can have."""
+    name, version = pattern["kind"], str(pattern.get("apiVersion", "*"))
+    kinds = list(_kinds(objects))
+    named = [each for each in kinds if fnmatchcase(each[1], name)]
+    if not named:
+        if any(obj.get("kind") == name for some in objects.values() for obj in some):
+            return None
+        return ("kind",), f"unknown kind {name!r}{_hint(name, (k[1] for k in kinds), 'kind')}"
+    schemas = [schema for served, _, schema in named if fnmatchcase(served, version)]
+    if not schemas:
+        served = ", ".join(dict.fromkeys(each[0] for each in named))
+        return ("apiVersion",), f"{name} has no apiVersion {version!r}, only {served}"
+    problems = [next(_problems(pattern, schema, ()), None) for schema in schemas]
+    return problems[0] if all(problems) else None
+
+
+def _problems(value: Any, schema: Mapping[str, Any], keys: Keys) -> Iterator[Problem]:
+    while "$ref" in schema:
+        schema = definitions().get(schema["$ref"], {})
+    if schema.get("x-kubernetes-embedded-resource"):
+        schema = _rooted(schema)
+    kind = None if schema.get("format") == "int-or-string" else schema.get("type")
+    if isinstance(value, dict) and kind == "object":
+        fields = schema.get("properties", {})
+        others = schema.get("additionalProperties")
+        for name, each in value.items():
+            if name in fields or isinstance(others, Mapping):
+                yield from _problems(each, fields.get(name, others), (*keys, name))
+            elif not others and not schema.get("x-kubernetes-preserve-unknown-fields"):
+                known = [*fields, *(() if keys else ("count", "for"))]
+                yield (*keys, name), f"unknown field {_path((*keys, name))}{_hint(name, known)}"
+    elif isinstance(value, list) and kind == "array":
+        for index, each in enumerate(value):
+            yield from _problems(each, schema.get("items", {}), (*keys, index))
+    elif kind is None or isinstance(value, str | None):
+        return  # A string is a pattern, which may match a value of any type.
+    elif kind in ("string", "object", "array") or isinstance(value, dict | list):
+        advice = "; put it in quotes" * (kind == "string")
+        yield keys, f"{_path(keys)} is of type {kind} and can never be {value!r}{advice}"
+
+
+def _path(keys: Sequence[str | int]) -> str:
+    return "".join(f"[{key}]" if isinstance(key, int) else f".{key}" for key in keys)
