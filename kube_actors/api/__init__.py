@@ -53,6 +53,15 @@ from kube_actors.api.names import decimal_of
 from kube_actors.api.node_labels import restricted_labels
 from kube_actors.api.quantities import MalformedQuantity, is_quantity, parse_quantity
 from kube_actors.api.sharing import remembered, shared_condition, shared_labels
+from kube_actors.api.simulated import (
+    KWOK_NODE,
+    RUNTIME_LABEL,
+    SIMULATE_PREFIX,
+    is_remote,
+    is_simulated_node,
+    is_simulated_pod,
+    simulated_ingress,
+)
 from kube_actors.api.taints import (
     HEALTHY_CONDITIONS,
     NOT_READY,
@@ -71,10 +80,17 @@ __all__ = [
     "MissingElement",
     "parse_jsonpath",
     "CNI_LABEL",
+    "KWOK_NODE",
+    "RUNTIME_LABEL",
+    "SIMULATE_PREFIX",
     "HEALTHY_CONDITIONS",
     "untwinned",
     "with_port",
     "ip_family",
+    "is_remote",
+    "is_simulated_node",
+    "is_simulated_pod",
+    "simulated_ingress",
     "stacked",
     "twin",
     "Amounts",

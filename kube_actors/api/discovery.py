@@ -51,7 +51,7 @@ def _group(group: Group) -> Document:
 def api_resource_list(kinds: Kinds, group: str, version: str) -> Document | None:
     """Return the body of ``/api/v1`` or ``/apis/<group>/<version>``, None if not served."""
     members = kinds.in_group_version(group, version)
-    if not members:
+    if not members and not any(e.name == group and version in e.versions for e in kinds.groups()):
         return None
     resources: list[Document] = []
     for kind in members:
@@ -60,7 +60,7 @@ def api_resource_list(kinds: Kinds, group: str, version: str) -> Document | None
     return {
         "kind": "APIResourceList",
         "apiVersion": "v1",
-        "groupVersion": members[0].api_version,
+        "groupVersion": f"{group}/{version}".lstrip("/"),
         "resources": resources,
     }
 

@@ -29,6 +29,7 @@ from kube_actors.apiserver.housekeeping import run_bookmarks, run_compaction
 from kube_actors.apiserver.metrics import MEANINGS, MeasuredStore, RequestCounts
 from kube_actors.apiserver.oidc import id_tokens
 from kube_actors.apiserver.server import Server
+from kube_actors.apiserver.simulated_addresses import SimulatedAddresses
 from kube_actors.apiserver.webhooks import WebhookClient
 from kube_actors.apiserver.who import (
     NodeAuthorizer,
@@ -38,6 +39,7 @@ from kube_actors.apiserver.who import (
     load_chain,
     load_key,
 )
+from kube_actors.network import guard_addresses
 from kube_actors.store import Store, StoreClient
 
 
@@ -75,8 +77,9 @@ async def run_apiserver(
         serving(server)
     door = Door(actor, server)
     actor.spawn(door.run_sweep, name="sweep")
-    while True:
-        door.dispatch(await actor.receive())
+    with guard_addresses(SimulatedAddresses(server.cache).owner):
+        while True:
+            door.dispatch(await actor.receive())
 
 
 def _introduce(config: ApiServerConfig, clock: Clock, context: ssl.SSLContext) -> None:

@@ -249,6 +249,7 @@ async def _act(
     # What it means is remembered by it.
     include = asked.query.get("includeObject")[:_INCLUDE_CHARS_MAX]
     custom = kind.custom
+    warnings = list(custom.warnings) if custom else []
     call = Call(
         server=server,
         request=request,
@@ -265,9 +266,9 @@ async def _act(
             many=target.verb in ("list", "deletecollection"),
         ),
         dry_run=not proxied and is_dry_run(request, kind),
-        warnings=list(custom.warnings) if custom else [],
+        warnings=warnings,
         heavy=is_heavy_body(request),
-        conversion=server.conversion(kind) if custom else None,
+        conversion=server.conversion(kind, warnings) if custom else None,
         waited=waited,
         pins=(unchanged(*server.served.pin(kind)),) if custom else (),
         annotate=unheard if audit is None else audit.annotate,

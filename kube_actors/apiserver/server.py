@@ -88,10 +88,11 @@ class Server:
         """Return the kind at the version at which objects of ``kind`` are stored."""
         return self.kinds.storage(kind)
 
-    def conversion(self, kind: Kind) -> Conversion:
+    def conversion(self, kind: Kind, warnings: list[str] | None = None) -> Conversion:
         """Return how one request, or one watch, sees the stored objects of a custom kind."""
         since = self.served.clean_since(kind)
-        return Conversion(kind, self.storage_kind(kind), since, self.webhooks, self.uid)
+        warnings = [] if warnings is None else warnings
+        return Conversion(kind, self.storage_kind(kind), since, self.webhooks, self.uid, warnings)
 
     def cached(self, kind: Kind) -> ResourceCache:
         """Return the watch cache of a kind, whichever version of it is meant."""

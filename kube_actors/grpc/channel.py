@@ -50,7 +50,7 @@ Dial = Callable[[Endpoint], Awaitable[ByteStream]]
 
 async def dial_tcp(endpoint: Endpoint) -> ByteStream:
     """Connect, and shake hands if the endpoint has TLS; raises OSError."""
-    stream: ByteStream = await connect_tcp(endpoint.host, endpoint.port)
+    stream: ByteStream = await connect_tcp(endpoint.host, endpoint.port, guarded=False)
     if endpoint.tls is None:
         return stream
     try:

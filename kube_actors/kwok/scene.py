@@ -10,10 +10,10 @@ from typing import Any
 import orjson
 from gotpl.funcs import sprig
 
-from kube_actors.api import HEALTHY_CONDITIONS, Object
+from kube_actors.api import HEALTHY_CONDITIONS, KWOK_NODE, Object
 from kube_actors.api.manifest import dump_yaml
 
-FAKE = ("kwok.x-k8s.io/node", "fake")
+FAKE = KWOK_NODE
 _NODE_IP, _NODE_PORT = "192.0.2.1", 10250
 """Nothing answers there (RFC 5737)."""
 _CONDITIONS = [

@@ -4,10 +4,12 @@ Pods hang on their node by a veth pair, nodes on the ``Fabric``, where the API a
 is routed, so every packet passes its node's nftables. The machine's network is not touched, and
 all ends with its last process. This process stays outside: ``connect_tcp`` takes its socket from
 inside when the address is in there. ``tether`` is for the namespaces of a CRI engine.
+The ``connect_*`` functions never dial the made-up address of a simulated pod, node or Service.
 """
 
 from kube_actors.network.delays import carry_late
 from kube_actors.network.fabric import Fabric, family_of, socket_family, table
+from kube_actors.network.guard import SimulatedAddress, guard_addresses
 from kube_actors.network.node import HostPort, NodeNetwork
 from kube_actors.network.routes import connect_tcp, connect_udp, connect_within, reason_of
 from kube_actors.network.tether import tether
@@ -21,6 +23,8 @@ __all__ = [
     "HostPort",
     "NoNetwork",
     "NodeNetwork",
+    "SimulatedAddress",
+    "guard_addresses",
     "connect_tcp",
     "connect_udp",
     "connect_within",

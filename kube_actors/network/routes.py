@@ -15,6 +15,7 @@ import anyio
 from anyio.abc import ByteStream, ConnectedUDPSocket
 
 from kube_actors.actor.tcp import BareStream
+from kube_actors.network.guard import SimulatedAddress, check_destination
 
 ROUTES: dict[IPv4Network | IPv6Network, Callable[[int], socket.socket]] = {}
 HOMES: dict[str, Callable[[int], socket.socket]] = {}
@@ -28,8 +29,14 @@ def _socket_for(host: str, kind: int) -> socket.socket | None:
     return None
 
 
-async def connect_tcp(host: str, port: int) -> ByteStream:
-    """As ``anyio.connect_tcp``, to pods and Services too. Raises OSError."""
+async def connect_tcp(host: str, port: int, *, guarded: bool = True) -> ByteStream:
+    """As ``anyio.connect_tcp``, to pods and Services too. Raises OSError.
+
+    The address of a simulated object raises ``SimulatedAddress``. ``guarded=False`` is for
+    addresses from the cluster's own configuration, which no API object may make unreachable.
+    """
+    if guarded:
+        check_destination(host)
     try:
         family = socket.AF_INET6 if ip_address(host).version == 6 else socket.AF_INET
     except ValueError:
@@ -69,6 +76,8 @@ def reason_of(error: BaseException) -> str:
     if isinstance(cause, ExceptionGroup):
         cause = cause.exceptions[0]
     found = cause if isinstance(cause, OSError) else error
+    if isinstance(found, SimulatedAddress):
+        return str(found.strerror)
     if isinstance(found, ConnectionRefusedError):
         return "connection refused"
     text = found.strerror if isinstance(found, OSError) and found.strerror else str(found)
@@ -77,6 +86,7 @@ def reason_of(error: BaseException) -> str:
 
 async def connect_udp(host: str, port: int) -> ConnectedUDPSocket:
     """As ``anyio.create_connected_udp_socket``, to pods and Services too. Raises OSError."""
+    check_destination(host)
     made = _socket_for(host, socket.SOCK_DGRAM)
     if made is None:
         return await anyio.create_connected_udp_socket(host, port)

@@ -6,12 +6,12 @@ hints count when every ready endpoint has them and one is for here (KEP-2433); h
 ExternalName services have no route.
 """
 
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 from operator import attrgetter
 
 import attrs
 
-from kube_actors.api import Object, ip_family, twin
+from kube_actors.api import Object, ip_family, is_remote, twin
 
 
 @attrs.frozen
@@ -49,7 +49,10 @@ class ServiceInfo:
 
 @attrs.frozen
 class EndpointInfo:
-    """One address of an endpoint, its conditions and hints; ``node`` is "" when it is not known."""
+    """One address of an endpoint, its conditions and hints; ``node`` is "" when it is not known.
+
+    ``needs_cni`` marks a pod whose address is made up unless its node has a CRI engine's network.
+    """
 
     address: str
     node: str
@@ -58,6 +61,7 @@ class EndpointInfo:
     terminating: bool
     for_nodes: tuple[str, ...] = ()
     for_zones: tuple[str, ...] = ()
+    needs_cni: bool = False
 
 
 @attrs.frozen
@@ -126,6 +130,7 @@ def project_slice(endpoint_slice: Object) -> SliceInfo:
         conditions, hints = endpoint.get("conditions") or {}, endpoint.get("hints") or {}
         # A nil condition reads as ready, as the API says.
         ready = conditions.get("ready", True) is not False
+        is_pod = (endpoint.get("targetRef") or {}).get("kind") == "Pod"
         endpoints.extend(
             EndpointInfo(
                 address,
@@ -133,10 +138,9 @@ def project_slice(endpoint_slice: Object) -> SliceInfo:
                 ready,
                 conditions.get("serving", ready) is not False,
                 bool(conditions.get("terminating")),
-                *(
-                    tuple(hint["name"] for hint in hints.get(key, ()))
-                    for key in ("forNodes", "forZones")
-                ),
+                tuple(hint["name"] for hint in hints.get("forNodes", ())),
+                tuple(hint["name"] for hint in hints.get("forZones", ())),
+                is_pod and is_remote(address),
             )
             for address in endpoint.get("addresses") or ()
         )
@@ -151,6 +155,12 @@ def project_slice(endpoint_slice: Object) -> SliceInfo:
         ),
         endpoints=tuple(endpoints),
     )
+
+
+def without_simulated(endpoint_slice: SliceInfo, cni_nodes: Container[str]) -> SliceInfo:
+    """Drop simulated pods, which take no traffic; ``cni_nodes`` have a CRI engine's network."""
+    real = (e for e in endpoint_slice.endpoints if not e.needs_cni or e.node in cni_nodes)
+    return attrs.evolve(endpoint_slice, endpoints=tuple(real))
 
 
 def _backends(

@@ -5,10 +5,17 @@ from typing import Any
 import anyio
 from anyio.abc import TaskGroup
 
-from kube_actors.api import Object, untwinned
+from kube_actors.api import CNI_LABEL, Object, untwinned
 from kube_actors.client import Client, Informer
 from kube_actors.proxy.health import Health
-from kube_actors.proxy.routing import Frontend, Route, make_routes, project_service, project_slice
+from kube_actors.proxy.routing import (
+    Frontend,
+    Route,
+    make_routes,
+    project_service,
+    project_slice,
+    without_simulated,
+)
 from kube_actors.proxy.rules import is_address
 
 SETTLE_S = 0.005
@@ -46,12 +53,13 @@ class RoutingTable:
         self._nodes = Informer(
             client, "nodes", project=_zone, field_selector=f"metadata.name={node}"
         )
+        self._cni_nodes = Informer(client, "nodes", project=_zone, label_selector=CNI_LABEL)
         self._made: dict[tuple[str, str], dict[Frontend, Route]] = {}
         self._news = anyio.Event()
 
     async def start(self, tasks: TaskGroup) -> None:
         """Watch, and wait until all is known."""
-        views: list[Informer[Any]] = [self._services, self._slices]
+        views: list[Informer[Any]] = [self._services, self._slices, self._cni_nodes]
         views += [self._nodes] * self._apart
         for view in views:
             view.subscribe(self._heard)
@@ -67,9 +75,11 @@ class RoutingTable:
     def routes(self) -> dict[Frontend, Route]:
         """Return all; the first Service by name wins a disputed frontend."""
         self._news, zone = anyio.Event(), dict(self._nodes.values()).get(self._node, "")
+        cni_nodes = dict(self._cni_nodes.values())
         for service in self._services.values():
             if (key := (service.namespace, service.name)) not in self._made:
-                slices = {key: self._slices.indexed("service", "/".join(key))}
+                listed = self._slices.indexed("service", "/".join(key))
+                slices = {key: [without_simulated(each, cni_nodes) for each in listed]}
                 self._made[key] = make_routes(
                     (service,),
                     slices,

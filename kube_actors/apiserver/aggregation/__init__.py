@@ -18,10 +18,11 @@ from kube_actors.apiserver.aggregation.exchange import (
     passed_on,
 )
 from kube_actors.apiserver.aggregation.forwarding import Forwarder
-from kube_actors.apiserver.aggregation.registered import ApiServices, Remote
+from kube_actors.apiserver.aggregation.registered import SIMULATED, ApiServices, Remote
 from kube_actors.apiserver.aggregation.swagger import part_below
 
 __all__ = [
+    "SIMULATED",
     "ApiServices",
     "Away",
     "Forwarder",

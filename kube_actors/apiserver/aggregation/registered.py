@@ -8,11 +8,13 @@ from typing import Any
 import anyio
 import attrs
 
-from kube_actors.api import Kind, Kinds
+from kube_actors.api import BUILTIN, Kind, Kinds
 from kube_actors.apiserver.cache import Change, Entry, WatchCache
 from kube_actors.apiserver.webhooks import ServiceReference
 
 GROUP, PLURAL = "apiregistration.k8s.io", "apiservices"
+SIMULATED = "Simulated"
+"""The condition of an APIService whose endpoints, when it last had any, were simulated pods."""
 
 
 @attrs.frozen
@@ -20,6 +22,7 @@ class Remote:
     """A group version behind a Service; ``ca_bundle`` is PEM, empty for the machine's own.
 
     ``available`` is what its condition says; it is the same server whatever that is.
+    ``simulated`` is its condition of that name.
     """
 
     group: str
@@ -28,6 +31,7 @@ class Remote:
     ca_bundle: bytes = attrs.field(default=b"", repr=False)
     verified: bool = True
     available: bool = attrs.field(default=False, eq=False)
+    simulated: bool = attrs.field(default=False, eq=False)
 
     @property
     def path(self) -> str:
@@ -47,8 +51,9 @@ class Remote:
         )
         bundle = base64.b64decode(spec.get("caBundle") or "")
         verified = not spec.get("insecureSkipTLSVerify")
-        available = any((c["type"], c["status"]) == ("Available", "True") for c in conditions)
-        return cls(spec["group"], spec["version"], reference, bundle, verified, available)
+        true = {each["type"] for each in conditions if each["status"] == "True"}
+        state = "Available" in true, SIMULATED in true
+        return cls(spec["group"], spec["version"], reference, bundle, verified, *state)
 
 
 @attrs.define
@@ -61,7 +66,12 @@ class Heard:
 
 
 class ApiServices:
-    """Follows the APIServices; ``openapi_v2`` is an empty one after every change of them."""
+    """Follows the APIServices; ``openapi_v2`` is an empty one after every change of them.
+
+    A group version behind simulated pods is never stale in discovery, which would stop namespace
+    deletion and garbage collection for good. It has the built-in kinds of that group version, if
+    there are any (``metrics.k8s.io``), and no others.
+    """
 
     def __init__(self, cache: WatchCache) -> None:
         self._entries = cache.resource(GROUP, PLURAL)
@@ -73,13 +83,18 @@ class ApiServices:
 
     @property
     def remotes(self) -> tuple[Remote, ...]:
-        """Every group version that is served elsewhere."""
+        """Every group version that is served elsewhere, by pods that are not simulated."""
+        return tuple(each for each in self._remotes.values() if not each.simulated)
+
+    @property
+    def registered(self) -> tuple[Remote, ...]:
+        """Every group version behind a Service."""
         return tuple(self._remotes.values())
 
     @property
     def away(self) -> frozenset[tuple[str, str]]:
         """Group and version of those that cannot be reached."""
-        return frozenset(at for at, remote in self._remotes.items() if not remote.available)
+        return frozenset((each.group, each.version) for each in self.remotes if not each.available)
 
     def find(self, path: str) -> Remote | None:
         """Return who serves a path if it is not this server.
@@ -90,8 +105,14 @@ class ApiServices:
             return None
         if {"", ".", ".."} & set(path[1:].removesuffix("/").split("/")):
             return None
-        parts = path.split("/", 4)
-        return self._remotes.get((parts[2], parts[3])) if len(parts) > 3 else None
+        parts = path.removesuffix("/").split("/", 4)
+        remote = self._remotes.get((parts[2], parts[3])) if len(parts) > 3 else None
+        if remote is None or not remote.simulated:
+            return remote
+        built_in = any(
+            (k.group, k.version) == (remote.group, remote.version) for k in BUILTIN.all()
+        )
+        return None if len(parts) == 4 or (built_in and remote.available) else remote
 
     def changed(self, change: Change) -> None:
         """Take in one APIService."""
@@ -122,10 +143,11 @@ class ApiServices:
         if not self._remotes:
             return local
         if self._known is None or self._known[0] is not local:
-            own = (k for k in local.all() if (k.group, k.version) not in self._remotes)
+            taken = {(each.group, each.version) for each in self.remotes}
+            own = (k for k in local.all() if (k.group, k.version) not in taken)
             others = (kind for each in self.remotes for kind in self._listed.get(each, ()))
             # An adapter of custom metrics has subresources alone, or nothing yet.
-            served = (at for at, each in self._remotes.items() if each in self._listed)
+            served = (at for at, e in self._remotes.items() if e.simulated or e in self._listed)
             self._known = (local, Kinds((*own, *others), served))
         return self._known[1]
 

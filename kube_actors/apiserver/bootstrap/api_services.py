@@ -3,35 +3,50 @@
 Those of this server are made when it begins; those of custom kinds come and go with their
 definitions. Where a Service is behind one, every apiserver asks it for its resources now and then,
 and says in the condition ``Available`` what came of it, for the reasons that Kubernetes gives.
+Simulated pods are not asked: they count as available, and the condition ``Simulated`` says so.
+
+The built-in ``metrics.k8s.io`` has no APIService, as kube-apiserver has none: the name is free for
+the one that metrics-server brings.
 """
 
 import logging
+from contextlib import suppress
 from typing import Any
 
 import anyio
+import attrs
 import orjson
 
 from kube_actors.actor import ActorError, Blob
 from kube_actors.api import BUILTIN, Kinds, Object, errors
-from kube_actors.apiserver.aggregation import Remote
+from kube_actors.apiserver.aggregation import SIMULATED, Remote
 from kube_actors.apiserver.bootstrap.news import News
+from kube_actors.apiserver.cache import Change, Entry
 from kube_actors.apiserver.custom import DEFINITIONS
 from kube_actors.apiserver.objects import created, encode_value, object_key
 from kube_actors.apiserver.request import Credentials, Query, Request, User
 from kube_actors.apiserver.server import Server
-from kube_actors.apiserver.transaction import Plan, Stored, absent, change
-from kube_actors.apiserver.webhooks import endpoints, slices_of
+from kube_actors.apiserver.transaction import Plan, Stored, absent, change, unchanged
+from kube_actors.apiserver.webhooks import (
+    SimulatedBackend,
+    WebhookFailed,
+    endpoint_of,
+    endpoints,
+    is_simulated,
+    slices_of,
+)
 from kube_actors.store.messages import DeleteRange, Put, Txn
 
 GROUP, PLURAL = "apiregistration.k8s.io", "apiservices"
 CHECK_S = 5.0
-"""How often other servers are asked; a change of an APIService is looked at at once."""
+"""How often other servers are asked; a change of an APIService or its endpoints counts at once."""
 _REST_S = 0.2
 _MANAGED = "kube-aggregator.kubernetes.io/automanaged"
 _HERE, _DEFINED = "onstart", "true"
 _TOP, _STEP, _CUSTOM = 18000, 100, 1000
 _log = logging.getLogger(__name__)
 _FAILED = "FailedDiscoveryCheck"
+_METRICS = "metrics.k8s.io"
 Found = tuple[str, str, str]
 _US = User("system:kube-aggregator", ("system:masters",))
 
@@ -42,7 +57,7 @@ def local_services(kinds: Kinds, timestamp: str) -> list[Object]:
         local_service(group.name, version, _TOP - _STEP * place, 100 - rank, _HERE, timestamp)
         for place, group in enumerate(kinds.groups())
         for rank, version in enumerate(group.versions)
-        if group.name != GROUP
+        if group.name not in (GROUP, _METRICS)
     ]
 
 
@@ -58,16 +73,16 @@ def local_service(
         "kind": "APIService",
         "metadata": {"name": f"{version}.{group}", "labels": {_MANAGED: managed}},
         "spec": spec,
-        "status": {"conditions": [_condition(*_LOCAL, timestamp)]},
+        "status": {"conditions": [_condition("Available", *_LOCAL, timestamp)]},
     }
 
 
 _LOCAL = ("True", "Local", "Local APIServices are always available")
 
 
-def _condition(status: str, reason: str, message: str, timestamp: str) -> Object:
+def _condition(kind: str, status: str, reason: str, message: str, timestamp: str) -> Object:
     return {
-        "type": "Available",
+        "type": kind,
         "status": status,
         "reason": reason,
         "message": message,
@@ -75,23 +90,49 @@ def _condition(status: str, reason: str, message: str, timestamp: str) -> Object
     }
 
 
+@attrs.frozen
+class _Backends:
+    """Passes on changes of the EndpointSlices behind APIServices, and of no others."""
+
+    server: Server
+    news: News
+
+    def changed(self, change: Change) -> None:
+        for remote in self.server.api_services.registered:
+            name = change.subject.labels.get("kubernetes.io/service-name")
+            if (change.subject.namespace, name) == (remote.service.namespace, remote.service.name):
+                self.news.changed(change)
+
+    def reset(self) -> None:
+        self.news.reset()
+
+
 async def run_api_services(server: Server) -> None:
     """Look after them for ever."""
     news = News(server.cache.resource(GROUP, PLURAL), server.cache.resource(*DEFINITIONS))
+    server.cache.resource("discovery.k8s.io", "endpointslices").follow(_Backends(server, news))
     while True:
         news.event = anyio.Event()
         try:
             await _follow_definitions(server)
             for entry in list(server.cache.resource(GROUP, PLURAL).entries()):
                 remote = Remote.of(entry)
-                found = _LOCAL if remote is None else await _check(server, remote)
-                await _tell(server, entry.name, found)
+                if remote is None and _is_obsolete(entry):
+                    guard = unchanged(entry.key, entry.revision)
+                    await server.store.txn(Txn((guard,), (DeleteRange(entry.key),)))
+                else:
+                    await _tell(server, entry.name, await _conditions(server, remote))
         except (ActorError, errors.StatusError) as error:
             # No majority, or somebody changes them all the time: the next round tries again.
             _log.debug("API services wait: %r", error)
         await anyio.sleep(_REST_S)
-        with anyio.move_on_after(CHECK_S if server.api_services.remotes else float("inf")):
+        with anyio.move_on_after(CHECK_S if server.api_services.registered else float("inf")):
             await news.event.wait()
+
+
+def _is_obsolete(entry: Entry) -> bool:
+    """Return whether this is the local APIService for metrics that earlier releases stored."""
+    return entry.name == f"v1beta1.{_METRICS}" and entry.labels.get(_MANAGED) == _HERE
 
 
 async def _follow_definitions(server: Server) -> None:
@@ -111,35 +152,60 @@ async def _follow_definitions(server: Server) -> None:
             await server.store.txn(Txn((), (DeleteRange(entry.key),)))
 
 
-async def _tell(server: Server, name: str, found: Found) -> None:
-    """Write the condition if it says something else."""
+async def _tell(server: Server, name: str, found: dict[str, Found | None]) -> None:
+    """Write the conditions, by type, if they have changed; None removes one."""
 
     async def decide(stored: Stored) -> Plan | None:
         old = stored.decode()
         conditions = (old.get("status") or {}).get("conditions") or []
-        new = _condition(*found, server.clock.timestamp())
-        for each in conditions:
-            if each["type"] == "Available":
-                if all(each.get(key) == new[key] for key in ("status", "reason", "message")):
-                    return None
-                if each["status"] == new["status"]:
-                    new["lastTransitionTime"] = each["lastTransitionTime"]
-        others = [each for each in conditions if each["type"] != "Available"]
-        return Plan(value=encode_value({**old, "status": {"conditions": [*others, new]}}))
+        before = {each["type"]: each for each in conditions}
+        after = dict(before)
+        for kind, state in found.items():
+            if state is None:
+                after.pop(kind, None)
+                continue
+            last = before.get(kind, {})
+            since = last.get("lastTransitionTime") if last.get("status") == state[0] else None
+            after[kind] = _condition(kind, *state, since or server.clock.timestamp())
+        if after == before:
+            return None
+        return Plan(value=encode_value({**old, "status": {"conditions": [*after.values()]}}))
 
     entry = server.cache.resource(GROUP, PLURAL).get("", name)
     if entry is not None and await decide(Stored(entry.value, entry.revision)) is not None:
-        if found[0] == "False":
-            labels = (("name", name), ("reason", found[1]))
+        if (available := found["Available"]) and available[0] == "False":
+            labels = (("name", name), ("reason", available[1]))
             server.metrics.count("aggregator_unavailable_apiservice_total", labels)
         await change(server, BUILTIN.find(f"{PLURAL}.{GROUP}"), "", name, decide)
 
 
+async def _conditions(server: Server, remote: Remote | None) -> dict[str, Found | None]:
+    """Return the conditions to set or remove.
+
+    Without endpoints ``Simulated`` stays as it was, so that the namespace of the pods can go too.
+    """
+    if remote is None:
+        return {"Available": _LOCAL, SIMULATED: None}
+    service = remote.service
+    simulated = "True", SIMULATED, f"the pods of {service.host} are simulated and not called"
+    missing = _without_place(server, remote)
+    if missing is None:
+        with suppress(WebhookFailed):
+            try:
+                endpoint_of(server.cache, service, server.random)
+            except SimulatedBackend:
+                return {"Available": simulated, SIMULATED: simulated}
+            return {"Available": await _check(server, remote), SIMULATED: None}
+    available = await _check(server, remote) if missing is None else ("False", *missing)
+    unready = (e for each in slices_of(server.cache, service) for e in each.get("endpoints") or ())
+    verdicts = {is_simulated(server.cache, service.namespace, each) for each in unready} - {None}
+    if not verdicts:
+        return {"Available": available}
+    return {"Available": available, SIMULATED: simulated if all(verdicts) else None}
+
+
 async def _check(server: Server, remote: Remote) -> Found:
     """Say how another server is: status, reason and message; and learn what it has."""
-    missing = _without_place(server, remote)
-    if missing is not None:
-        return "False", *missing
     request = Request(method="GET", path=remote.path, query=Query(), credentials=Credentials())
     url = f"https://{remote.service.host}:{remote.service.port}{remote.path}"
     text = f"failing or missing response from {url}"

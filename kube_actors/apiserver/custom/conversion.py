@@ -15,7 +15,13 @@ from kube_actors.api import Kind, Object, StatusError
 from kube_actors.api.schema import validate_structure, without_defaults
 from kube_actors.apiserver.custom.reviews import BadReview, converted, request
 from kube_actors.apiserver.objects import decode_value, encode_value, splice
-from kube_actors.apiserver.webhooks import Hook, WebhookClient, WebhookFailed
+from kube_actors.apiserver.webhooks import (
+    Hook,
+    SimulatedBackend,
+    WebhookClient,
+    WebhookFailed,
+    WebhookScript,
+)
 
 TIMEOUT_S = 30.0
 OBJECTS_MAX = 500
@@ -27,6 +33,7 @@ class Conversion:
     """``kind`` is what is asked for, ``storage`` what new objects are stored as.
 
     Objects written after revision ``since`` were written by the schemas of ``kind``.
+    ``warnings`` is the request's list, to which a simulated webhook adds one.
     """
 
     kind: Kind
@@ -34,6 +41,7 @@ class Conversion:
     since: int
     webhooks: WebhookClient
     uid: Callable[[], str]
+    warnings: list[str] = attrs.field(factory=list)
     _converted: dict[bytes, bytes] = attrs.field(factory=dict, repr=False)
 
     @property
@@ -121,13 +129,30 @@ class Conversion:
         try:
             hook = Hook.of(custom.conversion["clientConfig"])
             body = request(versions, objects, wanted, uid)
-            answer = await self.webhooks.post(hook, body, timeout_s=TIMEOUT_S)
-            made = converted(answer, versions, objects, wanted, uid)
+            try:
+                answer = await self.webhooks.post(hook, body, timeout_s=TIMEOUT_S)
+                made = converted(answer, versions, objects, wanted, uid)
+            except SimulatedBackend as backend:
+                await self._simulate(backend)
+                made = [{**each, "apiVersion": wanted} for each in objects]
         except WebhookFailed as error:
             raise StatusError(500, "", f"{said} failed: {error}") from None
         except BadReview as error:
             raise StatusError(500, "", f"{said} {error}") from None
         return [self._coerced(each, defaults=False) for each in made]
+
+    async def _simulate(self, backend: SimulatedBackend) -> None:
+        """Play the script of a webhook whose pods are simulated; raises ``WebhookFailed``."""
+        script = WebhookScript.of(backend.annotations)
+        if not await script.play(TIMEOUT_S):
+            raise WebhookFailed(script.message)
+        text = (
+            f"conversion webhook for {self.kind.plural}.{self.kind.group} was not called, so only "
+            "apiVersion is changed and fields unknown to that version are dropped: "
+            f"pod {backend.pod} is simulated{script.remark}"
+        )
+        if text not in self.warnings:
+            self.warnings.append(text)
 
 
 _REVISION = "resourceVersion"

@@ -99,7 +99,7 @@ def gauge_now(server: Server) -> None:
     about = (("git_version", version), ("major", major), ("minor", minor))
     metrics.gauge("kubernetes_build_info", 1, about)
     metrics.forget("aggregator_unavailable_apiservice")
-    for remote in server.api_services.remotes:
+    for remote in server.api_services.registered:
         of_remote = (("name", f"{remote.version}.{remote.group}"),)
         metrics.gauge("aggregator_unavailable_apiservice", int(not remote.available), of_remote)
     metrics.gauge("apiserver_watch_cache_revision", server.cache.revision)

@@ -2,7 +2,8 @@
 
 Names may carry a port and a scheme, as in ``https:web:8443``. Whom a server behind it can trust is
 its own affair: neither its certificate is verified, nor is the caller's credential passed on.
-Addresses are those of the cluster's pods and nodes, whatever a status says.
+Addresses are those of the cluster's pods and nodes, whatever a status says. Simulated ones are
+answered with 503 and never dialled.
 """
 
 import ipaddress
@@ -16,7 +17,16 @@ import anyio
 import attrs
 
 from kube_actors.actor import ActorError, MetricsText, ReadMetrics
-from kube_actors.api import CNI_LABEL, Kind, Object, decimal_of, errors, with_port
+from kube_actors.api import (
+    CNI_LABEL,
+    Kind,
+    Object,
+    decimal_of,
+    errors,
+    is_simulated_node,
+    is_simulated_pod,
+    with_port,
+)
 from kube_actors.apiserver.aggregation import (
     Away,
     Response,
@@ -30,7 +40,12 @@ from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.freshness import catch_up
 from kube_actors.apiserver.request import Answer, ProxyAnswer, Relayed
 from kube_actors.apiserver.verbs import connected
-from kube_actors.apiserver.webhooks import ServiceReference, endpoints, slices_of
+from kube_actors.apiserver.webhooks import (
+    ServiceReference,
+    SimulatedBackend,
+    WebhookFailed,
+    choose_endpoint,
+)
 from kube_actors.client import ReadPods
 
 _PATH_SAFE = "/:@!$&'()*+,;=~-._"
@@ -114,6 +129,8 @@ def _of_pod(call: Call, pod: Object, port: str) -> _Place:
     if node is None or not _belongs(address, node.decode()):
         raise errors.bad_request("address not allowed")
     number = _number(port) if port else (ports or [80])[0]
+    if is_simulated_pod(address, node.labels):
+        raise _simulated(f"pod {call.namespace}/{pod['metadata']['name']}")
     return _Place(address, number, with_port(address, number), False)
 
 
@@ -147,10 +164,12 @@ def _of_service(call: Call, service: Object, port: str) -> _Place:
             raise errors.service_unavailable(text)
         port = ports[0].get("name") or ""
     reference = ServiceReference(call.namespace, name)
-    found = endpoints(slices_of(call.server.cache, reference), port)
-    if not found:
-        raise errors.service_unavailable(f'no endpoints available for service "{name}"')
-    address, number = call.server.random.choice(found)
+    try:
+        address, number = choose_endpoint(call.server.cache, reference, port, call.server.random)
+    except SimulatedBackend as backend:
+        raise _simulated(f"pod {backend.pod}") from None
+    except WebhookFailed as error:
+        raise errors.service_unavailable(str(error)) from None
     return _Place(address, number, with_port(address, number), False)
 
 
@@ -159,7 +178,14 @@ def _of_node(call: Call, node: Object, port: str) -> _Place:
     if not addresses:
         raise errors.service_unavailable(f'no address is known of node "{call.name}"')
     number = _number(port)
+    if is_simulated_node(addresses[0], node["metadata"]):
+        raise _simulated(f"node {node['metadata']['name']}")
     return _Place(addresses[0], number, with_port(addresses[0], number), False)
+
+
+def _simulated(name: str) -> errors.StatusError:
+    text = f"error trying to reach service: {name} is simulated, so nothing listens on its ports"
+    return errors.service_unavailable(text)
 
 
 async def _ask_kubelet(call: Call, node: str, path: str) -> Answer:

@@ -23,6 +23,7 @@ from kube_actors.apiserver.webhooks.connection import (
 from kube_actors.apiserver.webhooks.endpoints import endpoint_of
 from kube_actors.apiserver.webhooks.failures import WebhookFailed, told
 from kube_actors.apiserver.webhooks.hook import Hook
+from kube_actors.apiserver.webhooks.simulated import SimulatedBackend
 
 ANSWER_BYTES_MAX = 32 * 1024 * 1024
 """Room for the conversion of a long list; an admission answer is some hundred bytes."""
@@ -80,6 +81,8 @@ class WebhookClient:
         except TimeoutError:
             text = f'Post "https://{hook.authority}{path}": context deadline exceeded'
             raise WebhookFailed(text, timed_out=True) from None
+        except SimulatedBackend:
+            raise
         except WebhookFailed as error:
             raise WebhookFailed(f'Post "https://{hook.authority}{path}": {error}') from None
         if not 200 <= reply.status < 300:

@@ -4,12 +4,14 @@ The rules and words are those of kube-apiserver's endpoint routing (``pkg/util/p
 address would need a node's proxy on this machine, and for port 443 its root as well.
 """
 
+from collections.abc import Iterator
 from random import Random
 
-from kube_actors.api import Object
-from kube_actors.apiserver.cache import WatchCache
+from kube_actors.api import Object, is_remote, is_simulated_pod
+from kube_actors.apiserver.cache import Entry, WatchCache
 from kube_actors.apiserver.webhooks.failures import WebhookFailed
 from kube_actors.apiserver.webhooks.hook import ServiceReference
+from kube_actors.apiserver.webhooks.simulated import SimulatedBackend
 
 _SERVICE_LABEL = "kubernetes.io/service-name"
 _ROUTED = ("ClusterIP", "LoadBalancer", "NodePort")
@@ -28,10 +30,55 @@ def endpoint_of(cache: WatchCache, wanted: ServiceReference, random: Random) -> 
     ports = [port for port in spec.get("ports") or () if port["port"] == wanted.port]
     if not ports:
         raise WebhookFailed(f'no service port {wanted.port} found for service "{wanted.name}"')
-    found = endpoints(slices_of(cache, wanted), ports[0].get("name") or "")
-    if not found:
+    return choose_endpoint(cache, wanted, ports[0].get("name") or "", random)
+
+
+def choose_endpoint(
+    cache: WatchCache, wanted: ServiceReference, port_name: str, random: Random
+) -> tuple[str, int]:
+    """Return the address and port of one ready endpoint that is not a simulated pod.
+
+    An endpoint that refers to no pod was written by the user, whatever range its address is in.
+
+    Raises:
+        SimulatedBackend: All ready endpoints are simulated pods.
+        WebhookFailed: No endpoint is ready.
+    """
+    real, simulated = [], []
+    for endpoint, port in _ready(slices_of(cache, wanted), port_name):
+        verdict = is_simulated(cache, wanted.namespace, endpoint)
+        if verdict:
+            simulated.append(_pod_of(wanted.namespace, endpoint))
+        elif verdict is not None:
+            real.append((endpoint["addresses"][0], port))
+    if real:
+        return random.choice(real)
+    if not simulated:
         raise WebhookFailed(f'no endpoints available for service "{wanted.name}"')
-    return random.choice(found)
+    namespace, name = random.choice(simulated)
+    pod = cache.resource("", "pods").get(namespace, name)
+    service = cache.resource("", "services").get(wanted.namespace, wanted.name)
+    raise SimulatedBackend(f"{namespace}/{name}", _annotations(pod) | _annotations(service))
+
+
+def is_simulated(cache: WatchCache, namespace: str, endpoint: Object) -> bool | None:
+    """Return whether an endpoint is a simulated pod, or None if the pod's node is gone.
+
+    Such a pod may have been either: it must neither be dialled nor be taken to admit everything.
+    """
+    address = endpoint["addresses"][0]
+    if (endpoint.get("targetRef") or {}).get("kind") != "Pod" or not is_remote(address):
+        return False
+    pod = cache.resource("", "pods").get(*_pod_of(namespace, endpoint))
+    node = cache.resource("", "nodes").get(
+        "", endpoint.get("nodeName") or (pod.node if pod else "")
+    )
+    return None if node is None else is_simulated_pod(address, node.labels)
+
+
+def _pod_of(namespace: str, endpoint: Object) -> tuple[str, str]:
+    target = endpoint["targetRef"]
+    return target.get("namespace") or namespace, target.get("name") or ""
 
 
 def slices_of(cache: WatchCache, wanted: ServiceReference) -> list[Object]:
@@ -42,11 +89,19 @@ def slices_of(cache: WatchCache, wanted: ServiceReference) -> list[Object]:
 
 def endpoints(slices: list[Object], port_name: str) -> list[tuple[str, int]]:
     """Return address and port of what is ready behind a port of a Service."""
-    return [
-        (endpoint["addresses"][0], port["port"])
+    return [(endpoint["addresses"][0], port) for endpoint, port in _ready(slices, port_name)]
+
+
+def _ready(slices: list[Object], port_name: str) -> Iterator[tuple[Object, int]]:
+    return (
+        (endpoint, port["port"])
         for each in slices
         for port in each.get("ports") or ()
         if (port.get("name") or "") == port_name and port.get("port")
         for endpoint in each.get("endpoints") or ()
         if (endpoint.get("conditions") or {}).get("ready") is not False
-    ]
+    )
+
+
+def _annotations(entry: Entry | None) -> dict[str, str]:
+    return (entry.decode()["metadata"].get("annotations") or {}) if entry else {}

@@ -16,7 +16,10 @@ _TIMEOUT_S = 10
 
 @frozen(eq=False)
 class Webhook:
-    """One webhook of a configuration; ``client`` is its ``clientConfig``."""
+    """One webhook of a configuration; ``client`` is its ``clientConfig``.
+
+    ``annotations`` are the configuration's, which script the webhook if its pods are simulated.
+    """
 
     configuration: str
     name: str
@@ -28,9 +31,15 @@ class Webhook:
     timeout_s: int
     allows_dry_run: bool
     asked_again: bool
+    annotations: Mapping[str, str] = field(factory=dict, repr=False)
 
     @classmethod
-    def of(cls, configuration: str, hook: Mapping[str, Any]) -> "Webhook":
+    def of(
+        cls,
+        configuration: str,
+        hook: Mapping[str, Any],
+        annotations: Mapping[str, str] | None = None,
+    ) -> "Webhook":
         """Read one as it is stored."""
         failure = hook.get("failurePolicy") or "Fail"
         return cls(
@@ -44,6 +53,7 @@ class Webhook:
             timeout_s=hook.get("timeoutSeconds") or _TIMEOUT_S,
             allows_dry_run=hook.get("sideEffects") in ("None", "NoneOnDryRun"),
             asked_again=hook.get("reinvocationPolicy") == "IfNeeded",
+            annotations=annotations or {},
         )
 
 
@@ -72,8 +82,8 @@ class _Registered:
 
 
 def _webhooks(configuration: Object) -> tuple[Webhook, ...]:
-    name = configuration["metadata"]["name"]
-    return tuple(Webhook.of(name, hook) for hook in configuration.get("webhooks") or ())
+    metadata, hooks = configuration["metadata"], configuration.get("webhooks") or ()
+    return tuple(Webhook.of(metadata["name"], hook, metadata.get("annotations")) for hook in hooks)
 
 
 @frozen(eq=False)

@@ -39,7 +39,7 @@ from kube_actors.apiserver.verbs.admitting.policies import (
     at_version,
     authorizer_of,
 )
-from kube_actors.apiserver.webhooks import Hook, WebhookFailed
+from kube_actors.apiserver.webhooks import Hook, SimulatedBackend, WebhookFailed, WebhookScript
 
 REQUEST_S = 60.0
 """What the webhooks of one round may take together, as long as upstream gives a request."""
@@ -223,10 +223,12 @@ async def _ask(
     began_s = anyio.current_time()
     try:
         asked = await call.aside(partial(review, webhook, request, kind, server.uid()))
-        answer = await server.webhooks.post(
-            Hook.of(webhook.client), asked.text, timeout_s=timeout_s, query=f"timeout={timeout_s}s"
-        )
-        verdict = read_answer(asked, answer, mutating=mutating)
+        hook, query = Hook.of(webhook.client), f"timeout={timeout_s}s"
+        try:
+            answer = await server.webhooks.post(hook, asked.text, timeout_s=timeout_s, query=query)
+            verdict = read_answer(asked, answer, mutating=mutating)
+        except SimulatedBackend as backend:
+            verdict = await _simulate(webhook, backend)
         labels = (
             ("name", webhook.name),
             ("operation", request.operation),
@@ -245,6 +247,15 @@ async def _ask(
     if not verdict.allowed:
         raise verdict.refusal(webhook.name)
     return verdict
+
+
+async def _simulate(webhook: Webhook, backend: SimulatedBackend) -> Verdict:
+    """Return the scripted verdict of a webhook with simulated pods; raises ``WebhookFailed``."""
+    script = WebhookScript.of({**backend.annotations, **webhook.annotations})
+    if not await script.play(webhook.timeout_s):
+        return Verdict(False, {"code": 403, "reason": "Forbidden", "message": script.message})
+    text = f"admission webhook {quote(webhook.name)} was not called and admits the request"
+    return Verdict(True, warnings=(f"{text}: pod {backend.pod} is simulated{script.remark}",))
 
 
 def _failed(webhook: Webhook, text: str) -> _Failed:

@@ -1,0 +1,69 @@
+"""Webhooks whose pods are simulated: nothing is called, and annotations script the outcome.
+
+``simulate.kube-actors.dev/webhook`` is ``allow`` (the default), ``deny`` or ``fail``;
+``webhook-message`` is the reason given, and ``webhook-s`` is how long the call takes.
+"""
+
+import math
+from collections.abc import Mapping
+
+import anyio
+import attrs
+
+from kube_actors.api import SIMULATE_PREFIX, quote
+from kube_actors.apiserver.webhooks.failures import WebhookFailed
+
+_OUTCOME = f"{SIMULATE_PREFIX}webhook"
+_OUTCOMES = ("allow", "deny", "fail")
+
+
+class SimulatedBackend(WebhookFailed):
+    """Every ready endpoint of a Service is a simulated pod, so there is nothing to connect to.
+
+    ``pod`` is ``namespace/name`` of one of them. ``annotations`` are that pod's, overridden by the
+    Service's.
+    """
+
+    def __init__(self, pod: str, annotations: Mapping[str, str]) -> None:
+        super().__init__(f"pod {pod} is simulated, so nothing listens on its ports")
+        self.pod = pod
+        self.annotations = annotations
+
+
+@attrs.frozen
+class WebhookScript:
+    """The scripted outcome of a call; ``remark`` reports an annotation that was ignored."""
+
+    outcome: str = "allow"
+    message: str = ""
+    delay_s: float = 0.0
+    remark: str = ""
+
+    @classmethod
+    def of(cls, annotations: Mapping[str, str]) -> "WebhookScript":
+        """Read a script. As in the scripts of pods, an invalid value is ignored."""
+        outcome, remark = annotations.get(_OUTCOME, "allow"), ""
+        if outcome not in _OUTCOMES:
+            remark = f"; {_OUTCOME} must be allow, deny or fail, not {quote(outcome[:40])}"
+            outcome = "allow"
+        try:
+            delay_s = float(annotations.get(f"{_OUTCOME}-s", 0))
+        except ValueError:
+            delay_s = 0.0
+        usual = "simulated denial" if outcome == "deny" else "simulated failure"
+        message = annotations.get(f"{_OUTCOME}-message") or usual
+        return cls(outcome, message, 0.0 if math.isnan(delay_s) else delay_s, remark)
+
+    async def play(self, timeout_s: float) -> bool:
+        """Take the scripted time and return whether the request is allowed.
+
+        Raises:
+            WebhookFailed: The script fails the call, or takes ``timeout_s`` or longer.
+        """
+        if self.delay_s > 0:
+            await anyio.sleep(min(self.delay_s, timeout_s))
+        if self.delay_s >= timeout_s:
+            raise WebhookFailed("context deadline exceeded (simulated)", timed_out=True)
+        if self.outcome == "fail":
+            raise WebhookFailed(self.message)
+        return self.outcome == "allow"
