@@ -35,6 +35,7 @@ from kube_actors.node.runtimes import (
     Limiting,
     Origin,
     RuntimeRefused,
+    runs_to_completion,
 )
 
 HOOK_S_MAX = 365 * 86400.0
@@ -178,7 +179,6 @@ class ContainerStarter:
             # A kubelet before this one may have mounted them.
             await self._volumes.find_claimed(entry, pod)
         role = next(role for each, role in roles(pod["spec"]) if each is container)
-        owners = pod["metadata"].get("ownerReferences") or ()
         return ContainerConfig(
             pod_uid=entry.uid,
             name=action.name,
@@ -198,7 +198,7 @@ class ContainerStarter:
             tty=bool(container.get("tty")),
             origin=Origin(definition_of(container), action.round),
             init=role is Role.INIT,
-            of_job=role is Role.APP and any(owner["kind"] == "Job" for owner in owners),
+            of_job=role is Role.APP and runs_to_completion(pod),
             message_from_log=container.get("terminationMessagePolicy") == "FallbackToLogsOnError",
             **real,
         )

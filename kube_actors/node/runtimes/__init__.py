@@ -24,7 +24,13 @@ from kube_actors.node.runtimes.protocol import (
 )
 from kube_actors.node.runtimes.security import OF_USER_NAMESPACE, Limits, Security
 from kube_actors.node.runtimes.session import PortForwarder, Session, SessionConfig
-from kube_actors.node.runtimes.simulated import Script, SimulatedRuntime, Stage, simulated_usage
+from kube_actors.node.runtimes.simulated import (
+    Script,
+    SimulatedRuntime,
+    Stage,
+    runs_to_completion,
+    simulated_usage,
+)
 
 __all__ = [
     "ContainerConfig",
@@ -58,5 +64,6 @@ __all__ = [
     "SimulatedRuntime",
     "Stage",
     "Stocked",
+    "runs_to_completion",
     "simulated_usage",
 ]

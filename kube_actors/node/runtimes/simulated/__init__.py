@@ -1,7 +1,19 @@
 """Containers that are only told about: any image, no process, times and failures by script."""
 
 from kube_actors.node.runtimes.simulated.runtime import SimulatedRuntime
-from kube_actors.node.runtimes.simulated.script import ANNOTATION_PREFIX, Script, Stage
+from kube_actors.node.runtimes.simulated.script import (
+    ANNOTATION_PREFIX,
+    Script,
+    Stage,
+    runs_to_completion,
+)
 from kube_actors.node.runtimes.simulated.usage import simulated_usage
 
-__all__ = ["ANNOTATION_PREFIX", "Script", "SimulatedRuntime", "Stage", "simulated_usage"]
+__all__ = [
+    "ANNOTATION_PREFIX",
+    "Script",
+    "SimulatedRuntime",
+    "Stage",
+    "runs_to_completion",
+    "simulated_usage",
+]

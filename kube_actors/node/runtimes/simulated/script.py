@@ -14,7 +14,9 @@ from typing import Any
 
 from attrs import evolve, field, frozen
 
-ANNOTATION_PREFIX = "simulate.kube-actors.dev/"
+from kube_actors.api import SIMULATE_PREFIX
+
+ANNOTATION_PREFIX = SIMULATE_PREFIX
 
 
 @frozen
@@ -41,7 +43,8 @@ BRIEFLY, FOR_EVER = Stage(0.1), Stage(float("inf"))
 class Script:
     """After ``run`` it exits with ``exit_code``; inf: it runs until it is stopped.
 
-    Without ``run`` init containers and those of Jobs end at once (``BRIEFLY``), and others never.
+    Without ``run`` init containers and those of Jobs and hooks end at once (``BRIEFLY``), and
+    others never.
     An image with a ``login`` (``user:password``) is pulled only for pods that have that secret.
     A failing ``run`` ends with 1. ``ready`` is when startup and readiness probes begin to succeed
     after the start; a failing one never does. ``unhealthy_after_s``: when liveness fails.
@@ -102,6 +105,21 @@ def annotated(script: Script, annotations: Iterable[tuple[str, str]]) -> Script:
         elif name == "unhealthy-after-s":
             script = evolve(script, unhealthy_after_s=value)
     return script
+
+
+_HOOKS = ("helm.sh/hook", "argocd.argoproj.io/hook")
+
+
+def runs_to_completion(pod: dict[str, Any]) -> bool:
+    """Return whether a pod is meant to end: it belongs to a Job, or is a hook of Helm or Argo CD.
+
+    A hook with ``restartPolicy: Always`` would only be restarted, so it keeps running.
+    """
+    metadata = pod["metadata"]
+    if any(owner["kind"] == "Job" for owner in metadata.get("ownerReferences") or ()):
+        return True
+    is_hook = any(key in (metadata.get("annotations") or ()) for key in _HOOKS)
+    return is_hook and pod["spec"].get("restartPolicy") in ("Never", "OnFailure")
 
 
 def of_init_container(annotations: Iterable[tuple[str, str]]) -> Iterable[tuple[str, str]]:
