@@ -8,7 +8,11 @@ from kube_actors.proxy.actor import ProxyConfig, run_proxy
 from kube_actors.proxy.addresses import AddressesExhausted, PodAddresses
 from kube_actors.proxy.balancer import Balancer
 from kube_actors.proxy.limits import Limits
-from kube_actors.proxy.load_balancer import on_loopback, run_load_balancer
+from kube_actors.proxy.load_balancer import (
+    on_loopback,
+    run_load_balancer,
+    run_simulated_load_balancer,
+)
 from kube_actors.proxy.nftables import Nftables, try_nftables
 from kube_actors.proxy.routing import Frontend, Route, make_routes, project_service, project_slice
 
@@ -27,5 +31,6 @@ __all__ = [
     "project_slice",
     "run_load_balancer",
     "run_proxy",
+    "run_simulated_load_balancer",
     "try_nftables",
 ]

@@ -5,6 +5,7 @@ The pool is the cluster's block of loopback addresses, and nothing has to be all
 Loopback has a single IPv6 address, so the way to IPv6 begins in IPv4 too.
 """
 
+import math
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from functools import partial
@@ -14,7 +15,15 @@ from typing import Any
 import anyio
 
 from kube_actors.actor import Actor, ActorError, Address
-from kube_actors.api import Object, StatusError, ip_family, twin, untwinned
+from kube_actors.api import (
+    SIMULATE_PREFIX,
+    Object,
+    StatusError,
+    ip_family,
+    simulated_ingress,
+    twin,
+    untwinned,
+)
 from kube_actors.client import Client, EventRecorder, Informer
 from kube_actors.proxy.frontends import Frontends, tell_refused
 from kube_actors.proxy.limits import Limits
@@ -83,6 +92,34 @@ async def run_load_balancer(
             frontends.retry_failed()
             for each in filter(_is_ours, exposed):
                 await _announce(client, events, each)
+
+
+async def run_simulated_load_balancer(actor: Actor, apiservers: Sequence[Address]) -> None:
+    """Give each LoadBalancer Service a made-up address, at which nothing listens; never returns."""
+    client = Client(actor, apiservers, user=_USER, groups=("system:authenticated",))
+    indexes = {"pending": lambda service: ("",) * bool(service)}
+    services, news = Informer(client, "services", project=_pending, indexes=indexes), anyio.Event()
+    services.subscribe(lambda old, new: news.set() if new else None)
+    actor.spawn(services.run)
+    while True:
+        # The timer retries failed writes; an idle cluster has none.
+        with anyio.move_on_after(_AGAIN_S if services.count("pending", "") else math.inf):
+            await news.wait()
+        news = anyio.Event()
+        for each in services.indexed("pending", ""):
+            addresses = map(simulated_ingress, each["spec"]["clusterIPs"])
+            balancer = {"ingress": [{"ip": address, "ipMode": "VIP"} for address in addresses]}
+            status = {**(each.get("status") or {}), "loadBalancer": balancer}
+            with suppress(StatusError, ActorError):
+                await client.update_status({**each, "status": status})
+
+
+def _pending(service: Object) -> Object:
+    """Keep a Service only while it waits for a simulated address."""
+    annotations = service["metadata"].get("annotations") or {}
+    if not _is_ours(service) or annotations.get(f"{SIMULATE_PREFIX}load-balancer") == "pending":
+        return {}
+    return {} if (service.get("status") or {}).get("loadBalancer", {}).get("ingress") else service
 
 
 async def _announce(client: Client, events: EventRecorder, service: Object) -> None:

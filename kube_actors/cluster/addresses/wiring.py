@@ -21,7 +21,12 @@ from kube_actors.cluster.config import ClusterConfig, InvalidConfig
 from kube_actors.cluster.faults import Faults
 from kube_actors.dns import DnsSockets, Resolve
 from kube_actors.network import Fabric, NodeNetwork, carry_late
-from kube_actors.proxy import on_loopback, run_load_balancer, try_nftables
+from kube_actors.proxy import (
+    on_loopback,
+    run_load_balancer,
+    run_simulated_load_balancer,
+    try_nftables,
+)
 from kube_actors.proxy.policies import USER, Peer, run_network_policies
 
 _API_PORT = 6443
@@ -72,7 +77,9 @@ class Wiring:
         if self.plan.real:
             nodes = [each.address for each in self.nodes.values()]
             balancer = partial(run_load_balancer, apiservers=client.door.apiservers, nodes=nodes)
-            root.start(Child(f"load-balancer{self.suffix}", balancer))
+        else:
+            balancer = partial(run_simulated_load_balancer, apiservers=client.door.apiservers)
+        root.start(Child(f"load-balancer{self.suffix}", balancer))
 
     def start(self, tasks: TaskGroup, root: Supervisor, client: Client, faults: Faults) -> None:
         """Start those, and who keeps pods apart."""
