@@ -11,7 +11,7 @@ require_extra("grpc", "gRPC", "h2")
 
 from kube_actors.grpc import health, link
 from kube_actors.grpc.call import Call
-from kube_actors.grpc.channel import Channel, Dial, Endpoint, Spawn, dial_tcp
+from kube_actors.grpc.channel import Channel, Dial, Endpoint, Spawn, Subchannel, dial_tcp
 from kube_actors.grpc.server import (
     MESSAGE_BYTES_MAX,
     Answers,
@@ -45,6 +45,7 @@ __all__ = [
     "Peer",
     "Spawn",
     "Streaming",
+    "Subchannel",
     "Unary",
     "common_name",
     "dial_tcp",

@@ -49,6 +49,7 @@ class Call:
         "headers",
         "method",
         "on_failure",
+        "received_bytes",
         "stream",
         "trailers",
     )
@@ -61,6 +62,7 @@ class Call:
         self._held = 0
         self._changed = Signal()
         self._answered = False
+        self.received_bytes = 0
         self.stream = stream
         self.headers = headers
         self.trailers: Headers | None = None
@@ -74,6 +76,7 @@ class Call:
 
     def arrived(self, data: bytes, weight: int) -> None:
         """Take data; raises GrpcError when it can be no message."""
+        self.received_bytes += len(data)
         for message in self._reader.feed(data):
             self._inbox.append(message)
             self._inbox_bytes += len(message)

@@ -56,7 +56,8 @@ async def dial_tcp(endpoint: Endpoint) -> ByteStream:
     try:
         return await TLSStream.wrap(
             stream,
-            hostname=endpoint.host,
+            # As in Go: neither a final dot nor an IPv6 zone is part of a certificate's name.
+            hostname=endpoint.host.partition("%")[0].removesuffix("."),
             ssl_context=endpoint.tls,
             standard_compatible=False,
         )
@@ -71,6 +72,73 @@ async def _abandon(stream: ByteStream) -> None:
     """Close at once, even when cancelled: nobody else would."""
     with anyio.CancelScope(shield=True):
         await anyio.aclose_forcefully(stream)
+
+
+@frozen
+class Subchannel:
+    """One connection of a channel. Its calls never move to another connection.
+
+    That lets a caller check a server first and then be sure that it still talks to that server.
+    """
+
+    endpoint: Endpoint
+    connection: Connection
+
+    async def unary(
+        self,
+        path: str,
+        request: bytes,
+        timeout_s: float,
+        metadata: Headers | None = None,
+        *,
+        extend: bool = False,
+    ) -> bytes:
+        """Call and return the response; raises GrpcError, DEADLINE_EXCEEDED after ``timeout_s``.
+
+        With ``extend`` the timeout starts again as long as bytes of the response keep arriving,
+        and the server is given no deadline.
+        """
+        call: Call | None = None
+        messages: list[bytes] = []
+        try:
+            while True:
+                received = call.received_bytes if call is not None else 0
+                with anyio.move_on_after(timeout_s):
+                    if call is None:
+                        call = await self.begin(path, None if extend else timeout_s, metadata)
+                        call.send_nowait(request, end=True)
+                    while len(messages) < 2 and (message := await call.receive()) is not None:
+                        messages.append(message)
+                    break
+                if not extend or call is None or call.received_bytes == received:
+                    raise _timed_out(self.endpoint, timeout_s, received=call is not None)
+        finally:
+            if call is not None:
+                call.cancel()
+        if len(messages) != 1:
+            count = "several messages" if messages else "no message"
+            raise GrpcError(Code.INTERNAL, f"the call was answered with {count}")
+        return messages[0]
+
+    async def begin(self, path: str, timeout_s: float | None, metadata: Headers | None) -> Call:
+        """Start a call, which the caller must cancel; raises GrpcError with ``received`` False."""
+        await self.connection.wait_for_room()
+        headers = [
+            (b":method", b"POST"),
+            (b":scheme", b"https" if self.endpoint.tls else b"http"),
+            (b":path", path.encode()),
+            (b":authority", self.endpoint.authority.encode()),
+            (b"te", b"trailers"),
+            (b"content-type", b"application/grpc"),
+        ]
+        if timeout_s is not None:
+            headers.append((b"grpc-timeout", format_timeout(timeout_s)))
+        return self.connection.call(headers + (metadata or []))
+
+
+def _timed_out(endpoint: Endpoint, timeout_s: float, *, received: bool) -> GrpcError:
+    text = f"no answer from {endpoint} within {timeout_s:g} s"
+    return GrpcError(Code.DEADLINE_EXCEEDED, text, received=received)
 
 
 class Channel:
@@ -116,6 +184,11 @@ class Channel:
         if connection is not None:
             connection.retire()
 
+    def leave(self, failed: Subchannel) -> None:
+        """Like ``move_on``, but do nothing if another connection has replaced ``failed``."""
+        if failed.connection is self._connection:
+            self.move_on(str(failed.endpoint))
+
     async def unary(
         self, path: str, request: bytes, timeout_s: float, metadata: Headers | None = None
     ) -> bytes:
@@ -123,82 +196,58 @@ class Channel:
 
         ``metadata`` are headers that the call brings besides its own.
         """
-        call: Call | None = None
-        with anyio.move_on_after(timeout_s):
-            call = await self._begin(path, timeout_s, metadata)
-            try:
-                call.send_nowait(request, end=True)
-                answer = await call.receive()
-                if answer is None:
-                    raise GrpcError(Code.INTERNAL, "the call was answered with no message")
-                after = await call.receive()
-                if after is not None:
-                    raise GrpcError(Code.INTERNAL, "the call was answered with several messages")
-                return answer
-            finally:
-                call.cancel()
-        raise GrpcError(
-            Code.DEADLINE_EXCEEDED,
-            f"no answer from {self.endpoint} within {timeout_s:g} s",
-            received=call is not None,
-        )
+        subchannel: Subchannel | None = None
+        with anyio.move_on_after(timeout_s) as dialling:
+            subchannel = await self.connect()
+        if subchannel is None:
+            raise _timed_out(self.endpoint, timeout_s, received=False)
+        left_s = max(round(dialling.deadline - anyio.current_time(), 2), min(timeout_s, 0.01))
+        return await subchannel.unary(path, request, left_s, metadata)
 
     @asynccontextmanager
     async def stream(
         self, path: str, metadata: Headers | None = None
     ) -> AsyncGenerator[Call, None]:
         """Open a call that streams; leaving the block cancels it."""
-        call = await self._begin(path, None, metadata)
+        call = await (await self.connect()).begin(path, None, metadata)
         try:
             yield call
         finally:
             call.cancel()
 
-    async def _begin(self, path: str, timeout_s: float | None, metadata: Headers | None) -> Call:
+    async def connect(self) -> Subchannel:
+        """Return a connection with a free stream; raises GrpcError with ``received`` False."""
         while True:
             connection = self._connection
             if connection is None or not connection.usable:
                 connection = await self._connect()
-            if not connection.link.streams_left:
-                await connection.wait_for_room()
-                continue
-            return connection.call(self._headers(path, timeout_s) + (metadata or []))
-
-    def _headers(self, path: str, timeout_s: float | None) -> Headers:
-        endpoint = self.endpoint
-        headers = [
-            (b":method", b"POST"),
-            (b":scheme", b"https" if endpoint.tls else b"http"),
-            (b":path", path.encode()),
-            (b":authority", endpoint.authority.encode()),
-            (b"te", b"trailers"),
-            (b"content-type", b"application/grpc"),
-        ]
-        if timeout_s is not None:
-            headers.append((b"grpc-timeout", format_timeout(timeout_s)))
-        return headers
+            if connection.link.streams_left:
+                return Subchannel(self.endpoint, connection)
+            await connection.wait_for_room()
 
     async def _connect(self) -> Connection:
         async with self._dialling:
             if self._connection is not None and self._connection.usable:
                 return self._connection
+            self._connection = None
             failures: list[str] = []
             for _ in self._endpoints:
-                endpoint = self.endpoint
+                index, endpoint = self._preferred, self.endpoint
                 try:
                     with anyio.fail_after(DIAL_TIMEOUT_S):
                         stream = await self._dial(endpoint)
                 except (OSError, TimeoutError) as error:
-                    failures.append(f"{endpoint}: {error or type(error).__name__}")
-                    self._preferred = (self._preferred + 1) % len(self._endpoints)
+                    failures.append(f"{endpoint}: {str(error) or type(error).__name__}")
+                    self._preferred = (index + 1) % len(self._endpoints)
                     continue
                 connection = Connection(
                     stream, client=True, message_bytes_max=self._message_bytes_max
                 )
+                self._preferred = index
                 self._connection = connection
                 self._spawn(connection.run)
                 return connection
             raise GrpcError(Code.UNAVAILABLE, "; ".join(failures), received=False)
 
 
-__all__ = ["Channel", "Dial", "Endpoint", "dial_tcp"]
+__all__ = ["Channel", "Dial", "Endpoint", "Subchannel", "dial_tcp"]

@@ -265,7 +265,11 @@ class Link:
 
     def ping(self) -> None:
         """Ask for a sign of life; a ``Ponged`` follows (RFC 9113, 6.7)."""
-        self._h2.ping(b"alive??\0")
+        try:
+            self._h2.ping(b"alive??\0")
+        except H2Error:
+            # ``h2`` sends nothing after a GOAWAY. The missing response then ends the connection.
+            return
 
     def close(self, code: ErrorCodes = ErrorCodes.NO_ERROR) -> None:
         """Say GOAWAY."""
