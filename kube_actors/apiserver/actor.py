@@ -19,6 +19,7 @@ from kube_actors.apiserver.bootstrap import (
     is_bootstrapped,
     run_api_services,
     run_bootstrap,
+    run_bootstrap_after_relists,
     run_flow_control,
 )
 from kube_actors.apiserver.cache import ReadIndex, WatchCache, run_feed
@@ -71,6 +72,7 @@ async def run_apiserver(
     elif config.bootstrap:
         await run_bootstrap(server)
     if config.bootstrap:
+        actor.spawn(run_bootstrap_after_relists, server, name="bootstrap-again")
         actor.spawn(run_flow_control, server, name="flow-control")
         actor.spawn(run_api_services, server, name="api-services")
     if serving is not None:

@@ -15,7 +15,7 @@ from functools import partial
 import anyio
 import attrs
 
-from kube_actors.actor import ActorError, Histogram
+from kube_actors.actor import ActorError, Histogram, Overloaded
 from kube_actors.actor.loop import shortage
 from kube_actors.api import errors, names
 from kube_actors.api.selectors import FieldSelector, parse_field_selector
@@ -40,7 +40,7 @@ from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.side_thread import is_heavy
 from kube_actors.apiserver.subresources import bind, find_review, find_subresource
 from kube_actors.apiserver.target import Target, check_served, parse_target
-from kube_actors.apiserver.transaction import KindChanged, unchanged
+from kube_actors.apiserver.transaction import KindChanged, is_too_large, unchanged
 from kube_actors.apiserver.verbs import (
     APPLY,
     apply,
@@ -359,7 +359,7 @@ def _store_error(error: ActorError) -> errors.StatusError:
     if isinstance(error, NoSpace):
         return errors.service_unavailable(
             "the store is over its quota: deletions and reads are served, nothing was written; "
-            "make room, then `kube-actors store disarm`"
+            "make room, then `kube-actors store disarm` (etcd: `etcdctl alarm disarm`)"
         )
     if isinstance(error, Corrupt):
         return errors.service_unavailable(
@@ -370,5 +370,11 @@ def _store_error(error: ActorError) -> errors.StatusError:
     if isinstance(error, Compacted):
         return errors.expired(f"the revision was compacted at {error.compact_revision}")
     if isinstance(error, InvalidRequest):
-        return errors.too_large(error.text)
+        if is_too_large(error):
+            return errors.too_large(error.text)
+        # Such as a permission that the apiserver lacks in etcd: the client has done nothing wrong.
+        return errors.internal(f"the store rejects the request: {error.text}")
+    if isinstance(error, Overloaded):
+        text = f"the store has too many requests, nothing was written: {error}"
+        return errors.service_unavailable(text, retry_after_s=1)
     return errors.service_unavailable(f"the store does not answer: {error}", retry_after_s=1)

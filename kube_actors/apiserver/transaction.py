@@ -6,7 +6,7 @@ refusal, no-op and dry run is confirmed on a fresh read before it is believed, a
 GuaranteedUpdate does.
 """
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator
 from functools import partial
 
 import anyio
@@ -14,15 +14,18 @@ import attrs
 
 from kube_actors.actor import Blob
 from kube_actors.api import Kind, Object, errors, readonly
-from kube_actors.apiserver.objects import decode_value, object_key
+from kube_actors.apiserver.objects import decode_value, encode_value, object_key
 from kube_actors.apiserver.server import Server
 from kube_actors.store.messages import (
     Compare,
     CompareResult,
     CompareTarget,
+    DeleteDone,
     DeleteRange,
+    InvalidRequest,
     KeyValue,
     Put,
+    PutDone,
     Range,
     Ranged,
     Txn,
@@ -31,6 +34,12 @@ from kube_actors.store.messages import (
 
 _ATTEMPTS, _ATTEMPTS_IN_TURN = 3, 256
 """The first are out of turn: a webhook that is asked by one writer may write the same object."""
+GUARDS_MAX = 8
+"""The most guards of one sort in a transaction. Unlike operations, guards cannot be nested."""
+TOO_MANY_OPERATIONS = "too many operations in txn request"
+_FAN_OUT = 4
+"""The store adds up the widths along a path of nested transactions; narrow trees cost least."""
+_Operation = Range | Put | DeleteRange | Txn
 
 
 @readonly
@@ -61,7 +70,7 @@ class Plan:
     """What to do: put ``value``, or delete, with other operations and guards of the same txn.
 
     With a deletion ``value`` is what the caller is shown, if not what was stored. ``pins`` are
-    guards that no new decision can mend.
+    guards that no new decision can mend. An ``applied`` value must keep its ``managedFields``.
     """
 
     value: bytes = attrs.field(default=b"", repr=False)
@@ -69,6 +78,7 @@ class Plan:
     also: tuple[Put | DeleteRange, ...] = ()
     guards: tuple[Compare, ...] = ()
     pins: tuple[Compare, ...] = ()
+    applied: bool = False
 
 
 def unchanged(key: bytes, revision: int) -> Compare:
@@ -79,6 +89,25 @@ def unchanged(key: bytes, revision: int) -> Compare:
 def absent(key: bytes) -> Compare:
     """Return the guard of a creation: nothing lies at the key."""
     return Compare(key, CompareTarget.CREATE, CompareResult.EQUAL, 0)
+
+
+def none_since(first: bytes, end: bytes, revision: int) -> Compare:
+    """Guard: no key from ``first`` up to ``end`` that exists was written after ``revision``."""
+    return Compare(first, CompareTarget.MOD, CompareResult.LESS, revision + 1, range_end=end)
+
+
+def is_too_large(error: InvalidRequest) -> bool:
+    """Report whether the store, or gRPC before it, rejected a request for its size."""
+    return error.text == "request is too large" or "received message larger than max" in error.text
+
+
+def without_managed_fields(value: bytes, error: InvalidRequest) -> bytes:
+    """Return a smaller value to try after ``error``, as kube-apiserver does; or raise it again."""
+    if is_too_large(error):
+        obj = decode_value(value, 0)
+        if obj["metadata"].pop("managedFields", None):
+            return encode_value(obj)
+    raise error
 
 
 def pinned(pins: tuple[Compare, ...]) -> tuple[Range, ...]:
@@ -92,6 +121,39 @@ def check_pins(pins: tuple[Compare, ...], done: TxnDone) -> None:
         assert isinstance(found, Ranged)
         if not found.kvs or unchanged(pin.key, found.kvs[0].mod_revision) != pin:
             raise KindChanged(done.revision)
+
+
+async def transact(server: Server, txn: Txn) -> TxnDone:
+    """Apply a transaction that nests none, however many operations it has.
+
+    The store limits the length of each list (etcd's ``--max-txn-ops``), not their total. One that
+    is rejected for that is sent again as a tree, and stays one atomic revision.
+    """
+    try:
+        return await server.store.txn(txn)
+    except InvalidRequest as error:
+        if error.text != TOO_MANY_OPERATIONS:
+            raise
+    width = max(len(txn.compare), _FAN_OUT)
+    tree = Txn(txn.compare, _nested(txn.success, width), _nested(txn.failure, width))
+    done = await server.store.txn(tree)
+    return TxnDone(done.revision, done.succeeded, tuple(_leaves(done)))
+
+
+def _nested(operations: tuple[_Operation, ...], width: int) -> tuple[_Operation, ...]:
+    """Group operations, in order, into at most ``width``."""
+    while len(operations) > width:
+        starts = range(0, len(operations), _FAN_OUT)
+        operations = tuple(Txn((), operations[at : at + _FAN_OUT]) for at in starts)
+    return operations
+
+
+def _leaves(done: TxnDone) -> Iterator[Ranged | PutDone | DeleteDone]:
+    for response in done.responses:
+        if isinstance(response, TxnDone):
+            yield from _leaves(response)
+        else:
+            yield response
 
 
 async def read(server: Server, kind: Kind, namespace: str, name: str) -> Stored | None:
@@ -165,7 +227,14 @@ async def _attempt(
                 return Stored(plan.value or current.value, current.revision)
             current, fresh = latest, True
             continue
-        done, current, fresh = await _commit(server, key, current, plan)
+        try:
+            outcome = await _commit(server, key, current, plan)
+        except InvalidRequest as error:
+            if plan.applied or plan.delete:
+                raise
+            plan = attrs.evolve(plan, value=without_managed_fields(plan.value, error))
+            outcome = await _commit(server, key, current, plan)
+        done, current, fresh = outcome
         if done is not None:
             return done
     return None
@@ -176,12 +245,13 @@ async def _commit(
 ) -> tuple[Stored | None, Stored | None, bool]:
     """Return (the new state, None, _) or (None, the state that was found, True)."""
     write = DeleteRange(key) if plan.delete else Put(key, Blob(plan.value))
-    done = await server.store.txn(
+    done = await transact(
+        server,
         Txn(
             compare=(unchanged(key, current.revision), *plan.guards, *plan.pins),
             success=(write, *plan.also),
             failure=(Range(key), *pinned(plan.pins)),
-        )
+        ),
     )
     if done.succeeded:
         return Stored(plan.value or current.value, done.revision), None, True

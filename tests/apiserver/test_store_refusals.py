@@ -2,9 +2,9 @@
 
 import pytest
 
-from kube_actors.actor import ActorError
+from kube_actors.actor import ActorError, Overloaded
 from kube_actors.store import Corrupt, NoQuorum, NoSpace, OutcomeUnknown, Txn
-from kube_actors.store.messages import TxnDone
+from kube_actors.store.messages import InvalidRequest, TxnDone
 from tests.apiserver.memory_store import MemoryStore
 from tests.apiserver.world import config_map, world
 
@@ -34,6 +34,9 @@ class RefusingStore(MemoryStore):
             "ServiceUnavailable",
             "its members disagree: store/2 differs at revision 7; nothing was written",
         ),
+        (InvalidRequest("permission denied"), 500, "InternalError", "permission denied"),
+        (InvalidRequest("request is too large"), 413, "RequestEntityTooLarge", "is too large"),
+        (Overloaded("etcd"), 503, "ServiceUnavailable", "too many requests, nothing was written"),
         (NoQuorum(1, 3), 503, "ServiceUnavailable", "1 of 3 store members answer"),
         (OutcomeUnknown("it fell silent"), 504, "Timeout", "its fate is unknown: it fell silent"),
     ],

@@ -6,7 +6,11 @@ and fairness and of API services are looked after as long as an apiserver runs.
 """
 
 from kube_actors.apiserver.bootstrap.api_services import run_api_services
-from kube_actors.apiserver.bootstrap.bootstrap import is_bootstrapped, run_bootstrap
+from kube_actors.apiserver.bootstrap.bootstrap import (
+    is_bootstrapped,
+    run_bootstrap,
+    run_bootstrap_after_relists,
+)
 from kube_actors.apiserver.bootstrap.flow_control import run_flow_control
 from kube_actors.apiserver.bootstrap.objects import kubernetes_service
 
@@ -15,5 +19,6 @@ __all__ = [
     "kubernetes_service",
     "run_api_services",
     "run_bootstrap",
+    "run_bootstrap_after_relists",
     "run_flow_control",
 ]

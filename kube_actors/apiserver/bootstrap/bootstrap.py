@@ -20,9 +20,16 @@ from kube_actors.apiserver.bootstrap.policy import (
 from kube_actors.apiserver.cache import Entry
 from kube_actors.apiserver.objects import created, encode_value, object_key
 from kube_actors.apiserver.server import Server
-from kube_actors.apiserver.transaction import Plan, Stored, absent, change
+from kube_actors.apiserver.transaction import (
+    TOO_MANY_OPERATIONS,
+    Plan,
+    Stored,
+    absent,
+    change,
+    is_too_large,
+)
 from kube_actors.apiserver.who import RBAC_GROUP
-from kube_actors.store.messages import Put, Txn
+from kube_actors.store.messages import InvalidRequest, Put, Txn
 
 _PER_TXN = 100
 _RETRY_S = 0.5
@@ -46,6 +53,13 @@ async def run_bootstrap(server: Server) -> None:
         except ActorError as error:
             _log.debug("bootstrap waits: %r", error)
             await anyio.sleep(_RETRY_S)
+
+
+async def run_bootstrap_after_relists(server: Server) -> None:
+    """Store what is missing whenever the cache has listed anew: the store may have been wiped."""
+    while True:
+        await server.cache.wait_refilled()
+        await run_bootstrap(server)
 
 
 def is_bootstrapped(server: Server) -> bool:
@@ -117,20 +131,32 @@ def _access_entries(server: Server) -> dict[bytes, Entry]:
 async def _write(server: Server, missing: list[tuple[bytes, bytes]]) -> bool:
     """Create each of ``missing`` that nobody else did; say whether nobody was before us."""
     first, revision = False, 0
-    for start in range(0, len(missing), _PER_TXN):
-        chunk = missing[start : start + _PER_TXN]
-        guards = tuple(absent(key) for key, _ in chunk)
-        puts = tuple(Put(key, Blob(value)) for key, value in chunk)
-        done = await server.store.txn(Txn(guards, puts))
-        if start == 0:
-            first = done.succeeded
-        if not done.succeeded:
-            # One nested transaction per object: who is there already stays as it is.
-            each = (Txn((guard,), (put,)) for guard, put in zip(guards, puts, strict=True))
-            done = await server.store.txn(Txn((), tuple(each)))
-        revision = done.revision
+    start, size = 0, _PER_TXN
+    while start < len(missing):
+        try:
+            untouched, revision = await _write_chunk(server, missing[start : start + size])
+        except InvalidRequest as error:
+            # An etcd may have lower limits than its defaults.
+            if size == 1 or not (error.text == TOO_MANY_OPERATIONS or is_too_large(error)):
+                raise
+            size //= 2
+            continue
+        first = first or (untouched and start == 0)
+        start += size
     await server.cache.wait_revision(revision)
     return first
+
+
+async def _write_chunk(server: Server, chunk: list[tuple[bytes, bytes]]) -> tuple[bool, int]:
+    """Return whether none of the objects existed, and the revision at which all do."""
+    guards = tuple(absent(key) for key, _ in chunk)
+    puts = tuple(Put(key, Blob(value)) for key, value in chunk)
+    done = await server.store.txn(Txn(guards, puts))
+    if done.succeeded:
+        return True, done.revision
+    # One nested transaction per object: who is there already stays as it is.
+    each = (Txn((guard,), (put,)) for guard, put in zip(guards, puts, strict=True))
+    return False, (await server.store.txn(Txn((), tuple(each)))).revision
 
 
 def _completion(stored: Stored, wanted: Object) -> Plan | None:

@@ -1,6 +1,7 @@
 """Consistent reads in batches: one ReadIndex of the store serves everyone who asked before it."""
 
 from collections.abc import Awaitable, Callable
+from math import inf
 
 import anyio
 
@@ -35,6 +36,7 @@ class ReadIndex:
         self._cache_timeout_s = cache_timeout_s
         self._next = _Round()
         self._wake = anyio.Event()
+        self._wanted = 0, 0.0
 
     async def wait(self) -> ActorError | None:
         """Wait until the cache has reached a read index taken after this call; return why if it
@@ -46,6 +48,18 @@ class ReadIndex:
             self._wake.set()
         await joined.done.wait()
         return joined.stale
+
+    def stalled(self, store_revision: int) -> ActorError | None:
+        """Return an error if the cache has lagged for longer than a read would wait for it.
+
+        Each call reports the store's revision; the time counts from the first that was ahead.
+        """
+        now_s, (wanted, since_s) = anyio.current_time(), self._wanted
+        if self._cache.revision >= wanted:
+            self._wanted = store_revision, now_s
+        elif now_s - since_s >= self._cache_timeout_s:
+            return _lagging(store_revision, self._cache.revision)
+        return None
 
     async def run(self) -> None:
         """Serve rounds, one at a time; those who come meanwhile share the next."""
@@ -62,6 +76,7 @@ class ReadIndex:
                     await self._cache.wait_revision(revision)
                 if scope.cancelled_caught:
                     current.stale = _lagging(revision, self._cache.revision)
+                    self._wanted = revision, -inf
             finally:
                 current.done.set()
 

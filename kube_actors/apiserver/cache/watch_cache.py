@@ -42,6 +42,7 @@ class WatchCache:
         self._now = now
         self._moments: deque[tuple[float, int]] = deque(maxlen=_MOMENTS)
         self._waiting: list[tuple[int, anyio.Event]] = []
+        self._refilled: anyio.Event | None = None
 
     def resource(self, group: str, plural: str) -> ResourceCache:
         """Return the cache of a resource, made empty when it is first asked for."""
@@ -77,6 +78,16 @@ class WatchCache:
         for group, plural in dict.fromkeys((*self._resources, *listed)):
             self.resource(group, plural).reset(revision, listed[group, plural])
         self._reached(revision)
+        if self._refilled is None:
+            self._refilled = anyio.Event()
+        else:
+            self._refilled.set()
+
+    async def wait_refilled(self) -> None:
+        """Wait for a listing after the first that no earlier call has returned for."""
+        assert self._refilled is not None
+        await self._refilled.wait()
+        self._refilled = anyio.Event()
 
     def apply(self, watched: Watched) -> None:
         """Take in whole revisions, offer them to watchers, then wake who waited."""

@@ -1,7 +1,8 @@
 """Liveness and readiness: per-check lines as kube-apiserver prints them.
 
-Live means that the process answers. Ready means that the cache is filled and that the store has a
-quorum: without one this says ``[-]store-quorum failed`` and how many members answer.
+Live means that the process answers. Ready means that the cache is filled, that the store has a
+quorum and that the cache keeps up with it. Otherwise this says ``[-]store-quorum failed`` and how
+many members answer, or how far the cache is.
 """
 
 from collections.abc import Awaitable, Callable
@@ -43,7 +44,7 @@ async def _quorum(server: Server) -> Check:
     except ActorError as error:
         return Check("store-quorum", f"no store member answers: {error}")
     if not status.read_only:
-        return Check("store-quorum")
+        return Check("store-quorum", str(server.read_index.stalled(status.revision) or ""))
     problem = f"READ-ONLY: {status.answering} of {status.members} store members answer"
     return Check("store-quorum", problem)
 

@@ -2,10 +2,12 @@
 
 An address is reserved by its IPAddress object, a node port by a key of its own; both are guarded
 to be absent, so two masters can never give one twice. They are released with the Service.
+Many ports are guarded by a few key ranges instead, since a transaction holds few guards.
 """
 
 import ipaddress
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from itertools import chain, pairwise
 from typing import TYPE_CHECKING, Any
 
 import attrs
@@ -13,7 +15,7 @@ import attrs
 from kube_actors.actor import Blob
 from kube_actors.api import Cause, Object, errors, ip_family, stacked
 from kube_actors.apiserver.objects import encode_value, object_key
-from kube_actors.apiserver.transaction import absent
+from kube_actors.apiserver.transaction import GUARDS_MAX, absent, none_since
 from kube_actors.store.messages import Compare, DeleteRange, Put, Range
 
 if TYPE_CHECKING:
@@ -109,14 +111,31 @@ def _place(call: "Call", new: Object, old: Object) -> Placed:
         if ip not in had_ips:
             guards.append(absent(_ip_key(ip)))
             writes.append(Put(_ip_key(ip), Blob(_reservation(call, new, ip))))
-    for port in _ports(spec):
-        if port not in had_ports:
-            owner = object_key("", "services", call.namespace, new["metadata"]["name"])
-            guards.append(absent(port_key(port)))
-            writes.append(Put(port_key(port), Blob(owner)))
+    ports = _ports(spec)
+    kept = set(had_ports).intersection(ports)
+    added = [port for port in ports if port not in kept]
+    guards += port_guards(added, call.server.cache.revision)
+    owner = Blob(object_key("", "services", call.namespace, new["metadata"]["name"]))
+    writes.extend(Put(port_key(port), owner) for port in added)
     writes.extend(DeleteRange(_ip_key(ip)) for ip in had_ips if ip not in _ips(spec))
-    writes.extend(DeleteRange(port_key(p)) for p in had_ports if p not in _ports(spec))
+    writes.extend(DeleteRange(port_key(port)) for port in had_ports if port not in kept)
     return Placed(tuple(guards), tuple(writes))
+
+
+def port_guards(ports: list[int], revision: int) -> list[Compare]:
+    """Return at most ``GUARDS_MAX`` guards that ports, free at ``revision``, are still free. Pure.
+
+    Ranges leave out the widest gaps. They also fail for a neighbour that was taken meanwhile.
+    """
+    if len(ports) <= GUARDS_MAX:
+        return [absent(port_key(port)) for port in ports]
+    ports = sorted(ports, key=port_key)
+    by_gap = sorted(range(1, len(ports)), key=lambda at: -abs(ports[at] - ports[at - 1]))
+    cuts = [0, *sorted(by_gap[: GUARDS_MAX - 1]), len(ports)]
+    return [
+        none_since(port_key(ports[first]), port_key(ports[end - 1]) + b"\0", revision)
+        for first, end in pairwise(cuts)
+    ]
 
 
 def _place_ip(call: "Call", obj: Object, spec: dict[str, Any], had: list[str]) -> None:
@@ -252,13 +271,31 @@ def _place_ports(call: "Call", obj: Object, spec: dict[str, Any], had: list[int]
             cause = Cause.invalid(f"{path}.{key}", number, problem)
             raise errors.invalid(call.kind, obj["metadata"]["name"], [cause])
     used.update(_ports(spec))
-    for holder, key, _ in places:
-        wanted = holder is spec or spec.get("allocateLoadBalancerNodePorts", True)
-        if wanted and not holder.get(key):
-            holder[key] = _first_free(call, (low, high), lambda n: n not in used)
-            if not holder[key]:
-                raise errors.internal("failed to allocate a nodePort: range is full")
-            used.add(holder[key])
+    wanted = [
+        (holder, key)
+        for holder, key, _ in places
+        if (holder is spec or spec.get("allocateLoadBalancerNodePorts", True))
+        and not holder.get(key)
+    ]
+    free = _free_ports(call, used, in_a_row=len(wanted) > GUARDS_MAX)
+    for holder, key in wanted:
+        holder[key] = next(free, 0)
+        if not holder[key]:
+            raise errors.internal("failed to allocate a nodePort: range is full")
+        used.add(holder[key])
+
+
+def _free_ports(call: "Call", used: set[int], *, in_a_row: bool) -> Iterator[int]:
+    """Yield ports that are not ``used``: each at random, or ``in_a_row`` from a random one.
+
+    Two large Services that scatter their ports would nearly always collide.
+    """
+    low, high = call.server.config.node_port_range
+    while first := _first_free(call, (low, high), lambda port: port not in used):
+        yield first
+        if in_a_row:
+            rest = chain(range(first, high + 1), range(low, first))
+            yield from (port for port in rest if port not in used)
 
 
 def _used_ports(call: "Call", obj: Object) -> Iterable[int]:

@@ -3,6 +3,8 @@
 from functools import partial
 from typing import Any
 
+import attrs
+
 from kube_actors.api import Kind, Object, errors
 from kube_actors.api.apply import Convert, Writer, applied, is_same
 from kube_actors.api.manifest import Decoded, MalformedManifest, decode_yaml
@@ -48,7 +50,8 @@ async def apply(call: Call) -> Answer:
         if new is old:
             intents.meet(intent, stored.revision, call.pins)
         check_versions(call.kind, new, old, patched=True)
-        return await plan_change(call, new, old, stored.value)
+        plan = await plan_change(call, new, old, stored.value)
+        return plan and attrs.evolve(plan, applied=True)
 
     for _ in range(_ATTEMPTS):
         try:

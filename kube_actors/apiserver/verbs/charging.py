@@ -17,8 +17,8 @@ from kube_actors.api import Object, errors
 from kube_actors.api.quotas import charged, is_counted
 from kube_actors.apiserver.cache import Entry
 from kube_actors.apiserver.call import Call
-from kube_actors.apiserver.objects import encode_value
-from kube_actors.apiserver.transaction import unchanged
+from kube_actors.apiserver.objects import encode_value, namespace_prefix, prefix_end
+from kube_actors.apiserver.transaction import GUARDS_MAX, none_since, unchanged
 from kube_actors.apiserver.verbs.allocation import NOTHING, Placed
 from kube_actors.store.messages import (
     Compare,
@@ -108,8 +108,11 @@ def on_update(call: Call, new: Object, old: Object) -> Placed:
     return _judged(call, new, old).placed
 
 
-def on_delete(call: Call, old: Object) -> tuple[DeleteRange, ...]:
+def on_delete(call: Call, old: Object) -> tuple[Put | DeleteRange, ...]:
     """Return what goes with the removal of ``old``."""
+    if call.kind.plural == _QUOTAS and not call.kind.group:
+        # A guard over a range of quotas does not see that one is gone.
+        return (_new_terms(old["metadata"]["namespace"]),)
     if call.kind.plural != "namespaces" or call.kind.group:
         return ()
     return (DeleteRange(terms_key(old["metadata"]["name"])),)
@@ -155,12 +158,14 @@ def _judged(
     writes = [Put(entry.key, Blob(entry.value)) for entry in after]
     if old is None and call.kind.plural == _QUOTAS:
         writes.append(_new_terms(call.namespace))
-    guards = (
-        _same_terms(call.namespace, cache.revision),
-        *(unchanged(entry.key, entry.revision) for entry in before),
-    )
+    guards = [_same_terms(call.namespace, cache.revision)]
+    if len(before) <= GUARDS_MAX:
+        guards += (unchanged(entry.key, entry.revision) for entry in before)
+    else:
+        prefix = namespace_prefix("", _QUOTAS, call.namespace)
+        guards.append(none_since(prefix, prefix_end(prefix), cache.revision))
     reads = tuple(Range(entry.key) for entry in before)
-    return _Judged(Placed(guards, tuple(writes), reads), before, after)
+    return _Judged(Placed(tuple(guards), tuple(writes), reads), before, after)
 
 
 def _same_terms(namespace: str, revision: int) -> Compare:

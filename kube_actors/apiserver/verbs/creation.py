@@ -21,14 +21,18 @@ from kube_actors.apiserver.transaction import (
     check_pins,
     pinned,
     read,
+    transact,
     unchanged,
+    without_managed_fields,
 )
 from kube_actors.apiserver.verbs import admitting, allocation, charging, granting, managing
 from kube_actors.apiserver.verbs.allocation import Placed
 from kube_actors.apiserver.who import Attributes
-from kube_actors.store.messages import Compare, Put, Range, Ranged, Txn, TxnDone
+from kube_actors.store.messages import Compare, InvalidRequest, Put, Range, Ranged, Txn, TxnDone
 
 _ATTEMPTS = 8
+_ATTEMPTS_CONTENDED = 64
+"""Where an address, a port or a quota was taken first: each failure has let somebody else pass."""
 
 
 async def create(call: Call) -> Answer:
@@ -61,7 +65,8 @@ async def create_object(call: Call, given: Object, *, applied: bool = False) -> 
         raise errors.forbidden(call.kind, given["metadata"].get("name", ""), detail)
     await granting.catch_up(call)
     generated = not given["metadata"].get("name") and bool(given["metadata"].get("generateName"))
-    for _ in range(_ATTEMPTS):
+    failures = 0
+    for _ in range(_ATTEMPTS_CONTENDED):
         obj = changeable(given)
         namespace = _namespace_guards(call)
         if not applied:
@@ -81,8 +86,14 @@ async def create_object(call: Call, given: Object, *, applied: bool = False) -> 
             exists = True
         else:
             _check_unstored(given)
-            put = partial(_commit, call, key, value, namespace, placed)
-            done = await charging.stored_within_quotas(call, obj, put)
+            put = partial(_commit, call, key, namespace, placed)
+            try:
+                done = await charging.stored_within_quotas(call, obj, partial(put, value))
+            except InvalidRequest as error:
+                if applied:
+                    raise
+                value = without_managed_fields(value, error)
+                done = await charging.stored_within_quotas(call, obj, partial(put, value))
             if done.succeeded:
                 return Stored(value, done.revision)
             check_pins(call.pins, done)
@@ -91,6 +102,10 @@ async def create_object(call: Call, given: Object, *, applied: bool = False) -> 
             raise errors.already_exists(call.kind, obj["metadata"]["name"])
         if not exists:
             await charging.hear_of(call, done.revision)
+        # A cache that lags or a name that is taken is not contention.
+        failures += exists or call.server.cache.revision < done.revision
+        if failures == _ATTEMPTS:
+            break
     if generated:
         raise errors.no_name_left(call.kind, given["metadata"]["generateName"])
     raise errors.server_timeout(call.kind, "create")
@@ -164,18 +179,19 @@ def _namespace_guards(call: Call) -> tuple[Compare, ...]:
 async def _commit(
     call: Call,
     key: bytes,
-    value: bytes,
     namespace: tuple[Compare, ...],
     placed: Placed,
+    value: bytes,
     charge: Placed,
 ) -> TxnDone:
     guards = (*namespace, *placed.guards, *charge.guards)
-    return await call.server.store.txn(
+    return await transact(
+        call.server,
         Txn(
             (absent(key), *guards, *call.pins),
             (Put(key, Blob(value)), *placed.writes, *charge.writes),
             (Range(key, keys_only=True), *charge.reads, *pinned(call.pins)),
-        )
+        ),
     )
 
 
