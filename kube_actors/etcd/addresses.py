@@ -2,10 +2,14 @@
 
 import ssl
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from kube_actors.grpc import Endpoint
+import attrs
+from anyio.abc import ByteStream
+
+from kube_actors.grpc import Endpoint, dial_tcp
 
 CLIENT_PORT = 2379
 
@@ -42,17 +46,61 @@ def parse_endpoints(
 def client_tls(
     authority: str | Path | None, certificate: str | Path | None, key: str | Path | None
 ) -> ssl.SSLContext:
-    """Make a client's TLS from PEM files; raises InvalidAddress when one cannot be used."""
+    """Make a TLS context that trusts what Go's ``crypto/x509`` does, on every Python version.
+
+    Raises InvalidAddress when a PEM file cannot be used.
+    """
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    # Any certificate in the file is a trust anchor, and RFC 5280's profile is not enforced.
+    context.verify_flags = ssl.VERIFY_X509_TRUSTED_FIRST | ssl.VERIFY_X509_PARTIAL_CHAIN
+    context.hostname_checks_common_name = False
+    context.minimum_version = ssl.TLSVersion.TLSv1_2
+    if ssl.OPENSSL_VERSION_INFO >= (3,):
+        # From OpenSSL 3 on, level 1 accepts RSA keys of 1024 bits and rejects SHA-1, as Go does.
+        context.set_ciphers("@SECLEVEL=1:ECDHE+AESGCM:ECDHE+CHACHA20")
+    context.set_alpn_protocols(["h2"])
+
+    def no_password() -> str:
+        # OpenSSL would prompt on the terminal, and block the event loop meanwhile.
+        raise InvalidAddress(f"cannot use {key}: the key is encrypted; give an unencrypted copy")
+
+    files = str(authority)
     try:
-        context = ssl.create_default_context(cafile=authority)
-        context.minimum_version = ssl.TLSVersion.TLSv1_2
-        context.set_alpn_protocols(["h2"])
+        if authority is None:
+            context.load_default_certs()
+        else:
+            context.load_verify_locations(authority)
         if certificate is not None:
-            context.load_cert_chain(certificate, key)
+            files = f"{certificate}, {key}"
+            context.load_cert_chain(certificate, key, no_password)
     except OSError as error:
-        files = ", ".join(str(file) for file in (authority, certificate, key) if file)
         raise InvalidAddress(f"cannot use {files}: {error}") from error
     return context
+
+
+class ReloadingDial:
+    """A ``Dial`` that reads the PEM files again when they change, so that they can be rotated."""
+
+    def __init__(
+        self, authority: str | Path | None, certificate: str | Path | None, key: str | Path | None
+    ) -> None:
+        self._files = (authority, certificate, key)
+        self._loaded = self._contents()
+        self._reloaded: ssl.SSLContext | None = None
+
+    async def __call__(self, endpoint: Endpoint) -> ByteStream:
+        if endpoint.tls is None:
+            return await dial_tcp(endpoint)
+        # In the middle of a rotation the files do not match; the last good ones stay in use.
+        with suppress(OSError, InvalidAddress):
+            if (contents := self._contents()) != self._loaded:
+                self._reloaded, self._loaded = client_tls(*self._files), contents
+        return await dial_tcp(attrs.evolve(endpoint, tls=self._reloaded or endpoint.tls))
+
+    def _contents(self) -> list[bytes]:
+        # A pipe, such as a shell's process substitution, can be read only once.
+        paths = (Path(file) for file in self._files if file is not None)
+        return [path.read_bytes() for path in paths if path.is_file()]
 
 
 def _parse(address: str) -> tuple[str, int, bool]:

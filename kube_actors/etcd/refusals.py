@@ -1,5 +1,6 @@
 """What an etcd answers that is no success, as the store's errors: ``failures`` the other way."""
 
+import re
 from collections.abc import Callable
 
 from kube_actors.actor import ActorError, DeadlineExceeded, Overloaded, Unreachable
@@ -16,41 +17,82 @@ from kube_actors.store.messages import (
     OutcomeUnknown,
 )
 
+LEARNER = "etcdserver: rpc not supported for learner"
+FOREIGN = "etcdserver: cluster ID mismatch"
+TOO_LARGE = "message larger than max"
+"""Part of gRPC's text for a request or a response above a size limit."""
+_RESPONSE_TOO_LARGE = f"trying to send {TOO_LARGE}"
+_PROPOSAL_DROPPED = "raft proposal dropped"
+_NO_LEADER = (failures.NO_LEADER, _PROPOSAL_DROPPED)
+_WRONG_MEMBER = (*_NO_LEADER, LEARNER, FOREIGN, "etcdserver: not capable")
+"""A member rejects the request before it acts on it. etcd 3.6 changed the codes, not the texts."""
 _LEADERLESS = (
-    failures.NO_LEADER,
+    *_NO_LEADER,
     failures.LEADER_CHANGED,
     failures.NOT_LEADER,
+    failures.TIMED_OUT,
     "etcdserver: unhealthy cluster",
 )
+_STALE_TOKEN = (*failures.STALE_TOKEN, "auth: revision in header is old")
+"""The last is how etcd 3.4 and early 3.5 report a token from before a change of roles."""
+_UNDECIDED = (Code.UNAVAILABLE, Code.CANCELLED, Code.INTERNAL, Code.UNKNOWN, Code.ABORTED)
+_STATUS = re.compile(r"rpc error: code = (\w+) desc = (.*)", re.DOTALL)
+_CODES = {code.name.replace("_", ""): code for code in Code} | {"CANCELED": Code.CANCELLED}
 
 
 def is_about_server(error: GrpcError) -> bool:
-    """Whether another server may do better."""
-    return error.code is Code.UNAVAILABLE or (
-        error.code is Code.DEADLINE_EXCEEDED or error.text == failures.NOT_LEADER
-    )
+    """Report whether another member may do better."""
+    if error.code in _UNDECIDED or error.code is Code.DEADLINE_EXCEEDED:
+        return True
+    if error.code is Code.RESOURCE_EXHAUSTED:
+        # What remains is a reset stream (ENHANCE_YOUR_CALM) or a proxy's limit.
+        return not error.text.startswith("etcdserver: ") and TOO_LARGE not in error.text
+    return error.text.startswith((*_WRONG_MEMBER, failures.NOT_LEADER))
+
+
+def was_not_applied(error: GrpcError) -> bool:
+    """Report whether a write that failed at a member is safe to send to another."""
+    return not error.received or error.text.startswith(_WRONG_MEMBER)
+
+
+def has_no_leader(error: GrpcError) -> bool:
+    """Report whether the member rejected the request at once for lack of a leader."""
+    return error.text in _NO_LEADER
+
+
+def is_stale_token(error: GrpcError) -> bool:
+    """Report whether the request was rejected for its token, and may be sent with a new one."""
+    return error.text in _STALE_TOKEN
+
+
+def from_cancel_reason(reason: str) -> GrpcError:
+    """Parse why etcd cancelled a watch: plain text, or a gRPC status as Go prints it."""
+    found = _STATUS.fullmatch(reason)
+    if found is None:
+        return GrpcError(Code.INVALID_ARGUMENT, reason or "the watch was cancelled")
+    return GrpcError(_CODES.get(found[1].upper(), Code.UNKNOWN), found[2])
 
 
 def read_failure(error: GrpcError, *, server: str, revision: int, members: int) -> ActorError:
-    """Say why nothing was read, whatever server was asked."""
-    if error.text in _LEADERLESS or error.text.startswith(failures.TIMED_OUT):
+    """Translate the failure of a read."""
+    if error.text.startswith(_LEADERLESS):
         return NoQuorum(0, members)
     if error.code is Code.DEADLINE_EXCEEDED:
         return DeadlineExceeded(f"{server}: {error.text}")
-    if error.code is Code.UNAVAILABLE:
+    if is_about_server(error):
         return Unreachable(f"{server} ({error.text})")
     return refusal(error, server=server, revision=revision)
 
 
 def write_failure(error: GrpcError, *, server: str, revision: int, members: int) -> ActorError:
-    """Say whether something may have been written."""
-    if error.text == failures.NO_LEADER:
-        return NoQuorum(0, members)
-    if not error.received:
-        return Unreachable(f"{server} ({error.text})")
-    if error.code in (Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED, Code.CANCELLED, Code.INTERNAL):
+    """Translate the failure of a write: ``OutcomeUnknown`` unless it surely was not applied."""
+    if not is_about_server(error) and _RESPONSE_TOO_LARGE not in error.text:
+        return refusal(error, server=server, revision=revision)
+    if not was_not_applied(error):
         return OutcomeUnknown(f"{server}: {error.text}")
-    return refusal(error, server=server, revision=revision)
+    if error.text.startswith(_LEADERLESS):
+        return NoQuorum(0, members)
+    return Unreachable(f"{server} ({error.text})")
 
 
 def refusal(error: GrpcError, *, server: str, revision: int = 0) -> ActorError:

@@ -1,0 +1,63 @@
+"""Translation between the cluster's revisions and etcd's, which differ by an offset. Pure.
+
+The offset is 0 until an etcd is restored (see ``history``). A revision of 0 means "none" on both
+sides, and one from 1 to the offset belongs to a history that no longer exists.
+"""
+
+from typing import Any
+
+from kube_actors.etcd.schema import pb
+from kube_actors.store.messages import Compacted
+
+_REVISIONS = frozenset(("revision", "create_revision", "mod_revision", "compact_revision"))
+_FILTERS = ("min_mod_revision", "max_mod_revision", "min_create_revision", "max_create_revision")
+_GREATER, _LESS = 1, 2
+_LOST = {_GREATER: 0, _LESS: 1}
+"""What stands for a lost revision in a guard: it lies above absent keys and below all others."""
+
+
+def to_etcd(request: Any, offset: int) -> Any:
+    """Return the request with etcd's revisions; raises Compacted if it reads at a lost one."""
+    if not offset:
+        return request
+    copy = type(request)()
+    copy.CopyFrom(request)
+    _lower(copy, offset)
+    return copy
+
+
+def from_etcd(response: Any, offset: int) -> None:
+    """Give a response the cluster's revisions, in place."""
+    if not offset:
+        return
+    for field, value in response.ListFields():
+        if field.name in _REVISIONS:
+            setattr(response, field.name, value + offset)
+        elif field.message_type is not None:
+            for each in (value,) if hasattr(value, "ListFields") else value:
+                from_etcd(each, offset)
+
+
+def etcd_revision(revision: int, offset: int) -> int:
+    """Return etcd's number for a revision; raises Compacted for a lost one."""
+    if 0 < revision <= offset:
+        raise Compacted(offset + 1)
+    return revision - offset if revision > 0 else revision
+
+
+def _lower(request: Any, offset: int) -> None:
+    if isinstance(request, pb.RangeRequest | pb.CompactionRequest):
+        request.revision = etcd_revision(request.revision, offset)
+    if isinstance(request, pb.RangeRequest):
+        for name in _FILTERS:
+            if (bound := getattr(request, name)) > 0:
+                setattr(request, name, bound - offset if bound > offset else -1)
+    elif isinstance(request, pb.TxnRequest):
+        for guard in request.compare:
+            for name in ("create_revision", "mod_revision"):
+                if (number := getattr(guard, name)) > 0:
+                    lost = _LOST.get(guard.result, -1)
+                    setattr(guard, name, number - offset if number > offset else lost)
+        for operation in (*request.success, *request.failure):
+            for _, inner in operation.ListFields():
+                _lower(inner, offset)
