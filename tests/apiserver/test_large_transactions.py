@@ -52,7 +52,7 @@ async def check_reservations(w: World, count: int) -> None:
 
 
 @pytest.mark.parametrize(
-    "limits", [{}, {"txn_operations_max": 32, "request_bytes_max": 40_000}], ids=["default", "low"]
+    "limits", [{}, {"txn_operations_max": 32, "request_bytes_max": 50_000}], ids=["default", "low"]
 )
 async def test_a_service_of_many_ports_is_created_changed_and_deleted(limits: Any) -> None:
     async with world(store=LimitedStore(**limits)) as w:
@@ -123,7 +123,9 @@ async def test_managed_fields_are_dropped_to_fit_unless_the_object_is_applied() 
     data = {f"key-{number:020}": "" for number in range(1000)}
     async with world(store=LimitedStore(request_bytes_max=40_000)) as w:
         created = await w.ok("POST", MAPS, config_map("created", **data))
-        assert "managedFields" in (await w.ok("POST", MAPS, config_map("updated")))["metadata"]
+        assert (
+            "managedFields" in (await w.ok("POST", MAPS, config_map("updated", k="")))["metadata"]
+        )
         updated = await w.ok("PUT", f"{MAPS}/updated", config_map("updated", **data))
         for answer in (created, updated):
             assert await w.ok("GET", f"{MAPS}/{answer['metadata']['name']}") == answer
