@@ -217,9 +217,16 @@ class Kinds:
     """An immutable registry of kinds, in order of preference.
 
     ``served`` are groups and versions that discovery lists even if they have no kind.
+    ``stale`` are the API versions whose discovery failed: their kinds may be missing.
     """
 
-    def __init__(self, kinds: Iterable[Kind], served: Iterable[tuple[str, str]] = ()) -> None:
+    def __init__(
+        self,
+        kinds: Iterable[Kind],
+        served: Iterable[tuple[str, str]] = (),
+        stale: Iterable[str] = (),
+    ) -> None:
+        self.stale = tuple(stale)
         self._kinds = tuple(kinds)
         self._served = tuple(served)
 

@@ -43,4 +43,10 @@ async def discover(get: Get, known: Kinds) -> Kinds:
     """Give the built-in kinds of ``known`` and every kind that is served besides."""
     builtin = Kinds(kind for kind in known.all() if kind.definition is None)
     listed = await get("/apis", accept=discovery.AGGREGATED_MEDIA_TYPE)
-    return builtin.with_kinds(kinds_of(listed, builtin))
+    stale = (
+        f"{group['metadata'].get('name', '')}/{each['version']}"
+        for group in listed.get("items") or ()
+        for each in group.get("versions") or ()
+        if each.get("freshness") == "Stale"
+    )
+    return Kinds(builtin.with_kinds(kinds_of(listed, builtin)).all(), stale=stale)

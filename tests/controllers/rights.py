@@ -15,6 +15,7 @@ from kube_actors.controllers.loop import (
     Effect,
     Emit,
     Fetch,
+    Independent,
     Look,
     Patch,
     Put,
@@ -54,9 +55,19 @@ def check_rights(controller: Controller[Any], effects: Iterable[Effect]) -> None
     assert not missing, f"{controller.name} asks for more than its role allows: {missing}"
 
 
+def flattened(effects: Iterable[Effect]) -> Iterator[Effect]:
+    """Yield the effects in order, with those of each ``Independent`` in its place."""
+    for effect in effects:
+        if isinstance(effect, Independent):
+            for branch in effect.branches:
+                yield from flattened(branch)
+        else:
+            yield effect
+
+
 def _asked(controller: Controller[Any], effects: Iterable[Effect]) -> Iterator[dict[str, Any]]:
     updated = [BUILTIN.find(each.kind) for each in controller.watches if each.updated]
-    for effect in effects:
+    for effect in flattened(effects):
         if isinstance(effect, Together):
             yield from _asked(controller, effect.effects)
         elif isinstance(effect, Emit):

@@ -26,6 +26,7 @@ from kube_actors.controllers.loop import (
     Effect,
     Emit,
     Failure,
+    Independent,
     Look,
     Patch,
     Question,
@@ -37,7 +38,7 @@ from kube_actors.controllers.loop import (
     Update,
 )
 from kube_actors.controllers.nodes.liveness import node_record
-from tests.controllers.rights import check_rights
+from tests.controllers.rights import check_rights, flattened
 
 START_S = 1_767_225_600.0
 FINALIZERS = {"Foreground": "foregroundDeletion", "Orphan": "orphan"}
@@ -283,6 +284,9 @@ class World:
         if isinstance(effect, Together):
             for one in effect.effects:
                 self._apply(one)
+        elif isinstance(effect, Independent):
+            for one in flattened([effect]):
+                self._apply(one)
         elif isinstance(effect, Create):
             self._failing = effect.object["kind"]
             self.create(effect.object)
@@ -339,6 +343,7 @@ class World:
         This world decides every key at every step; the loop decides a key when something happens
         to it or when it has asked to be woken.
         """
+        effects = tuple(flattened(effects))
         changes = [effect for effect in effects if not isinstance(effect, RequeueAfter)]
         revision, decided_s, wake_s = self._slept.get((name, key), (-1, 0.0, 0.0))
         if changes and revision == self.revision and decided_s < self.now_s:

@@ -24,6 +24,7 @@ from kube_actors.apiserver.verbs.reading import listed
 
 ORPHAN, FOREGROUND = "orphan", "foregroundDeletion"
 _ORPHANS_BY_DEFAULT = frozenset((("batch", "jobs"), ("", "replicationcontrollers")))
+_CRD_FINALIZER = "system:serviceaccount:kube-system:customresourcedefinition-controller"
 _JOB_WARNING = (
     "child pods are preserved by default when jobs are deleted; set "
     "propagationPolicy=Background to remove them or set propagationPolicy=Orphan to suppress "
@@ -74,7 +75,7 @@ async def delete_object(
         restrict_delete(call.user, call.kind, old, call.target.subresource)
         check_preconditions(call.kind, old, options)
         await allocation.refuse_taking(call, old)
-        if not call.target.subresource:
+        if not call.target.subresource and not _is_crd_cleanup(call):
             await admitting.judged(call, "DELETE", None, old)
         new = marked(call.kind, noted(old), options, call.server.clock.now())
         gone = finished(call.kind, new)
@@ -87,6 +88,12 @@ async def delete_object(
 
     stored = await change(call.server, call.storage, namespace, name, decide, dry_run=call.dry_run)
     return await _remove_marked(call, stored) if marks_first else stored, gone
+
+
+def _is_crd_cleanup(call: Call) -> bool:
+    """Return whether the CRD finalizer asks; upstream's deletes from storage, without admission."""
+    custom = call.kind.custom
+    return custom is not None and custom.terminating and call.user.name == _CRD_FINALIZER
 
 
 async def _remove_marked(call: Call, stored: Stored) -> Stored:

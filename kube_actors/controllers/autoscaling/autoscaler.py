@@ -10,7 +10,7 @@ from contextlib import suppress
 from typing import Any
 
 import orjson
-from attrs import frozen
+from attrs import evolve, frozen
 
 from kube_actors.api import (
     Kind,
@@ -46,6 +46,7 @@ from kube_actors.controllers.loop import (
     View,
     Watch,
     Whole,
+    independent,
     own_key,
     reference_to,
     split_key,
@@ -89,8 +90,7 @@ class _Judgement:
         self.owner: Reference = reference_to(autoscaler)
         self.status: dict[str, Any] = {"desiredReplicas": 0, **(autoscaler.get("status") or {})}
         self.past: Past = round_.memory or Past()
-        failure = round_.failure
-        self.refusal = failure.message if failure and failure.kind == "Scale" else ""
+        self.refusal = next((each.message for each in round_.failures("update", kind="Scale")), "")
         if self.refusal:
             # What was remembered as a change has not come about.
             self.past = Past(self.past.recommended, self.past.changed[:-1])
@@ -220,10 +220,11 @@ def reconcile(scaling: Scaling, round_: Round) -> tuple[Effect, ...]:
     except Stopped as stopped:
         judged.say(stopped.condition, "False", stopped.reason, stopped.message)
         effects = [Emit(judged.owner, *event, "Warning") for event in stopped.events]
-    written = write_status(autoscaler, judged.status)
+    failed = Announce(judged.owner, failed_reason="FailedUpdateStatus", failed_message="{error}")
+    written = [evolve(each, announce=failed) for each in write_status(autoscaler, judged.status)]
     if judged.refusal:
         # The status must tell of it even if resizing fails for ever.
-        effects, written = [*written, *effects], ()
+        effects, written = [*independent(written, effects)], []
     return (*effects, *written, Remember(judged.past), RequeueAfter(PERIOD_S))
 
 

@@ -6,7 +6,7 @@ definition is marked, so what a listing does not show is not there.
 
 from collections.abc import Sequence
 
-from kube_actors.api import Object
+from kube_actors.api import Object, StatusError, aggregate
 from kube_actors.api.definitions import CLEANUP, condition, is_true, with_condition
 from kube_actors.controllers.definitions.record import KIND, definition_record
 from kube_actors.controllers.loop import (
@@ -21,6 +21,7 @@ from kube_actors.controllers.loop import (
     View,
     Watch,
     Whole,
+    independent,
     own_key,
 )
 
@@ -46,21 +47,34 @@ def reconcile(state: Whole, round_: Round) -> tuple[Effect, ...]:
         told = ("NeverEstablished", "resource was never established")
         return _let_go(state, definition, told, round_)
     plural, _, group = state.name.partition(".")
-    survey = Survey(f"{plural}.{served[0]}.{group}", "")
+    survey = Survey(f"{plural}.{served[0]}.{group}", "", errors_ok=True)
     if not round_.asked(survey):
         return (survey,)
-    left: Sequence[Object] = round_.answers[survey]
+    left: Sequence[Object] | StatusError = round_.answers[survey]
+    if isinstance(left, StatusError):
+        failed = _failed(state, definition, f"could not list instances: {left.message}", round_)
+        return (*failed, RequeueAfter(_GROWN_S))
     if not left:
         told = ("InstanceDeletionCompleted", "removed all instances")
         return _let_go(state, definition, told, round_)
-    if _reason(definition) != "InstanceDeletionInProgress":
+    errors = [each.message for each in round_.failures("delete")]
+    if not errors and _reason(definition) != "InstanceDeletionInProgress":
         text = "CustomResource deletion is in progress"
         begun = _told(state, definition, True, "InstanceDeletionInProgress", text, round_)
         return (begun,)
     untouched = [item["metadata"] for item in left if "deletionTimestamp" not in item["metadata"]]
     namespaces = dict.fromkeys(metadata.get("namespace", "") for metadata in untouched)
-    deletes = tuple(DeleteAll(survey.kind, namespace) for namespace in namespaces)
-    return (*deletes, RequeueAfter(RECHECK_S if untouched else _GROWN_S))
+    deletes = ([DeleteAll(survey.kind, namespace)] for namespace in namespaces)
+    if errors:
+        text = f"could not issue all deletes: {aggregate(errors)}"
+        return independent(_failed(state, definition, text, round_), *deletes)
+    return (*independent(*deletes), RequeueAfter(RECHECK_S if untouched else _GROWN_S))
+
+
+def _failed(state: Whole, definition: Object, message: str, round_: Round) -> tuple[Effect, ...]:
+    if (condition(definition["status"], "Terminating") or {}).get("message") == message:
+        return ()
+    return (_told(state, definition, True, "InstanceDeletionFailed", message, round_),)
 
 
 def _reason(definition: Object) -> str:

@@ -27,6 +27,7 @@ from kube_actors.controllers.loop.effects import (
     Effect,
     Emit,
     Fetch,
+    Independent,
     Look,
     Patch,
     Put,
@@ -38,6 +39,7 @@ from kube_actors.controllers.loop.effects import (
     Survey,
     Together,
     Update,
+    independent,
     reference_to,
 )
 from kube_actors.controllers.loop.loop import run_controller
@@ -66,6 +68,7 @@ __all__ = [
     "Emit",
     "Failure",
     "Fetch",
+    "Independent",
     "Key",
     "Look",
     "OwnerReference",
@@ -88,6 +91,7 @@ __all__ = [
     "attribute_index",
     "controller_uid",
     "identity",
+    "independent",
     "key_of",
     "labels_of",
     "own_key",

@@ -52,8 +52,9 @@ class View(Protocol):
 class Failure:
     """Why the last attempt at a key did not end well.
 
-    ``verb`` is create, update, patch or delete; ``reason`` a Status reason or an actor error's
-    name; ``attempts`` counts failures in a row, from 1.
+    ``verb`` is get, create, update, patch or delete; ``reason`` a Status reason or an actor error's
+    name; ``attempts`` counts failed attempts in a row, from 1. ``others`` are the later failures of
+    the same attempt.
     """
 
     verb: str
@@ -62,6 +63,7 @@ class Failure:
     reason: str
     message: str
     attempts: int = 1
+    others: "tuple[Failure, ...]" = ()
 
 
 class Unanswered(Exception):
@@ -86,6 +88,11 @@ class Round:
     answers: Mapping[Question, Any] = field(factory=dict)
     gone: int = 0
     memory: Any = None
+
+    def failures(self, *verbs: str, kind: str = "") -> list[Failure]:
+        """Return the last attempt's failures with one of ``verbs``, and of ``kind`` if given."""
+        found = (self.failure, *self.failure.others) if self.failure else ()
+        return [each for each in found if each.verb in verbs and kind in ("", each.kind)]
 
     def asked(self, question: Question) -> bool:
         """Tell whether a live question has its answer, which may be None."""

@@ -1,13 +1,14 @@
 """What a controller wants done, as data: the only thing a ``reconcile`` returns.
 
 Effects are executed in order by ``execution.py`` through the client; what stands in one
-``Together`` is sent concurrently. An effect names its object by kind, namespace and name and, where
+``Together`` is sent concurrently. A failure skips the effects after it, except those in the other
+branches of an ``Independent``. An effect names its object by kind, namespace and name and, where
 it matters, by uid or resource version, so a deposed or stale controller is refused by the API
 server instead of doing harm. ``Question`` s are asked live: their answers come back in
 ``Round.answers`` and ``reconcile`` is asked again.
 """
 
-from collections.abc import Hashable
+from collections.abc import Hashable, Iterable
 from typing import Any, Literal
 
 from attrs import field, frozen
@@ -126,6 +127,17 @@ class Together:
 
 
 @frozen
+class Independent:
+    """Execute each branch in order; a write that is rejected in one does not stop the others.
+
+    What follows the ``Independent`` runs only if every branch succeeded. A conflict or a lost
+    response stops all branches: the decision may rest on a stale view.
+    """
+
+    branches: "tuple[tuple[Effect, ...], ...]"
+
+
+@frozen
 class Emit:
     """Record an event."""
 
@@ -167,18 +179,26 @@ class Look:
 
 @frozen
 class Survey:
-    """List every object of a kind in a namespace, live; the answer is a tuple of objects."""
+    """List every object of a kind in a namespace, live; the answer is a tuple of objects.
+
+    ``errors_ok``: a list that the server rejects is no failure, and its ``StatusError`` the answer.
+    """
 
     kind: str
     namespace: str
+    errors_ok: bool = False
 
 
 @frozen
 class Count:
-    """Ask live how many objects of a kind are in a namespace; the answer is a number."""
+    """Ask live how many objects of a kind are in a namespace; the answer is a number.
+
+    ``errors_ok`` is as in ``Survey``.
+    """
 
     kind: str
     namespace: str
+    errors_ok: bool = False
 
 
 @frozen
@@ -207,7 +227,13 @@ class Review:
 
 Question = Look | Survey | Count | Fetch | Discover | Review
 Write = Create | Update | Put | Patch | Delete | DeleteAll
-Effect = Write | Together | Emit | RequeueAfter | Remember | Question
+Effect = Write | Together | Independent | Emit | RequeueAfter | Remember | Question
+
+
+def independent(*branches: Iterable[Effect]) -> tuple[Effect, ...]:
+    """Return an ``Independent`` of the branches, or their plain effects if only one has any."""
+    found = tuple(branch for branch in map(tuple, branches) if branch)
+    return (Independent(found),) if len(found) > 1 else next(iter(found), ())
 
 
 def reference_to(obj: Object) -> Reference:

@@ -12,10 +12,11 @@ from typing import Any, Literal, Protocol
 
 import anyio
 import orjson
-from attrs import Factory, define
+from attrs import Factory, define, evolve
 
 from kube_actors.actor import ActorError, Blob
 from kube_actors.api import BUILTIN, Kinds, Object, StatusError, UnknownKind, errors
+from kube_actors.api.manifest import load_json
 from kube_actors.api.patches import json_patch, merge_patch
 from kube_actors.client import ApiRequest, ApiResponse, status_of
 from kube_actors.controllers.loop.controller import Failure
@@ -29,6 +30,7 @@ from kube_actors.controllers.loop.effects import (
     Effect,
     Emit,
     Fetch,
+    Independent,
     Look,
     Patch,
     Put,
@@ -46,6 +48,8 @@ from kube_actors.controllers.loop.fences import Written
 from kube_actors.controllers.loop.records import controller_uid
 
 _APPLY = {"merge": merge_patch, "json": json_patch}
+_RACES = ("Conflict", "AlreadyExists")
+"""Status reasons which mean that the view was old; they are worth no Warning event."""
 _FAILURES = (StatusError, ActorError, UnknownKind)
 """A kind may be gone since it was discovered: the next decision does not know it."""
 
@@ -120,12 +124,18 @@ Record = Callable[[Reference, str, str, str], None]
 
 @define
 class Outcome:
-    """What came of some effects; ``failure`` is the first one."""
+    """What came of some effects; ``stale``: a failure casts doubt on the whole decision."""
 
-    failure: Failure | None = None
+    failures: list[Failure] = Factory(list)
+    stale: bool = False
     written: list[Written] = Factory(list)
     answers: dict[Question, Any] = Factory(dict)
     requeue_after_s: float | None = None
+
+    @property
+    def failure(self) -> Failure | None:
+        """The first failure, with the later ones as its ``others``."""
+        return evolve(self.failures[0], others=tuple(self.failures[1:])) if self.failures else None
 
     def wake_after(self, delay_s: float) -> None:
         """Ask for the key again after ``delay_s``; of several the shortest holds."""
@@ -142,12 +152,23 @@ class Executor:
         self._record = record
 
     async def execute(self, effects: Sequence[Effect]) -> Outcome:
-        """Execute in order until the first failure."""
+        """Execute in order; a failure skips what depends on it."""
         outcome = Outcome()
+        await self._sequence(effects, outcome)
+        return outcome
+
+    async def _sequence(
+        self, effects: Sequence[Effect], outcome: Outcome, *, skip: bool = False
+    ) -> None:
+        failed = len(outcome.failures)
         for effect in effects:
+            skip = skip or outcome.stale or len(outcome.failures) > failed
             if isinstance(effect, RequeueAfter):
                 outcome.wake_after(effect.delay_s)
-            elif outcome.failure is not None or isinstance(effect, Remember):
+            elif isinstance(effect, Independent):
+                for branch in effect.branches:
+                    await self._sequence(branch, outcome, skip=skip)
+            elif skip or isinstance(effect, Remember):
                 continue
             elif isinstance(effect, Emit):
                 self._record(effect.regarding, effect.type, effect.reason, effect.message)
@@ -157,13 +178,12 @@ class Executor:
                 await self._ask(effect, outcome)
             else:
                 await self._single(effect, outcome)
-        return outcome
 
     async def _together(self, together: Together, outcome: Outcome) -> None:
         effects = together.effects
         size = 1 if together.slow_start else len(effects)
-        done = 0
-        while done < len(effects) and outcome.failure is None:
+        done, failed = 0, len(outcome.failures)
+        while done < len(effects) and len(outcome.failures) == failed:
             batch = effects[done : done + size]
             await self._batch(batch, together.at_most, outcome)
             done += len(batch)
@@ -189,6 +209,9 @@ class Executor:
         try:
             outcome.answers[question] = await self._answer(question)
         except _FAILURES as error:
+            if isinstance(error, StatusError) and getattr(question, "errors_ok", False):
+                outcome.answers[question] = error
+                return
             name = question.name if isinstance(question, Look) else ""
             self._failed(outcome, "get", question.kind, name, error)
 
@@ -200,7 +223,7 @@ class Executor:
             if response.status < 400:
                 # Another server may stand behind the path, and answer anything.
                 with suppress(orjson.JSONDecodeError):
-                    return orjson.loads(response.body)
+                    return load_json(response.body)
             return status_of(response)
         if isinstance(question, Survey):
             found = await self._api.list(question.kind, question.namespace)
@@ -230,7 +253,7 @@ class Executor:
         except _FAILURES as error:
             if _is_settled(effect, error):
                 return
-            if announce is not None and announce.failed_reason:
+            if announce is not None and announce.failed_reason and _reason(error) not in _RACES:
                 text = announce.failed_message.replace("{name}", name)
                 text = text.replace("{error}", _text(error))
                 self._record(announce.regarding, "Warning", announce.failed_reason, text)
@@ -318,9 +341,8 @@ class Executor:
         return Written(*where, resource_version=int(version or 0), gone=True)
 
     def _failed(self, outcome: Outcome, verb: str, kind: str, name: str, error: Exception) -> None:
-        if outcome.failure is None:
-            reason = error.reason if isinstance(error, StatusError) else type(error).__name__
-            outcome.failure = Failure(verb, kind, name, reason, _text(error))
+        outcome.failures.append(Failure(verb, kind, name, _reason(error), _text(error)))
+        outcome.stale |= not isinstance(error, StatusError) or error.reason == "Conflict"
 
 
 def resource_of(kind: str) -> str:
@@ -368,6 +390,10 @@ def _is_settled(effect: Write, error: Exception) -> bool:
     if isinstance(effect, Patch):
         return error.code == 404 and effect.gone_ok
     return False
+
+
+def _reason(error: Exception) -> str:
+    return error.reason if isinstance(error, StatusError) else type(error).__name__
 
 
 def _text(error: Exception) -> str:

@@ -32,6 +32,7 @@ from kube_actors.controllers.loop.informer_view import InformerView
 from kube_actors.controllers.loop.pace import Pace
 
 QUESTION_ROUNDS_MAX = 8
+_REQUEUE_AFTER_FAILURE_S_MIN = 1.0
 
 
 class Loop:
@@ -142,7 +143,7 @@ class Loop:
             ]
             outcome = await self._executor.execute(effects)
             self._note(key, outcome, total)
-            if not open_questions or total.failure is not None:
+            if not open_questions or total.failures:
                 break
         return total
 
@@ -151,16 +152,20 @@ class Loop:
         self._fences.lay(key, known, self._clock.now())
         total.written += known
         total.answers |= outcome.answers
-        total.failure = outcome.failure
+        total.failures = outcome.failures
         if outcome.requeue_after_s is not None:
             total.wake_after(outcome.requeue_after_s)
 
     def _settle(self, key: Key, outcome: Outcome) -> None:
         before = self._failures.get(key)
-        if outcome.failure is not None:
+        if (failure := outcome.failure) is not None:
             attempts = 1 if before is None else before.attempts + 1
-            self._failures[key] = evolve(outcome.failure, attempts=attempts)
+            self._failures[key] = evolve(failure, attempts=attempts)
             self._queue.add_rate_limited(key)
+            if outcome.requeue_after_s is not None:
+                # The backoff of one write must not delay a schedule or a deadline.
+                delay_s = max(outcome.requeue_after_s, _REQUEUE_AFTER_FAILURE_S_MIN)
+                self._queue.add_after(key, delay_s)
             return
         self._queue.forget(key)
         if before is not None:

@@ -3,15 +3,17 @@
 Pods go first, so that nothing they need disappears under them; then everything else. What is left
 and what holds it is written into the namespace's conditions in Kubernetes' words
 (pkg/controller/namespace/deletion). Only when every kind has been listed empty is the
-``kubernetes`` finalizer taken off; a listing that fails counts as not empty.
+``kubernetes`` finalizer taken off. A kind that cannot be discovered, listed or deleted holds the
+namespace and is reported, but does not keep the other kinds from being deleted.
 """
 
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
-from kube_actors.api import Kind, Kinds, Object
+from kube_actors.api import Kind, Kinds, Object, StatusError
 from kube_actors.controllers.loop import (
     Controller,
+    Delete,
     DeleteAll,
     Discover,
     Effect,
@@ -22,22 +24,23 @@ from kube_actors.controllers.loop import (
     View,
     Watch,
     Whole,
+    independent,
     whole,
 )
-from kube_actors.controllers.objects import Condition, set_condition, write_status
+from kube_actors.controllers.objects import set_condition, write_status
 
 FINALIZER = "kubernetes"
 RECHECK_S = 1.0
+_FAILED_RECHECK_S = 5.0
 _KINDS = Discover()
-_NEEDED_VERBS = ("list", "delete", "deletecollection")
+_NEEDED_VERBS = ("list", "delete")
 
 
 def content_kinds(kinds: Kinds) -> tuple[str, ...]:
     """Name every namespaced kind that can be listed and deleted, each resource once."""
+    fresh = (kind for kind in kinds.all() if kind.api_version not in kinds.stale)
     return tuple(
-        dict.fromkeys(
-            kind.group_resource for kind in kinds.all() if kind.namespaced and _deletable(kind)
-        )
+        dict.fromkeys(kind.group_resource for kind in fresh if kind.namespaced and _deletable(kind))
     )
 
 
@@ -50,21 +53,33 @@ def reconcile(namespace: Object, round_: Round) -> tuple[Effect, ...]:
     """List what is left; delete it, or let the namespace go."""
     if not round_.asked(_KINDS):
         return (_KINDS,)
-    name = namespace["metadata"]["name"]
-    surveys = [Survey(kind, name) for kind in content_kinds(round_.answers[_KINDS])]
+    name, kinds = namespace["metadata"]["name"], round_.answers[_KINDS]
+    surveys = [Survey(kind, name, errors_ok=True) for kind in content_kinds(kinds)]
     if not all(round_.asked(survey) for survey in surveys):
         return tuple(survey for survey in surveys if not round_.asked(survey))
-    left = {survey.kind: round_.answers[survey] for survey in surveys if round_.answers[survey]}
-    status = _write_status(namespace, left, round_)
-    if not left:
+    found = {survey.kind: round_.answers[survey] for survey in surveys}
+    errors = {kind: each.message for kind, each in found.items() if isinstance(each, StatusError)}
+    left = {kind: items for kind, items in found.items() if kind not in errors and items}
+    errors |= {each.kind: each.message for each in round_.failures("delete") if each.kind in left}
+    # As in Kubernetes, a kind that fails is reported as that alone, and is not waited for.
+    remaining = {kind: items for kind, items in left.items() if kind not in errors}
+    conditions = [*_failure_conditions(kinds.stale, errors), *_content_conditions(remaining)]
+    status = _write_status(namespace, conditions, round_)
+    if not (left or errors or kinds.stale):
         return (*status, Update(_finalized(namespace), "finalize"))
-    now = {"pods": left["pods"]} if "pods" in left else left
-    deletes = [DeleteAll(kind, name) for kind, items in now.items() if _untouched(items)]
-    return (*status, *deletes, RequeueAfter(RECHECK_S))
+    now = {"pods": left["pods"]} if "pods" in remaining else left
+    deletes = (_deletes(kinds.find(kind), name, items) for kind, items in now.items())
+    recheck_s = RECHECK_S if remaining else _FAILED_RECHECK_S
+    return (*independent(status, *deletes), RequeueAfter(recheck_s))
 
 
-def _untouched(items: Sequence[Object]) -> bool:
-    return any(not item["metadata"].get("deletionTimestamp") for item in items)
+def _deletes(kind: Kind, namespace: str, items: Sequence[Object]) -> list[Effect]:
+    untouched = [
+        each["metadata"] for each in items if not each["metadata"].get("deletionTimestamp")
+    ]
+    if untouched and "deletecollection" in kind.verbs:
+        return [DeleteAll(kind.group_resource, namespace)]
+    return [Delete(kind.group_resource, namespace, each["name"]) for each in untouched]
 
 
 def _finalized(namespace: Object) -> Object:
@@ -80,27 +95,54 @@ def _finalized(namespace: Object) -> Object:
     }
 
 
-def _condition(type_: str, bad: bool, reason: str, message: str, round_: Round) -> Condition:
-    return {
-        "type": type_,
-        "status": "True" if bad else "False",
-        "lastTransitionTime": round_.timestamp,
-        "reason": reason,
-        "message": message,
-    }
+_Report = tuple[str, bool, str, str]
+"""A condition's type, status, reason and message."""
 
 
-def _write_status(
-    namespace: Object, left: Mapping[str, Sequence[Object]], round_: Round
-) -> tuple[Effect, ...]:
+def _write_status(namespace: Object, reports: list[_Report], round_: Round) -> tuple[Effect, ...]:
     old = namespace.get("status") or {}
     conditions = list(old.get("conditions") or ())
-    for condition in _conditions(left, round_):
+    for type_, bad, reason, message in reports:
+        condition = {
+            "type": type_,
+            "status": str(bad),
+            "lastTransitionTime": round_.timestamp,
+            "reason": reason,
+            "message": message,
+        }
         conditions = set_condition(conditions, condition)
     return write_status(namespace, {**old, "phase": "Terminating", "conditions": conditions})
 
 
-def _conditions(left: Mapping[str, Sequence[Object]], round_: Round) -> list[Condition]:
+def _failure_conditions(stale: Sequence[str], errors: Mapping[str, str]) -> Iterator[_Report]:
+    groups = ", ".join(f"{each}: stale GroupVersion discovery: {each}" for each in sorted(stale))
+    yield (
+        "NamespaceDeletionDiscoveryFailure",
+        bool(stale),
+        "DiscoveryFailed" if stale else "ResourcesDiscovered",
+        f"Discovery failed for some groups, {len(stale)} failing: "
+        f"unable to retrieve the complete list of server APIs: {groups}"
+        if stale
+        else "All resources successfully discovered",
+    )
+    yield (
+        "NamespaceDeletionGroupVersionParsingFailure",
+        False,
+        "ParsedGroupVersions",
+        "All legacy kube types successfully parsed",
+    )
+    messages = ", ".join(sorted(errors.values()))
+    yield (
+        "NamespaceDeletionContentFailure",
+        bool(errors),
+        "ContentDeletionFailed" if errors else "ContentDeleted",
+        f"Failed to delete all resource types, {len(errors)} remaining: {messages}"
+        if errors
+        else "All content successfully deleted, may be waiting on finalization",
+    )
+
+
+def _content_conditions(left: Mapping[str, Sequence[Object]]) -> Iterator[_Report]:
     holders: Counter[str] = Counter()
     for items in left.values():
         for item in items:
@@ -111,43 +153,22 @@ def _conditions(left: Mapping[str, Sequence[Object]], round_: Round) -> list[Con
     finalizers = ", ".join(
         f"{name} in {holders[name]} resource instances" for name in sorted(holders)
     )
-    said: list[tuple[str, bool, str, str]] = [
-        (
-            "NamespaceDeletionDiscoveryFailure",
-            False,
-            "ResourcesDiscovered",
-            "All resources successfully discovered",
-        ),
-        (
-            "NamespaceDeletionGroupVersionParsingFailure",
-            False,
-            "ParsedGroupVersions",
-            "All legacy kube types successfully parsed",
-        ),
-        (
-            "NamespaceDeletionContentFailure",
-            False,
-            "ContentDeleted",
-            "All content successfully deleted, may be waiting on finalization",
-        ),
-        (
-            "NamespaceContentRemaining",
-            bool(left),
-            "SomeResourcesRemain" if left else "ContentRemoved",
-            f"Some resources are remaining: {remaining}"
-            if left
-            else "All content successfully removed",
-        ),
-        (
-            "NamespaceFinalizersRemaining",
-            bool(holders),
-            "SomeFinalizersRemain" if holders else "ContentHasNoFinalizers",
-            f"Some content in the namespace has finalizers remaining: {finalizers}"
-            if holders
-            else "All content-preserving finalizers finished",
-        ),
-    ]
-    return [_condition(*words, round_) for words in said]
+    yield (
+        "NamespaceContentRemaining",
+        bool(left),
+        "SomeResourcesRemain" if left else "ContentRemoved",
+        f"Some resources are remaining: {remaining}"
+        if left
+        else "All content successfully removed",
+    )
+    yield (
+        "NamespaceFinalizersRemaining",
+        bool(holders),
+        "SomeFinalizersRemain" if holders else "ContentHasNoFinalizers",
+        f"Some content in the namespace has finalizers remaining: {finalizers}"
+        if holders
+        else "All content-preserving finalizers finished",
+    )
 
 
 def _with_dot(group_resource: str) -> str:

@@ -10,7 +10,7 @@ import sys
 
 from attrs import field, frozen
 
-from kube_actors.api import BUILTIN, Kind, Object, UnknownKind
+from kube_actors.api import BUILTIN, Kind, Object, StatusError, UnknownKind
 from kube_actors.api.quotas import counted_as, is_counted, meter, recounted, resource_limited
 from kube_actors.controllers.loop import (
     Controller,
@@ -79,11 +79,14 @@ def reconcile(state: QuotaState, round_: Round) -> tuple[Effect, ...]:
     if missing:
         return tuple(missing)
     found = {name: round_.answers[question] for name, question in state.questions.items()}
-    status = {
-        "hard": (state.quota.get("spec") or {}).get("hard") or {},
-        "used": recounted(state.quota, found, round_.now_s),
-    }
-    again_s = UNKNOWN_KIND_RECHECK_S if state.unknown else RESYNC_S
+    # A resource that cannot be listed keeps its last usage, and the others are still counted.
+    failed = {name for name, answer in found.items() if isinstance(answer, StatusError)}
+    hard = (state.quota.get("spec") or {}).get("hard") or {}
+    last = (state.quota.get("status") or {}).get("used") or {}
+    kept = {name: last[name] for name in hard if name in last and resource_limited(name) in failed}
+    listed = {name: answer for name, answer in found.items() if name not in failed}
+    status = {"hard": hard, "used": kept | recounted(state.quota, listed, round_.now_s)}
+    again_s = UNKNOWN_KIND_RECHECK_S if state.unknown or failed else RESYNC_S
     return (*write_status(state.quota, status), RequeueAfter(again_s))
 
 
@@ -101,7 +104,7 @@ def gather(view: View, key: Key) -> QuotaState | None:
             continue
         if known:
             ask = Count if meter(resource).plain else Survey
-            questions[resource] = ask(resource, namespace)
+            questions[resource] = ask(resource, namespace, errors_ok=True)
     return QuotaState(record.object(), questions, len(questions) < len(record.limited))
 
 

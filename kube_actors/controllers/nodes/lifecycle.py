@@ -21,6 +21,7 @@ from kube_actors.controllers.loop import (
     Together,
     View,
     Watch,
+    independent,
 )
 from kube_actors.controllers.nodes.liveness import (
     Grace,
@@ -61,11 +62,12 @@ def reconcile(state: NodeState, round_: Round) -> tuple[Effect, ...]:
         effects.append(RequeueAfter(dead_s - round_.now_s))
     wanted = wanted_taints(node, evict=evicting(node.taints))
     taints = retainted(node.taints, wanted, round_.timestamp)
+    tainting: list[Effect] = []
     if taints is not None:
         body = {"metadata": node.guard, "spec": {"taints": taints}}
-        effects.append(Patch("Node", "", node.name, body, gone_ok=True))
+        tainting.append(Patch("Node", "", node.name, body, gone_ok=True))
+    effects += independent(tainting, _mark_pods(state, round_) if node.ready in _LOST else ())
     if node.ready in _LOST:
-        effects += _mark_pods(state, round_)
         effects.append(RequeueAfter(state.grace.monitor_s))
     if node.ready == "Unknown" and (left_s := node.ready_changed_s + 1 - round_.now_s) > 0:
         effects.append(RequeueAfter(left_s))

@@ -26,6 +26,7 @@ from kube_actors.controllers.loop import (
     View,
     Watch,
     identity,
+    independent,
     seconds,
 )
 from kube_actors.controllers.nodes.liveness import NodeRecord, node_record
@@ -111,8 +112,11 @@ def reconcile(state: GarbageState, round_: Round) -> tuple[Effect, ...]:
 def _fail_and_remove(pods: Sequence[GarbagePod], status: dict[str, Any]) -> tuple[Effect, ...]:
     """Say first that they have failed: no kubelet will, and a finalizer may hold them for that."""
     failed = {"phase": "Failed", **status}
-    failing = tuple(patch_pod_status(pod, failed) for pod in pods if not pod.finished)
-    return (*((Together(failing),) if failing else ()), *_remove(pods))
+    running = [pod for pod in pods if not pod.finished]
+    failing = Together(tuple(patch_pod_status(pod, failed) for pod in running))
+    # If one patch is rejected, the other pods count as finished in the next attempt.
+    finished = _remove([pod for pod in pods if pod.finished])
+    return independent((failing, *_remove(running)) if running else (), finished)
 
 
 def _remove(pods: Sequence[GarbagePod]) -> tuple[Effect, ...]:

@@ -103,7 +103,10 @@ def reconcile(zone: Zone, round_: Round) -> tuple[Effect, ...]:
     left_s = 0.0 if round_.memory is None else round_.memory + pause_s - round_.now_s
     if left_s > 0:
         return (RequeueAfter(left_s),)
-    first = min(zone.waiting, key=lambda node: (node.since_s, node.name))
+    # After a rejected write the next node has its turn, or one node would hold up all others.
+    rejected = round_.failure and round_.failure.reason != "Conflict"
+    turn = round_.failure.attempts % len(zone.waiting) if round_.failure and rejected else 0
+    first = sorted(zone.waiting, key=lambda node: (node.since_s, node.name))[turn]
     later = (RequeueAfter(pause_s),) if len(zone.waiting) > 1 else ()
     return (_tainted(first, round_, evict=True), Remember(round_.now_s), *later)
 

@@ -14,12 +14,14 @@ from attrs import frozen
 from kube_actors.api import Object
 from kube_actors.api.manifest import kept_json
 from kube_actors.controllers.loop import (
+    Announce,
     Controller,
     Create,
     Delete,
     Effect,
     Patch,
     Record,
+    Reference,
     Round,
     View,
     Watch,
@@ -82,8 +84,13 @@ def reconcile(state: ServiceState, _round: Round) -> tuple[Effect, ...]:
         return (Delete("Endpoints", existing.namespace, existing.name, existing.uid),)
     wanted, over = subsets(service, state.pods)
     labels = {**backends.published_labels(service), MANAGED_BY: MANAGER}
+    key = f"{service.namespace}/{service.name}"
+    uid = existing.uid if existing else ""
+    about = Reference("v1", "Endpoints", service.namespace, service.name, uid)
     if existing is None:
-        return (Create(_new(service, wanted, labels, over)),)
+        text = f"Failed to create endpoint for service {key}: {{error}}"
+        failed = Announce(about, failed_reason="FailedToCreateEndpoint", failed_message=text)
+        return (Create(_new(service, wanted, labels, over), failed),)
     same = (
         dict(existing.labels) == labels
         and existing.over_capacity == over
@@ -98,7 +105,10 @@ def reconcile(state: ServiceState, _round: Round) -> tuple[Effect, ...]:
         "annotations": {OVER_CAPACITY: over or None},
     }
     body = {"metadata": meta, "subsets": wanted}
-    return (Patch("Endpoints", existing.namespace, existing.name, body, gone_ok=True),)
+    text = f"Failed to update endpoint {key}: {{error}}"
+    failed = Announce(about, failed_reason="FailedToUpdateEndpoint", failed_message=text)
+    where = (existing.namespace, existing.name)
+    return (Patch("Endpoints", *where, body, gone_ok=True, announce=failed),)
 
 
 def _new(service: ServiceRecord, wanted: list[Any], labels: dict[str, str], over: str) -> Object:

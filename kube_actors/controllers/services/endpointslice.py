@@ -6,8 +6,12 @@ from typing import Any
 from attrs import evolve
 
 from kube_actors.controllers.loop import (
+    Announce,
     Controller,
+    Create,
+    Delete,
     Effect,
+    Patch,
     Reference,
     Round,
     View,
@@ -62,7 +66,18 @@ def reconcile(state: ServiceState, _round: Round) -> tuple[Effect, ...]:
     owner = Reference("v1", "Service", service.namespace, service.name, service.uid)
     ours = {SERVICE_NAME: service.name, MANAGED_BY: MANAGER}
     publisher = Publisher(owner, {**backends.published_labels(service), **ours})
-    return publish(publisher, wanted_groups(service, state.pods, state.nodes), state.existing)
+    writes = publish(publisher, wanted_groups(service, state.pods, state.nodes), state.existing)
+    return tuple(evolve(each, announce=_failure_event(owner, each)) for each in writes)
+
+
+def _failure_event(service: Reference, write: Create | Patch | Delete) -> Announce:
+    key = f"{service.namespace}/{service.name}"
+    verb = {Create: "create", Patch: "update {name}", Delete: "delete {name}"}[type(write)]
+    text = (
+        f"Error updating Endpoint Slices for Service {key}: "
+        f"failed to {verb} EndpointSlice for Service {key}: {{error}}"
+    )
+    return Announce(service, failed_reason="FailedToUpdateEndpointSlices", failed_message=text)
 
 
 def wanted_groups(service: ServiceRecord, pods: Any, nodes: Sequence[NodeZone] = ()) -> list[Group]:

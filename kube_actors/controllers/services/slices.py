@@ -16,7 +16,6 @@ from kube_actors.api.manifest import kept_json
 from kube_actors.controllers.loop import (
     Create,
     Delete,
-    Effect,
     Patch,
     Record,
     Reference,
@@ -105,13 +104,13 @@ def _service(record: SliceRecord) -> tuple[str, ...]:
 
 def publish(
     publisher: Publisher, groups: Iterable[Group], existing: Sequence[SliceRecord]
-) -> tuple[Effect, ...]:
+) -> tuple[Create | Patch | Delete, ...]:
     """Bring the slices to what the groups say; no group, no slice."""
     by_group: dict[str, list[SliceRecord]] = {}
     for slice_ in sorted(existing, key=lambda slice_: slice_.name):
         by_group.setdefault(slice_.group, []).append(slice_)
     taken = {slice_.name for slice_ in existing}
-    effects: list[Effect] = []
+    effects: list[Create | Patch | Delete] = []
     for group in groups:
         effects += _group_effects(publisher, group, by_group.pop(group.key, []), taken)
     for stale in by_group.values():
@@ -125,7 +124,7 @@ def _who(endpoint: Mapping[str, Any]) -> tuple[str, str]:
 
 def _group_effects(
     publisher: Publisher, group: Group, slices: list[SliceRecord], taken: set[str]
-) -> Iterator[Effect]:
+) -> Iterator[Create | Patch | Delete]:
     left = {_who(endpoint): endpoint for endpoint in group.endpoints}
     contents: list[tuple[SliceRecord, list[Any], list[Any]]] = []
     for slice_ in slices:

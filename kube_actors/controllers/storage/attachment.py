@@ -26,6 +26,7 @@ from kube_actors.controllers.loop import (
     Watch,
     attribute_index,
     identity,
+    independent,
     key_of,
     own_key,
     whole,
@@ -113,7 +114,7 @@ def reconcile(state: Attachable, _round: Round) -> tuple[Effect, ...]:
         else:
             nodes.add(node)
             effects.append(Create(_new_attachment(volume, node), exists_ok=True))
-    return tuple(effects)
+    return independent(*([each] for each in effects))
 
 
 def _new_attachment(volume: Volume, node: str) -> Object:

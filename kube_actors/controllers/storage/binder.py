@@ -20,6 +20,7 @@ from kube_actors.api.storage import (
     smallest,
 )
 from kube_actors.controllers.loop import (
+    Announce,
     Controller,
     Create,
     Effect,
@@ -188,7 +189,10 @@ def _provisioned(record: ClaimRecord, found: ClassRecord) -> tuple[Effect, ...]:
             "volumeBindingMode: WaitForFirstConsumer"
         )
     else:
-        return (Create(_local_volume(record, found), exists_ok=True),)
+        claim_key = f"{record.namespace}/{record.name}"
+        text = f"Error creating provisioned PV object for claim {claim_key}: {{error}}"
+        failed = Announce(_reference(record), "", "", "ProvisioningFailed", text)
+        return (Create(_local_volume(record, found), failed, exists_ok=True),)
     return (Emit(_reference(record), "ProvisioningFailed", text, "Warning"),)
 
 

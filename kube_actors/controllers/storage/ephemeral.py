@@ -13,6 +13,7 @@ from attrs import frozen
 from kube_actors.api import Object, readonly
 from kube_actors.api.manifest import kept_json
 from kube_actors.controllers.loop import (
+    Announce,
     Controller,
     Create,
     Effect,
@@ -84,11 +85,14 @@ def reconcile(state: PodClaims, round_: Round) -> tuple[Effect, ...]:
     about = Reference("v1", "Pod", pod.namespace, pod.name, pod.uid)
     effects: list[Effect] = []
     for (name, template), owner in zip(pod.templates, state.owners, strict=True):
+        volume = f"ephemeral volume {name.removeprefix(f'{pod.name}-')}"
         if owner is None:
-            effects.append(Create(_claim(pod, name, orjson.loads(template))))
+            text = f"{volume}: create PVC {name}: {{error}}"
+            failed = Announce(about, failed_reason="FailedBinding", failed_message=text)
+            effects.append(Create(_claim(pod, name, orjson.loads(template)), failed))
         elif owner != pod.uid:
             whole = f"{pod.namespace}/{name}"
-            text = f"PVC {whole} was not created for pod {pod.namespace}/{pod.name}"
+            text = f"{volume}: PVC {whole} was not created for pod {pod.namespace}/{pod.name}"
             effects.append(Emit(about, "FailedBinding", f"{text} (pod is not owner)", "Warning"))
     return tuple(effects)
 

@@ -31,6 +31,7 @@ from kube_actors.controllers.loop import (
     Whole,
     controller_uid,
     identity,
+    independent,
     own_key,
     reference_to,
     seconds,
@@ -114,30 +115,39 @@ def reconcile(state: CronState, round_: Round) -> tuple[Effect, ...]:
     owner = reference_to(cronjob)
     known = _known(cronjob)
     active = [job for job in state.jobs if not job.ended and (job.scheduled or job.uid in known)]
-    effects = [*_news(state, owner), *_tidy(state, owner)]
-    status = dict(cronjob.get("status") or {})
-    later: list[Effect] = []
-    if not meta.get("deletionTimestamp") and not spec.get("suspend"):
-        try:
-            timing = _timing(cronjob, round_.now_s)
-        except BadSchedule as error:
-            return (*effects, Emit(owner, *_refusal(spec, error), "Warning"))
-        made, served = _serve(state, owner, timing, active)
-        effects += made
-        if served:
-            status["lastScheduleTime"] = _stamp(timing.due_s or 0.0)
-        # What is replaced has not gone missing.
-        replaced = {one.uid for one in made if isinstance(one, Delete)}
-        active = [job for job in active if job.uid not in replaced]
-        if timing.next_s is not None:
-            later.append(RequeueAfter(max(0.0, timing.next_s - round_.now_s)))
+    news, tidy = _news(state, owner), _tidy(state, owner)
+    observed = write_status(cronjob, _status(state, active))
+    if meta.get("deletionTimestamp") or spec.get("suspend"):
+        return (*news, *independent(*tidy, observed))
+    try:
+        timing = _timing(cronjob, round_.now_s)
+    except BadSchedule as error:
+        return (*news, Emit(owner, *_refusal(spec, error), "Warning"), *independent(*tidy))
+    made, served = _serve(state, owner, timing, active)
+    # What is replaced has not gone missing.
+    replaced = [one for one in made if isinstance(one, Delete)]
+    gone = {one.uid for one in replaced}
+    status = _status(state, [job for job in active if job.uid not in gone])
+    if served:
+        status["lastScheduleTime"] = _stamp(timing.due_s or 0.0)
+    scheduling = (*made, *write_status(cronjob, status))
+    stuck = {one.name for one in replaced} & {one.name for one in round_.failures("delete")}
+    if observed and (stuck or round_.failures("create")):
+        # The status follows the Jobs even while the next one cannot be started.
+        scheduling = observed
+    later = () if timing.next_s is None else (RequeueAfter(max(0.0, timing.next_s - round_.now_s)),)
+    return (*news, *independent(*tidy, scheduling), *later)
+
+
+def _status(state: CronState, active: Sequence[CronChild]) -> dict[str, Any]:
+    status = dict(state.cronjob.get("status") or {})
     successes = [job.ended_at for job in state.jobs if job.ended_at]
     if successes:
         status["lastSuccessfulTime"] = max(*successes, status.get("lastSuccessfulTime", ""))
     status.pop("active", None)
     if active:
         status["active"] = [job.reference for job in active]
-    return (*effects, *write_status(cronjob, status), *later)
+    return status
 
 
 def _timing(cronjob: Object, now_s: float) -> Timing:
@@ -240,22 +250,25 @@ def job_for(cronjob: Object, owner: Reference, due_s: float, zone: tzinfo = UTC)
 
 def _remove(job: CronChild, owner: Reference) -> Delete:
     where = (job.namespace, job.name, job.uid)
-    told = Announce(owner, "SuccessfulDelete", "Deleted job {name}")
+    told = Announce(
+        owner, "SuccessfulDelete", "Deleted job {name}", "FailedDelete", "Deleted job: {error}"
+    )
     return Delete("Job", *where, propagation="Background", announce=told)
 
 
-def _tidy(state: CronState, owner: Reference) -> list[Effect]:
+def _tidy(state: CronState, owner: Reference) -> list[list[Effect]]:
+    """Delete the Jobs beyond the history limits, each in a branch of its own."""
     spec = state.cronjob["spec"]
     limits = (
         ("Complete", "successfulJobsHistoryLimit", 3),
         ("Failed", "failedJobsHistoryLimit", 1),
     )
-    effects: list[Effect] = []
+    effects: list[list[Effect]] = []
     for ended, member, default in limits:
         over = [job for job in state.jobs if job.ended == ended]
         over.sort(key=lambda job: (job.created_s, job.name))
         surplus = len(over) - int(spec.get(member, default))
-        effects += [_remove(job, owner) for job in over[: max(0, surplus)]]
+        effects += [[_remove(job, owner)] for job in over[: max(0, surplus)]]
     return effects
 
 

@@ -26,8 +26,8 @@ def name_seed(owner_uid: str, owned: Iterable[Record], round_: Round) -> str:
     on how many have gone, so no name is given again at once; one that something else has
     (``AlreadyExists``) moves on with the attempts.
     """
-    failure = round_.failure
-    attempt = failure.attempts if failure and failure.reason == "AlreadyExists" else 0
+    taken = any(each.reason == "AlreadyExists" for each in round_.failures("create")[:1])
+    attempt = round_.failure.attempts if round_.failure and taken else 0
     seen = "\n".join(sorted(pod.uid for pod in owned))
     return safe_suffix(f"{owner_uid}\n{attempt}\n{round_.gone}\n{seen}", 20)
 

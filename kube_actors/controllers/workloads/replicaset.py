@@ -27,6 +27,7 @@ from kube_actors.controllers.loop import (
     Watch,
     controller_uid,
     identity,
+    independent,
     own_key,
     split_key,
 )
@@ -148,7 +149,7 @@ def reconcile(state: ReplicaSetState, round_: Round) -> tuple[Effect, ...]:
         return status
     about, mine = replicaset.reference, [pod for pod in state.owned if pod.active]
     claims = claim("Pod", about, replicaset.selector, mine, state.orphans, round_)
-    return claims or (*status, *_replica_effects(state, mine, round_))
+    return claims or independent(status, _replica_effects(state, mine, round_))
 
 
 def _status_effects(
@@ -182,17 +183,18 @@ def _status_effects(
 
 def _conditions(replicaset: ReplicaSetRecord, round_: Round) -> list[dict[str, Any]]:
     old = replicaset.status.get("conditions")
-    failure = round_.failure
-    if failure is None or failure.kind != "Pod" or failure.verb == "patch":
+    failure = next(iter(round_.failures("create", "delete", kind="Pod")), None)
+    if failure is None:
         return drop_condition(old, "ReplicaFailure")
     if find_condition(old, "ReplicaFailure") is not None:
         return list(old or ())
+    creating = failure.verb == "create"
     condition = {
         "type": "ReplicaFailure",
         "status": "True",
         "lastTransitionTime": round_.timestamp,
-        "reason": "FailedCreate" if failure.verb == "create" else "FailedDelete",
-        "message": failure.message,
+        "reason": "FailedCreate" if creating else "FailedDelete",
+        "message": failure.message if creating else f"unable to delete pods: {failure.message}",
     }
     return set_condition(old, condition)
 

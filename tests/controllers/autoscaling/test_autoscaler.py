@@ -16,7 +16,7 @@ from kube_actors.controllers.loop import (
     Remember,
     Round,
 )
-from tests.controllers.rights import check_rights
+from tests.controllers.rights import check_rights, flattened
 from tests.controllers.world import START_S, timestamp
 
 SCALE = "/apis/apps/v1/namespaces/default/deployments/web/scale"
@@ -108,7 +108,7 @@ class Rounds:
 
 
 def conditions(effects):
-    status = next(one.body["status"] for one in effects if isinstance(one, Patch))
+    status = next(one.body["status"] for one in flattened(effects) if isinstance(one, Patch))
     return {one["type"]: (one["status"], one["reason"]) for one in status["conditions"]}
 
 
@@ -187,7 +187,7 @@ def test_a_size_that_cannot_be_set_is_told_in_the_status_before_it_is_tried_agai
     rounds.decide(obj)
     rounds.replicas, rounds.failure = 2, Failure("update", "Scale", "web", "Forbidden", "no")
     effects = rounds.decide(obj)
-    assert [type(one) for one in effects[:2]] == [Patch, Put]
+    assert [type(one) for one in flattened(effects)][:2] == [Patch, Put]
     assert conditions(effects)["AbleToScale"] == ("False", "FailedUpdateScale")
 
 

@@ -20,6 +20,7 @@ from kube_actors.controllers.workloads.replicaset import (
     replicaset_record,
 )
 from tests.controllers.objects import condition, owned_by, pod, replicaset
+from tests.controllers.rights import flattened
 from tests.controllers.world import START_S, World, WorldView, timestamp
 
 
@@ -137,7 +138,7 @@ def test_asking_twice_from_the_same_view_names_the_same_pods():
     state = ReplicaSetState(replicaset_record(replicaset(replicas=4, uid="u")))
 
     def asked(round_):
-        (together,) = [e for e in reconcile(state, round_) if isinstance(e, Together)]
+        (together,) = [e for e in flattened(reconcile(state, round_)) if isinstance(e, Together)]
         assert together.slow_start
         return [one.object["metadata"]["name"] for one in together.effects]
 
@@ -151,7 +152,7 @@ def test_asking_twice_from_the_same_view_names_the_same_pods():
 def test_at_most_500_pods_are_asked_for_at_once():
     state = ReplicaSetState(replicaset_record(replicaset(replicas=2000, uid="u")))
     effects = reconcile(state, Round(START_S, timestamp(START_S)))
-    (together,) = [one for one in effects if isinstance(one, Together)]
+    (together,) = [one for one in flattened(effects) if isinstance(one, Together)]
     assert len(together.effects) == 500
     assert isinstance(together.effects[0], Create)
 
@@ -196,7 +197,7 @@ def test_pods_are_deleted_in_kubernetes_order(what, first, second):
         related_on_node={"full": 5, "n": 1},
     )
     effects = reconcile(state, Round(START_S + 10_000, timestamp(START_S)))
-    (together,) = [one for one in effects if isinstance(one, Together)]
+    (together,) = [one for one in flattened(effects) if isinstance(one, Together)]
     assert [type(one) for one in together.effects] == [Delete]
     assert together.effects[0].name == "b"
 

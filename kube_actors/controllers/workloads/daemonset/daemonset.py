@@ -19,6 +19,7 @@ from kube_actors.controllers.loop import (
     Round,
     View,
     Watch,
+    independent,
     key_of,
     own_key,
     reference_to,
@@ -96,16 +97,19 @@ def reconcile(state: DaemonState, round_: Round) -> tuple[Effect, ...]:
     seed = name_seed(owner.uid, state.pods, round_)
     pods = [_pod(daemonset, owner, node, seed, hash_) for node in found.missing]
     return (
-        *_record(state, owner),
-        *written,
-        *delete_pods(owner, found.doomed),
-        *create_pods(owner, pods),
+        *record_template(daemonset, state.revisions),
+        *independent(
+            written,
+            delete_pods(owner, found.doomed),
+            create_pods(owner, pods),
+            _forget(state, owner),
+        ),
         *(() if found.wait_s is None else (RequeueAfter(found.wait_s),)),
     )
 
 
-def _record(state: DaemonState, owner: Reference) -> tuple[Effect, ...]:
-    """Record the present template, and forget old ones that no pod has."""
+def _forget(state: DaemonState, owner: Reference) -> tuple[Effect, ...]:
+    """Forget old templates that no pod has."""
     spec = state.daemonset["spec"]
     present = revision_name(owner.name, template_digest(spec["template"]))
     used = frozenset(
@@ -114,10 +118,7 @@ def _record(state: DaemonState, owner: Reference) -> tuple[Effect, ...]:
     # Those that pods still have count for the limit here, unlike a StatefulSet's.
     held = sum(each.name in used and each.name != present for each in state.revisions)
     limit = max(0, spec.get("revisionHistoryLimit", 10) - held)
-    return (
-        *record_template(state.daemonset, state.revisions),
-        *forget_old(state.revisions, used, limit),
-    )
+    return forget_old(state.revisions, used, limit)
 
 
 def _pod(daemonset: Object, owner: Reference, node: str, seed: str, hash_: str) -> Object:

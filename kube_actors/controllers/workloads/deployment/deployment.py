@@ -21,6 +21,7 @@ from kube_actors.controllers.loop import (
     Round,
     View,
     Watch,
+    independent,
     own_key,
     reference_to,
     split_key,
@@ -116,7 +117,7 @@ def _follow_scale(situation: Situation, round_: Round) -> tuple[Effect, ...]:
     if effects:
         return tuple(effects)
     status = write_status(situation.deployment, _plain(situation, round_))
-    return (*_clean_up(situation), *status)
+    return independent(*_clean_up(situation), status)
 
 
 def _roll(situation: Situation, round_: Round) -> tuple[Effect, ...]:
@@ -140,7 +141,7 @@ def _roll(situation: Situation, round_: Round) -> tuple[Effect, ...]:
             for effect in resize(situation, one, smaller[one.name])
         ]
         return (*shrink, *status)
-    return (*_clean_up(situation), *status)
+    return independent(*_clean_up(situation), status)
 
 
 def _recreate(situation: Situation, round_: Round) -> tuple[Effect, ...]:
@@ -160,7 +161,7 @@ def _recreate(situation: Situation, round_: Round) -> tuple[Effect, ...]:
         return tuple(numbered)
     if situation.new.replicas != situation.plan.replicas:
         return (*resize(situation, situation.new, situation.plan.replicas), *status)
-    return (*_clean_up(situation), *status)
+    return independent(*_clean_up(situation), status)
 
 
 def _has_pods(replicaset: RevisionRecord) -> bool:
@@ -169,8 +170,8 @@ def _has_pods(replicaset: RevisionRecord) -> bool:
     return not replicaset.observed or replicaset.actual > 0 or terminating > 0
 
 
-def _clean_up(situation: Situation) -> tuple[Effect, ...]:
-    """Delete the oldest empty ReplicaSets beyond the history limit.
+def _clean_up(situation: Situation) -> tuple[list[Effect], ...]:
+    """Delete the oldest empty ReplicaSets beyond the history limit, each in a branch of its own.
 
     Not while a rollout goes on: it may fail, and have to be undone.
     """
@@ -185,7 +186,7 @@ def _clean_up(situation: Situation) -> tuple[Effect, ...]:
         return ()
     ordered = sorted(alive, key=lambda one: (one.revision, one.created_s, one.name))
     return tuple(
-        Delete("ReplicaSet", one.namespace, one.name, one.uid)
+        [Delete("ReplicaSet", one.namespace, one.name, one.uid)]
         for one in ordered[:surplus]
         if one.replicas == 0 and one.actual == 0 and one.observed
     )

@@ -6,7 +6,7 @@ status, and the next round makes another name.
 
 from typing import Any
 
-from kube_actors.controllers.loop import Create, Effect, Patch, Round
+from kube_actors.controllers.loop import Create, Effect, Emit, Patch, Round, reference_to
 from kube_actors.controllers.objects import find_condition, write_status
 from kube_actors.controllers.workloads.deployment import replicasets, rollout
 from kube_actors.controllers.workloads.deployment import status as statuses
@@ -61,9 +61,11 @@ def make_new(situation: Situation, round_: Round) -> tuple[Effect, ...]:
         conditions = status.get("conditions") or ()
         status["conditions"] = statuses.put_condition(conditions, progress)
     create = Create(replicaset)
-    if failed:
+    if failed and failure is not None:
         # The status must tell of the failure even if creating fails for ever.
-        return (*write_status(deployment, status), create)
+        reported = statuses.creation_failure(deployment, name, failure, round_)
+        event = Emit(reference_to(deployment), reported["reason"], reported["message"], "Warning")
+        return (event, *write_status(deployment, status), create)
     scaled = (scaled_event(situation, name, 0, replicas),) if replicas else ()
     written = write_status(deployment, status, {replicasets.REVISION: str(number)})
     return (create, *scaled, *written)

@@ -17,6 +17,7 @@ from kube_actors.controllers.loop import (
     View,
     Watch,
     attribute_index,
+    independent,
     key_of,
     own_key,
     split_key,
@@ -69,9 +70,10 @@ def reconcile(state: JobState, round_: Round) -> tuple[Effect, ...]:
     ending = judge_ending(state, now, round_.now_s)
     moved = _moved(state, now, ending)
     status, events = job_status(state, now, ending, moved, round_)
-    effects = [*write_status(job, status), *events, *_removals(state, ending, moved)]
+    recorded, removals = (*write_status(job, status), *events), _removals(state, ending, moved)
     if ending is not None or job["spec"].get("suspend"):
-        return tuple(effects)
+        return (*recorded, *removals)
+    effects: list[Effect] = []
     left_s = deadline_left_s({**job, "status": status}, round_.now_s)
     if left_s is not None:
         effects.append(RequeueAfter(max(0.0, left_s)))
@@ -80,7 +82,8 @@ def reconcile(state: JobState, round_: Round) -> tuple[Effect, ...]:
         effects += more.creates
         if more.wait_s is not None:
             effects.append(RequeueAfter(more.wait_s))
-    return tuple(effects)
+    # A finalizer that cannot be removed from one pod does not keep the next pod from starting.
+    return (*recorded, *independent(removals, effects))
 
 
 def _moved(state: JobState, now: Count, ending: Ending | None) -> Moved:

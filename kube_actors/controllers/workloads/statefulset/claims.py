@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from kube_actors.api import Object
-from kube_actors.controllers.loop import Announce, Create, Effect, Patch, Reference
+from kube_actors.controllers.loop import Announce, Create, Effect, Patch, Reference, independent
 from kube_actors.controllers.objects import PodRecord, controlled_by
 from kube_actors.controllers.workloads.statefulset.plan import (
     Plan,
@@ -48,7 +48,7 @@ def missing_claims(state: StatefulState, plan: Plan, name: str) -> list[Effect]:
                 plan.owner, "SuccessfulCreate", f"{text} success", "FailedCreate", failed
             )
             made.append(Create(_claim(template, claim, plan, labels), told, exists_ok=True))
-    return made
+    return [*independent(*([each] for each in made))]
 
 
 def _claim(template: Mapping[str, Any], name: str, plan: Plan, labels: Mapping[str, str]) -> Object:

@@ -15,8 +15,11 @@ POD_INDEX = "apps.kubernetes.io/pod-index"
 
 def deletion(plan: Plan, pod: PodRecord) -> Delete:
     """Delete a pod and tell of it."""
-    text = f"delete Pod {pod.name} in StatefulSet {plan.owner.name} successful"
-    announce = Announce(plan.owner, "SuccessfulDelete", text)
+    text = f"delete Pod {pod.name} in StatefulSet {plan.owner.name}"
+    failed = f"{text} failed error: {{error}}"
+    announce = Announce(
+        plan.owner, "SuccessfulDelete", f"{text} successful", "FailedDelete", failed
+    )
     return Delete("Pod", pod.namespace, pod.name, pod.uid, announce=announce)
 
 

@@ -12,6 +12,7 @@ from kube_actors.controllers.loop import (
     Round,
     View,
     Watch,
+    independent,
     key_of,
     own_key,
     reference_to,
@@ -58,7 +59,7 @@ def reconcile(state: StatefulState, round_: Round) -> tuple[Effect, ...]:
     plan = make_plan(state, owner, round_.now_s)
     status = write_status(statefulset, _status(state, plan))
     if statefulset["metadata"].get("deletionTimestamp"):
-        return (*hand_over(state, plan), *status)
+        return independent(hand_over(state, plan), status)
     selector = workload_selector(spec.get("selector"))
     claims = claim("Pod", owner, selector, state.pods, state.orphans, round_)
     if claims:
@@ -66,10 +67,11 @@ def reconcile(state: StatefulState, round_: Round) -> tuple[Effect, ...]:
     used = frozenset({plan.current, plan.update, *map(revision_of, state.pods)})
     return (
         *record_template(statefulset, state.revisions, hash_label=REVISION_HASH),
-        *status,
-        *hand_over(state, plan),
-        *next_steps(state, plan),
-        *forget_old(state.revisions, used, spec.get("revisionHistoryLimit", 10)),
+        *independent(
+            status,
+            (*hand_over(state, plan), *next_steps(state, plan)),
+            forget_old(state.revisions, used, spec.get("revisionHistoryLimit", 10)),
+        ),
         *availability_wait(state.pods, plan.min_ready_s, round_.now_s),
     )
 

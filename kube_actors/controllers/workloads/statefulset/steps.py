@@ -8,7 +8,7 @@ highest ordinal down to the partition, as many at once as may be unavailable
 
 from collections.abc import Mapping
 
-from kube_actors.controllers.loop import Effect
+from kube_actors.controllers.loop import Effect, independent
 from kube_actors.controllers.objects import PodRecord
 from kube_actors.controllers.workloads.statefulset.claims import missing_claims, must_wait
 from kube_actors.controllers.workloads.statefulset.plan import (
@@ -23,12 +23,13 @@ from kube_actors.controllers.workloads.statefulset.pods import creation, deletio
 def next_steps(state: StatefulState, plan: Plan) -> list[Effect]:
     """Bring the ordinals to one good pod each, then remove others, then update."""
     by_ordinal = {ordinal_of(pod.name): pod for pod in state.pods}
-    effects: list[Effect] = []
+    fills: list[list[Effect]] = []
     for ordinal in range(plan.first, plan.end):
         pod = by_ordinal.get(ordinal)
-        effects += _fill(state, plan, ordinal, pod)
+        fills.append(_fill(state, plan, ordinal, pod))
         if plan.ordered and not plan.well(pod):
-            return effects
+            return [effect for fill in fills for effect in fill]
+    effects = _slow_start(fills)
     condemned = [
         by_ordinal[ordinal]
         for ordinal in sorted(by_ordinal, reverse=True)
@@ -36,8 +37,14 @@ def next_steps(state: StatefulState, plan: Plan) -> list[Effect]:
     ]
     if plan.ordered and condemned:
         return [*effects, *_remove_last(plan, condemned)]
-    effects += [deletion(plan, pod) for pod in condemned if not pod.deleting]
+    effects += _slow_start([[] if pod.deleting else [deletion(plan, pod)] for pod in condemned])
     return effects + _update(plan, by_ordinal)
+
+
+def _slow_start(steps: list[list[Effect]]) -> list[Effect]:
+    """Take the steps of 1, 2, 4 … pods at a time; a failure stops the later batches only."""
+    sizes = (1 << power for power in range(len(steps).bit_length()))
+    return [effect for size in sizes for effect in independent(*steps[size - 1 : 2 * size - 1])]
 
 
 def _fill(state: StatefulState, plan: Plan, ordinal: int, pod: PodRecord | None) -> list[Effect]:
