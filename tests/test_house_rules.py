@@ -71,6 +71,8 @@ ALLOWED = {
     "kube_actors/cluster/etcd/standalone.py": {"time.time", "os.urandom"},
     "kube_actors/etcd/serving.py": {"os.urandom"},
     "kube_actors/cli/pki.py": {"time.time", "os.urandom"},
+    # The token of an exec plugin expires by the machine's clock.
+    "kube_actors/cli/remote.py": {"time.time"},
     # Tells a person how long each step of the demo took.
     "kube_actors/cli/demo/steps.py": {"time.perf_counter"},
     # Gives the search for a verdict the time that its caller allows it.

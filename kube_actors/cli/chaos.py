@@ -8,7 +8,7 @@ from typing import Any
 
 import click
 
-from kube_actors.cli.default_directory import kubeconfig_option
+from kube_actors.cli.default_directory import Kubeconfig, kubeconfig_option
 from kube_actors.cli.output import echo, echo_json
 from kube_actors.cli.parameters import InputPath
 
@@ -53,7 +53,7 @@ def _verb(verb: str, meaning: str) -> None:
     @chaos.command(verb, help=meaning)
     @kubeconfig_option
     @click.argument("targets", nargs=-1, metavar="[TARGET]...")
-    def carry_out(kubeconfig: Path, targets: tuple[str, ...]) -> None:
+    def carry_out(kubeconfig: Kubeconfig, targets: tuple[str, ...]) -> None:
         from kube_actors.cli.remote import ask
 
         answer = ask(kubeconfig, "chaos", {"verb": verb, "targets": list(targets)})
@@ -128,7 +128,7 @@ def _rule_options(command: Any) -> Any:
     type=InputPath(),
     help="Rules as YAML or JSON, a list of them, instead of options; - is stdin.",
 )
-def add_rule(kubeconfig: Path, fault: str | None, file: Path | None, **said: Any) -> None:
+def add_rule(kubeconfig: Kubeconfig, fault: str | None, file: Path | None, **said: Any) -> None:
     """Let FAULT happen to the requests that the options mean, until it is healed."""
     given = {name: value for name, value in said.items() if value not in (None, (), False)}
     if (fault is None) == (file is None) or (file is not None and given):
@@ -174,7 +174,7 @@ def _read(file: Path) -> list[Any]:
 @api.command("list")
 @kubeconfig_option
 @click.option("-o", "--output", type=click.Choice(["text", "json"]), default="text")
-def list_rules(kubeconfig: Path, output: str) -> None:
+def list_rules(kubeconfig: Kubeconfig, output: str) -> None:
     """List the rules that stand, and the last requests that were struck."""
     answer = _ask(kubeconfig)
     if output == "json":
@@ -197,7 +197,7 @@ def list_rules(kubeconfig: Path, output: str) -> None:
 @api.command("heal")
 @kubeconfig_option
 @click.argument("rules", nargs=-1)
-def heal_rules(kubeconfig: Path, rules: tuple[str, ...]) -> None:
+def heal_rules(kubeconfig: Kubeconfig, rules: tuple[str, ...]) -> None:
     """End the RULES, or all of them."""
     _ask(kubeconfig, heal=list(rules), healAll=not rules)
     echo(" ".join(rules) + " healed" if rules else "all rules are healed")
@@ -214,7 +214,7 @@ def list_kinds() -> None:
         echo(f"{'':<13} {ground}")
 
 
-def _ask(kubeconfig: Path, **asked: Any) -> dict[str, Any]:
+def _ask(kubeconfig: Kubeconfig, **asked: Any) -> dict[str, Any]:
     from kube_actors.cli.remote import ask
 
     return ask(kubeconfig, "chaos/api", asked)

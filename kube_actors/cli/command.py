@@ -7,7 +7,7 @@ from typing import Any
 import click
 
 from kube_actors._dependencies import DependencyError
-from kube_actors.cli.default_directory import kubeconfig_option
+from kube_actors.cli.default_directory import Kubeconfig, kubeconfig_option
 from kube_actors.cli.output import echo, echo_report
 from kube_actors.cli.parameters import InputPath
 
@@ -426,7 +426,7 @@ def demo(backend: str, manifest: Path | None) -> None:
 @kubeconfig_option
 @click.option("-o", "--output", type=click.Choice(["text", "json"]), default="text")
 @click.option("-w", "--watch", is_flag=True, help="Go on until Ctrl-C.")
-def status(kubeconfig: Path, output: str, watch: bool) -> None:
+def status(kubeconfig: Kubeconfig, output: str, watch: bool) -> None:
     """Show masters, store members, leader, term, commit and nodes of a running `up`."""
     from kube_actors.cli.status import show_status, watch_status
 

@@ -1,21 +1,40 @@
-"""Where ``up`` writes its kubeconfig unless told, and where other commands look for it."""
+"""Where ``up`` writes its kubeconfig unless told, and how other commands choose a cluster."""
 
+from functools import wraps
 from pathlib import Path
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import click
+
+if TYPE_CHECKING:
+    from kube_actors.kubeconfig import ClientConfig, Credentials
 
 DEFAULT_DIRECTORY: Final = Path(".kube-actors")
 """Relative to the directory in which the command is typed."""
 
 
+class Kubeconfig:
+    """The values of ``--kubeconfig`` and ``--context``, and what was last loaded from them."""
+
+    def __init__(self, path: str | Path | None = None, context: str = "") -> None:
+        self.path, self.context = path, context
+        self.loaded: tuple[ClientConfig, Credentials] | None = None
+
+
 def kubeconfig_option(command: Any) -> Any:
-    """Give a command ``--kubeconfig``, by which it finds the running cluster."""
-    return click.option(
+    """Add ``--kubeconfig`` and ``--context``; the command gets both as one ``Kubeconfig``."""
+
+    @click.option(
         "--kubeconfig",
-        type=click.Path(dir_okay=False, path_type=Path),
-        envvar="KUBECONFIG",
-        default=DEFAULT_DIRECTORY / "kubeconfig",
-        show_default=True,
-        help="The kubeconfig that `up` wrote (or $KUBECONFIG).",
-    )(command)
+        type=click.Path(dir_okay=False),
+        help="The kubeconfig to use [default: the files in $KUBECONFIG, merged, "
+        f"or else {DEFAULT_DIRECTORY / 'kubeconfig'}].",
+    )
+    @click.option(
+        "--context", default="", metavar="NAME", help="The context [default: current-context]."
+    )
+    @wraps(command)
+    def with_kubeconfig(*args: Any, kubeconfig: str | None, context: str, **kwargs: Any) -> Any:
+        return command(*args, kubeconfig=Kubeconfig(kubeconfig, context), **kwargs)
+
+    return with_kubeconfig

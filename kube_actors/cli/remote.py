@@ -1,22 +1,29 @@
-"""How a command talks to a running ``up``: its kubeconfig, TLS with its client certificate."""
+"""Requests of commands to the running cluster that their kubeconfig and context select."""
 
-import base64
 import http.client
 import json
-import ssl
-import tempfile
+import os
+import subprocess
+import time
 from collections.abc import Iterator
-from contextlib import contextmanager
-from pathlib import Path
+from contextlib import ExitStack, contextmanager, suppress
 from typing import IO, Any
-from urllib.parse import urlsplit
 
 import click
-import yaml
 
-from kube_actors.boundary import write_private
+from kube_actors.cli.connection import send_request
+from kube_actors.cli.default_directory import DEFAULT_DIRECTORY, Kubeconfig
+from kube_actors.kubeconfig import (
+    BadKubeconfig,
+    ClientConfig,
+    Credentials,
+    MissingKubeconfig,
+    load_config,
+    without_password,
+)
 
 TIMEOUT_S = 10.0
+_ERROR_BYTES_MAX = 1 << 16
 
 
 class CannotReach(click.ClickException):
@@ -25,21 +32,7 @@ class CannotReach(click.ClickException):
     exit_code = 3
 
 
-def _context(cluster: dict[str, Any], user: dict[str, Any]) -> ssl.SSLContext:
-    authority = base64.b64decode(cluster["certificate-authority-data"]).decode()
-    context = ssl.create_default_context(cadata=authority)
-    pair = base64.b64decode(user["client-key-data"]) + base64.b64decode(
-        user["client-certificate-data"]
-    )
-    # The ssl module takes a chain from files only.
-    with tempfile.TemporaryDirectory() as directory:
-        path = Path(directory) / "pair.pem"
-        write_private(path, pair)
-        context.load_cert_chain(path)
-    return context
-
-
-def ask(kubeconfig: Path, what: str, body: dict[str, Any] | None = None) -> dict[str, Any]:
+def ask(kubeconfig: Kubeconfig, what: str, body: dict[str, Any] | None = None) -> dict[str, Any]:
     """Ask the debug door of ``kubeconfig``'s cluster, or with a path its API.
 
     Raises CannotReach or ClickException in one line.
@@ -49,11 +42,12 @@ def ask(kubeconfig: Path, what: str, body: dict[str, Any] | None = None) -> dict
             answer = json.loads(response.read())
         except (OSError, http.client.HTTPException, ValueError) as error:
             raise CannotReach(f"the answer broke off ({error})") from None
-    assert isinstance(answer, dict)
+    if not isinstance(answer, dict):
+        raise CannotReach("the response is not a JSON object")
     return answer
 
 
-def download(kubeconfig: Path, what: str, out: IO[bytes]) -> None:
+def download(kubeconfig: Kubeconfig, what: str, out: IO[bytes]) -> None:
     """Write what the cluster answers to a file; raises as ``ask`` does."""
     with _answered(kubeconfig, what, {}) as response:
         try:
@@ -61,47 +55,75 @@ def download(kubeconfig: Path, what: str, out: IO[bytes]) -> None:
                 out.write(block)
         except http.client.HTTPException as error:
             raise CannotReach(f"the answer broke off ({error!r})") from None
+        if response.length:
+            raise CannotReach(f"the answer broke off ({response.length} bytes are missing)")
+
+
+def _authenticate(kubeconfig: Kubeconfig) -> tuple[ClientConfig, Credentials]:
+    if kubeconfig.loaded is None:
+        default = DEFAULT_DIRECTORY / "kubeconfig"
+        config = load_config(kubeconfig.path, kubeconfig.context, default=default, in_cluster=False)
+        # A command that goes on, like `top`, must not follow `kubectl config use-context`.
+        kubeconfig.context = config.context
+        kubeconfig.loaded = config, Credentials(config)
+    config, credentials = kubeconfig.loaded
+    if plugin := credentials.plugin_due(time.time()):
+        try:
+            done = subprocess.run(
+                plugin.argv,
+                stdin=None if plugin.interactive else subprocess.DEVNULL,
+                stdout=subprocess.PIPE,
+                env={**os.environ, **plugin.env},
+                check=False,
+            )
+        except (OSError, ValueError) as error:
+            raise plugin.start_error(error) from None
+        credentials.accept(plugin, done.returncode, done.stdout)
+    return config, credentials
 
 
 @contextmanager
 def _answered(
-    kubeconfig: Path, what: str, body: dict[str, Any] | None
+    kubeconfig: Kubeconfig, what: str, body: dict[str, Any] | None
 ) -> Iterator[http.client.HTTPResponse]:
     try:
-        config = yaml.safe_load(kubeconfig.read_text())
-        cluster, user = config["clusters"][0]["cluster"], config["users"][0]["user"]
-        context = _context(cluster, user)
-        address = urlsplit(cluster["server"])
-    except FileNotFoundError:
-        raise CannotReach(
-            f"no kubeconfig at {kubeconfig}: start `kube-actors up` first, or give --kubeconfig"
-        ) from None
-    except (OSError, ValueError, KeyError, IndexError, TypeError, yaml.YAMLError) as error:
-        raise CannotReach(
-            f"{kubeconfig} is not a kubeconfig of `kube-actors up` ({type(error).__name__})"
-        ) from None
-    connection = http.client.HTTPSConnection(
-        address.hostname or "", address.port, timeout=TIMEOUT_S, context=context
-    )
-    try:
-        connection.request(
-            "POST" if body is not None else "GET",
-            what if what.startswith("/") else f"/debug/kube-actors/{what}",
-            body=json.dumps(body) if body is not None else None,
-        )
-        response = connection.getresponse()
-        if response.status != 200:
-            answer = json.loads(response.read())
-    except (OSError, http.client.HTTPException, ValueError) as error:
-        connection.close()
-        raise CannotReach(
-            f"{cluster['server']} does not answer ({error}): is `kube-actors up` running?"
-        ) from None
-    try:
-        if response.status == 400:
-            raise click.UsageError(answer.get("error", "refused"))
-        if response.status != 200:
-            raise CannotReach(answer.get("message", f"HTTP {response.status}"))
+        config, credentials = _authenticate(kubeconfig)
+        headers = [("user-agent", "kube-actors"), *credentials.headers()]
+    except MissingKubeconfig as error:
+        raise CannotReach(f"{error}: start `kube-actors up` first, or give --kubeconfig") from None
+    except BadKubeconfig as error:
+        raise CannotReach(str(error)) from None
+    path = what if what.startswith("/") else f"/debug/kube-actors/{what}"
+    payload = None if body is None else json.dumps(body).encode()
+    with ExitStack() as cleanup:
+        try:
+            response = cleanup.enter_context(
+                send_request(config, credentials.tls, cleanup, path, headers, payload, TIMEOUT_S)
+            )
+            failure = None if response.status == 200 else response.read(_ERROR_BYTES_MAX)
+        except (OSError, http.client.HTTPException, ValueError) as error:
+            # An `up` that was started again has written new keys.
+            kubeconfig.loaded = None
+            route = f" through {without_password(config.proxy)}" if config.proxy else ""
+            raise CannotReach(
+                f"{config.server} does not answer{route} ({error}): is `kube-actors up` running?"
+            ) from None
+        if response.status == 401:
+            kubeconfig.loaded = None
+        if failure is not None:
+            raise _rejection(config, response.status, failure)
         yield response
-    finally:
-        connection.close()
+
+
+def _rejection(config: ClientConfig, status: int, body: bytes) -> click.ClickException:
+    fields: dict[str, Any] = {}
+    with suppress(TypeError, ValueError):
+        fields = dict(json.loads(body))
+    if status == 400:
+        return click.UsageError(str(fields.get("error", "refused")))
+    message = str(fields.get("message", f"HTTP {status}"))
+    if status in (401, 403, 404):
+        message += f" (context {config.context!r}, {config.server})"
+    if status == 404:
+        message += ": is this a cluster of `kube-actors up`?"
+    return CannotReach(message)

@@ -2,13 +2,13 @@
 
 import sys
 from contextlib import suppress
-from pathlib import Path
 from threading import Event
 from typing import Any
 
 import click
 
 from kube_actors.boundary import Malformed
+from kube_actors.cli.default_directory import Kubeconfig
 from kube_actors.cli.output import echo, echo_json, is_terminal
 from kube_actors.cli.remote import CannotReach, ask
 from kube_actors.debug import ClusterStatus, MemberState, StoreState
@@ -18,7 +18,7 @@ WATCH_S = 1.0
 PODS_MAX, TROUBLES_MAX = 1000, 10
 
 
-def show_status(kubeconfig: Path, output: str) -> None:
+def show_status(kubeconfig: Kubeconfig, output: str) -> None:
     """Print the cluster's status; exit with 3 when it is read-only."""
     answer, status = _asked(kubeconfig)
     if output == "json":
@@ -53,7 +53,7 @@ def render_pods(listed: dict[str, Any]) -> list[str]:
     return [head, *troubles[:TROUBLES_MAX]]
 
 
-def watch_status(kubeconfig: Path) -> None:
+def watch_status(kubeconfig: Kubeconfig) -> None:
     """Show the status until Ctrl-C; where no person looks, its first line whenever it changes."""
     person = is_terminal()
     said = ""
@@ -71,7 +71,7 @@ def watch_status(kubeconfig: Path) -> None:
         Event().wait(WATCH_S)
 
 
-def _asked(kubeconfig: Path) -> tuple[dict[str, Any], ClusterStatus]:
+def _asked(kubeconfig: Kubeconfig) -> tuple[dict[str, Any], ClusterStatus]:
     answer = ask(kubeconfig, "status")
     try:
         return answer, ClusterStatus.read(answer)

@@ -5,7 +5,7 @@ from typing import Any
 
 import click
 
-from kube_actors.cli.default_directory import kubeconfig_option
+from kube_actors.cli.default_directory import Kubeconfig, kubeconfig_option
 from kube_actors.cli.output import echo
 from kube_actors.host import sync_file
 
@@ -15,7 +15,7 @@ def store() -> None:
     """Members, alarms, snapshots and repair of the store; `serve` runs it without Kubernetes."""
 
 
-def _ask(kubeconfig: Path, verb: str, **asked: Any) -> dict[str, Any]:
+def _ask(kubeconfig: Kubeconfig, verb: str, **asked: Any) -> dict[str, Any]:
     from kube_actors.cli.remote import ask
 
     return ask(kubeconfig, f"store/{verb}", asked)
@@ -23,7 +23,7 @@ def _ask(kubeconfig: Path, verb: str, **asked: Any) -> dict[str, Any]:
 
 @store.command()
 @kubeconfig_option
-def members(kubeconfig: Path) -> None:
+def members(kubeconfig: Kubeconfig) -> None:
     """List who belongs to the group."""
     found = _ask(kubeconfig, "members")["members"]
     echo(f"{'MEMBER':<8}{'ROLE':<10}{'STORE':<16}NAME")
@@ -36,7 +36,7 @@ def members(kubeconfig: Path) -> None:
 @store.command()
 @kubeconfig_option
 @click.argument("name")
-def add(kubeconfig: Path, name: str) -> None:
+def add(kubeconfig: Kubeconfig, name: str) -> None:
     """Add the master NAME, the name on its certificate, as a learner; then start its process."""
     (one,) = _ask(kubeconfig, "add", name=name)["members"]
     echo(f"{name} is member {one['id']}, a learner: start it with")
@@ -51,7 +51,7 @@ def add(kubeconfig: Path, name: str) -> None:
 @kubeconfig_option
 @click.argument("member", type=int)
 @click.option("--yes", is_flag=True, help="Do not ask, though the group would be degraded.")
-def remove(kubeconfig: Path, member: int, yes: bool) -> None:
+def remove(kubeconfig: Kubeconfig, member: int, yes: bool) -> None:
     """Remove MEMBER, by its number in `members`, for good; its process ends by itself."""
     if not yes and (harm := _harm(kubeconfig, member)):
         click.confirm(f"{harm}. Remove it (--yes)?", abort=True, err=True)
@@ -59,7 +59,7 @@ def remove(kubeconfig: Path, member: int, yes: bool) -> None:
     echo(f"member {member} was removed, {len(left)} are left")
 
 
-def _harm(kubeconfig: Path, member: int) -> str:
+def _harm(kubeconfig: Kubeconfig, member: int) -> str:
     """Say how the group would be worse off without a member; to lose a dead one never is."""
     from kube_actors.cli.remote import ask
 
@@ -76,7 +76,7 @@ def _harm(kubeconfig: Path, member: int) -> str:
 @store.command()
 @kubeconfig_option
 @click.argument("member", type=int)
-def promote(kubeconfig: Path, member: int) -> None:
+def promote(kubeconfig: Kubeconfig, member: int) -> None:
     """Let the learner MEMBER vote; refused while it lags behind."""
     _ask(kubeconfig, "promote", member=member)
     echo(f"member {member} votes")
@@ -89,7 +89,7 @@ def promote(kubeconfig: Path, member: int) -> None:
 @click.option("--peer-url", "peer_urls", multiple=True, help="Where other members reach it.")
 @click.option("--client-url", "client_urls", multiple=True, help="Where it serves etcd's API.")
 def update(
-    kubeconfig: Path, member: int, name: str, peer_urls: tuple[str, ...], client_urls: Any
+    kubeconfig: Kubeconfig, member: int, name: str, peer_urls: tuple[str, ...], client_urls: Any
 ) -> None:
     """Say anew what MEMBER is known by; what is left out stays."""
     if not (name or peer_urls or client_urls):
@@ -101,7 +101,7 @@ def update(
 
 @store.command()
 @kubeconfig_option
-def alarms(kubeconfig: Path) -> None:
+def alarms(kubeconfig: Kubeconfig) -> None:
     """List the alarms that are raised."""
     _show_alarms(_ask(kubeconfig, "alarms"))
 
@@ -109,7 +109,7 @@ def alarms(kubeconfig: Path) -> None:
 @store.command()
 @kubeconfig_option
 @click.argument("kind", type=click.Choice(["nospace", "corrupt"]), default="nospace")
-def disarm(kubeconfig: Path, kind: str) -> None:
+def disarm(kubeconfig: Kubeconfig, kind: str) -> None:
     """End an alarm of every member: after making room, or replacing what was corrupt."""
     _show_alarms(_ask(kubeconfig, "disarm", kind=kind))
 
@@ -121,7 +121,7 @@ def _show_alarms(answer: dict[str, Any]) -> None:
 
 @store.command()
 @kubeconfig_option
-def defrag(kubeconfig: Path) -> None:
+def defrag(kubeconfig: Kubeconfig) -> None:
     """Replace every member's log by a snapshot, one member after the other."""
     for place, sizes in _ask(kubeconfig, "defrag")["members"].items():
         before, after = sizes["before"], sizes["after"]
@@ -135,7 +135,7 @@ def defrag(kubeconfig: Path) -> None:
 @store.command("move-leader")
 @kubeconfig_option
 @click.argument("member", type=int)
-def move_leader(kubeconfig: Path, member: int) -> None:
+def move_leader(kubeconfig: Kubeconfig, member: int) -> None:
     """Let MEMBER, by its number in `members`, lead."""
     echo(f"member {_ask(kubeconfig, 'move-leader', member=member)['leader']} leads")
 
@@ -144,7 +144,7 @@ def move_leader(kubeconfig: Path, member: int) -> None:
 @click.argument("target", metavar="DIR|store/N")
 @click.option("--member", default=0, help="Its number, if neither it nor its name tells.")
 @kubeconfig_option
-def rebuild(target: str, member: int, kubeconfig: Path) -> None:
+def rebuild(target: str, member: int, kubeconfig: Kubeconfig) -> None:
     """Rebuild a member from its peers: its log is put aside, nothing of the group's is lost.
 
     DIR is the directory of a member that is not running: DATA_DIR/store/3 of an `up`,
@@ -177,7 +177,7 @@ def snapshot() -> None:
 @snapshot.command("save")
 @kubeconfig_option
 @click.argument("file", type=click.Path(dir_okay=False, path_type=Path))
-def save(kubeconfig: Path, file: Path) -> None:
+def save(kubeconfig: Kubeconfig, file: Path) -> None:
     """Save the store of a running cluster to FILE, whole and verified or not at all."""
     from kube_actors.boundary import private_opener
     from kube_actors.cli.remote import download

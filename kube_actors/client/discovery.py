@@ -1,24 +1,26 @@
 """Finding kinds that are not built in, by asking the API server what it serves.
 
-Only custom kinds need it, so nothing is asked until a name is not known; then one question is.
+Only custom kinds need it, so nothing is asked until a name is not known. Then it takes one request
+where the server has aggregated discovery (Kubernetes 1.30), and one per group version elsewhere.
 """
 
 from collections.abc import Awaitable, Callable, Iterator
 from typing import Any
 
-from kube_actors.api import Kind, Kinds, discovery
+from kube_actors.api import Kind, Kinds, StatusError, discovery
 
 Get = Callable[..., Awaitable[dict[str, Any]]]
 
 
 def kinds_of(listed: dict[str, Any], known: Kinds) -> Iterator[Kind]:
-    """Read an ``APIGroupDiscoveryList``: the kinds of group versions that are not ``known``."""
-    builtin = {(group.name, version) for group in known.groups() for version in group.versions}
+    """Read an ``APIGroupDiscoveryList``: the kinds that are not ``known``."""
     for group in listed.get("items") or ():
         name = group["metadata"].get("name", "")
         for each in group.get("versions") or ():
-            if (name, each["version"]) not in builtin:
-                for resource in each.get("resources") or ():
+            for resource in each.get("resources") or ():
+                # A resource that only has subresources has no kind.
+                has_kind = (resource.get("responseKind") or {}).get("kind")
+                if has_kind and not known.by_resource(name, each["version"], resource["resource"]):
                     yield _kind(name, each["version"], resource)
 
 
@@ -39,10 +41,40 @@ def _kind(group: str, version: str, resource: dict[str, Any]) -> Kind:
     )
 
 
+async def _aggregate(get: Get, groups: list[dict[str, Any]]) -> dict[str, Any]:
+    """Build an ``APIGroupDiscoveryList`` from the documents of each group version."""
+    items = []
+    for group in groups:
+        for each in group.get("versions") or ():
+            version = {"version": each["version"]}
+            try:
+                listed = (await get(f"/apis/{each['groupVersion']}")).get("resources") or []
+            except StatusError:
+                # As in client-go, an aggregated server that is down hides only its own kinds.
+                listed, version["freshness"] = [], "Stale"
+            version["resources"] = [_resource(r, listed) for r in listed if "/" not in r["name"]]
+            items.append({"metadata": {"name": group["name"]}, "versions": [version]})
+    return {"items": items}
+
+
+def _resource(resource: dict[str, Any], siblings: list[dict[str, Any]]) -> dict[str, Any]:
+    paths = (each["name"].partition("/") for each in siblings)
+    below = [name for parent, _, name in paths if name and parent == resource["name"]]
+    return resource | {
+        "resource": resource["name"],
+        "responseKind": {"kind": resource["kind"]},
+        "singularResource": resource.get("singularName"),
+        "scope": "Namespaced" if resource.get("namespaced") else "Cluster",
+        "subresources": [{"subresource": name} for name in below],
+    }
+
+
 async def discover(get: Get, known: Kinds) -> Kinds:
     """Give the built-in kinds of ``known`` and every kind that is served besides."""
     builtin = Kinds(kind for kind in known.all() if kind.definition is None)
-    listed = await get("/apis", accept=discovery.AGGREGATED_MEDIA_TYPE)
+    listed = await get("/apis", accept=f"{discovery.AGGREGATED_MEDIA_TYPE},application/json")
+    if "groups" in listed:
+        listed = await _aggregate(get, listed["groups"] or [])
     stale = (
         f"{group['metadata'].get('name', '')}/{each['version']}"
         for group in listed.get("items") or ()

@@ -16,6 +16,7 @@ from kube_actors.api.manifest import dump_json
 from kube_actors.client.discovery import discover
 from kube_actors.client.door import Door, status_of
 from kube_actors.client.messages import ApiRequest, ApiResponse
+from kube_actors.client.pager import PAGE_SIZE, list_pages, with_item_types
 from kube_actors.client.paths import object_path, path_of
 from kube_actors.client.watch import Watch
 
@@ -105,7 +106,7 @@ class Verbs:
 
     async def _call(self, request: ApiRequest) -> Any:
         response = await self.door.request(request)
-        if response.status >= 400:
+        if response.status >= 300:
             raise status_of(response)
         return orjson.loads(response.body)
 
@@ -155,7 +156,7 @@ class Verbs:
         limit: int = 0,
         continue_: str = "",
     ) -> Object:
-        """Give the List; no namespace means all of them."""
+        """Give the List, or one page of it with ``limit``; no namespace means all of them."""
         found = await self.kind(kind)
         query = query_of(
             labelSelector=label_selector,
@@ -163,8 +164,35 @@ class Verbs:
             resourceVersion=resource_version,
             limit=limit,
         ) + query_of(**{"continue": continue_})
-        answer: Object = await self._call(ApiRequest("GET", path_of(found, namespace), query))
-        return answer
+        return with_item_types(
+            await self._call(ApiRequest("GET", path_of(found, namespace), query))
+        )
+
+    async def list_all(
+        self,
+        kind: Kind | str,
+        namespace: str | None = None,
+        *,
+        label_selector: str = "",
+        field_selector: str = "",
+        page_size: int = PAGE_SIZE,
+    ) -> Object:
+        """Return the whole List, read in pages to spare the server.
+
+        If a continue token expires (410), the list is read again in one piece.
+        """
+
+        async def page(limit: int, token: str) -> Object:
+            return await self.list(
+                kind,
+                namespace,
+                label_selector=label_selector,
+                field_selector=field_selector,
+                limit=limit,
+                continue_=token,
+            )
+
+        return await list_pages(page, page_size)
 
     async def create(
         self,
@@ -262,9 +290,9 @@ class Verbs:
         found = await self.kind(kind)
         query = query_of(labelSelector=label_selector, fieldSelector=field_selector)
         options = delete_options(grace_period_s, propagation, None, None)
-        return await self._send(
-            "DELETE", path_of(found, self._place(found, namespace)), options, query
-        )
+        path = path_of(found, self._place(found, namespace))
+        answer = await self._send("DELETE", path, options, query)
+        return with_item_types(answer) if "items" in answer else answer
 
     def watch(
         self,

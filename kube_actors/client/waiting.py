@@ -149,7 +149,11 @@ async def wait_for(
     kind_text, slash, name = target.rpartition("/")
     if not slash or not name:
         raise ValueError(f"a target is kind/name, not {target!r}")
-    given = condition if isinstance(condition, list | tuple) else [condition]
+    given = (
+        [condition]
+        if isinstance(condition, str) or not isinstance(condition, Sequence)
+        else condition
+    )
     unmet = [parse_condition(each) for each in given or [""]]
     unmet.sort(key=lambda each: each.text != "create")
     waiting: _Waiting | None = None

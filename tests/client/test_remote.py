@@ -14,8 +14,8 @@ from kube_actors.client.remote import BadKubeconfig, connect
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
 POD = "apiVersion: v1\nkind: Pod\nmetadata: {name: a}\nspec: {containers: [{name: c, image: i}]}"
 EXEC = """{current-context: a, contexts: [{name: a, context: {cluster: a, user: a}}],
-clusters: [{name: a, cluster: {server: 'http://a'}}],
-users: [{name: a, user: {exec: {apiVersion: v, %s}}}]}"""
+clusters: [{name: a, cluster: {server: 'https://127.0.0.1:1'}}],
+users: [{name: a, user: {exec: {apiVersion: client.authentication.k8s.io/v1beta1, %s}}}]}"""
 
 
 async def test_it_applies_waits_and_never_repeats_a_write_of_unknown_fate(tmp_path: Path) -> None:
@@ -91,17 +91,11 @@ async def test_the_server_must_be_whom_the_file_names(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("text", "said"),
     [
-        ("[", "is no kubeconfig"),
-        ("{}", "lacks 'current-context'"),
-        ("{current-context: a, contexts: [{name: b, context: {}}]}", "no context 'a': there are b"),
-        (
-            "{current-context: a, contexts: [{name: a, context: {cluster: a, user: a}}], "
-            "clusters: [{name: a, cluster: {}}], users: [{name: a, user: {username: x}}]}",
-            "username is not supported",
-        ),
-        (EXEC % "command: none-such, installHint: Get it.", "none-such: No such file.*Get it."),
-        (EXEC % "command: 'false'", "false has ended with 1"),
-        (EXEC % "command: echo, args: [secret]", "echo has printed no ExecCredential$"),
+        ("[", "config, line .*not valid YAML"),
+        ("{}", "current-context is not set"),
+        (EXEC % "command: none-such, installHint: Get it.", "none-such .*No such file.*Get it."),
+        (EXEC % "command: 'false'", "line 3: .* false failed with exit code 1"),
+        (EXEC % "command: echo, args: [secret]", "echo printed no ExecCredential$"),
     ],
 )
 async def test_a_file_that_leads_nowhere_is_named(tmp_path: Path, text: str, said: str) -> None:

@@ -3,7 +3,6 @@
 import asyncio
 import difflib
 from itertools import pairwise
-from pathlib import Path
 from typing import Any, ClassVar
 
 import click
@@ -15,6 +14,7 @@ from textual.containers import VerticalScroll
 from textual.widgets import DataTable, Footer, Static
 
 from kube_actors.boundary import printable
+from kube_actors.cli.default_directory import Kubeconfig
 from kube_actors.cli.remote import ask
 from kube_actors.cli.status import render_status
 from kube_actors.debug import ClusterStatus
@@ -39,7 +39,7 @@ class Top(App[None]):
         ("q", "quit", "quit"),
     ]
 
-    def __init__(self, kubeconfig: Path) -> None:
+    def __init__(self, kubeconfig: Kubeconfig) -> None:
         super().__init__()
         self._kubeconfig = kubeconfig
         self._rows: Rows = {}

@@ -2,12 +2,11 @@
 
 import json
 from fnmatch import fnmatchcase
-from pathlib import Path
 from threading import Event
 
 import click
 
-from kube_actors.cli.default_directory import kubeconfig_option
+from kube_actors.cli.default_directory import Kubeconfig, kubeconfig_option
 from kube_actors.cli.output import echo
 
 _ASK_S = 0.2
@@ -19,7 +18,7 @@ _ASK_S = 0.2
 @click.option("--client", default="*", help="A user, user agent or address, as in 'kubectl/*'.")
 @click.option("--stop", is_flag=True, help="Record no more.")
 @click.option("-o", "--output", type=click.Choice(["text", "json"]), default="text")
-def trace(kubeconfig: Path, follow: bool, client: str, stop: bool, output: str) -> None:
+def trace(kubeconfig: Kubeconfig, follow: bool, client: str, stop: bool, output: str) -> None:
     """Show requests, watch events and faults, with the versions that were seen and written.
 
     The cluster records from the first call of this on, and keeps the last 10,000 lines.

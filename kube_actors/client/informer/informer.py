@@ -30,6 +30,9 @@ T = TypeVar("T")
 Handler = Callable[[T | None, T | None], None]
 _WATCH_MIN_S = 300.0
 _IDLE_MAX_S = 150.0
+_SHORT_WATCH_S = 1.0
+_UNWATCHABLE = (403, 405)
+"""A kind that can be listed but not watched is polled, as by client-go's reflector."""
 _CREDIT = 32
 """Batches that a server may be ahead: one message back for every sixteen."""
 
@@ -191,14 +194,22 @@ class Informer(Generic[T]):
                 continue
             except (StatusError, ActorError) as error:
                 self._failures += 1
-                if isinstance(error, StatusError) and error.code == 410:
+                if isinstance(error, StatusError) and self._needs_relist(error):
                     self._revision = 0
                 # Another server is tried at once; when the first comes round again it is time
                 # to wait.
                 delay_s = backoff.next_s()
+                if self._synced and isinstance(error, StatusError) and error.code in _UNWATCHABLE:
+                    delay_s = max(delay_s, backoff.max_s)
                 moved = self._client.door.apiserver != failed_at
             if not moved or self._failures % len(self._client.door.apiservers) == 0:
                 await anyio.sleep(delay_s)
+
+    def _needs_relist(self, error: StatusError) -> bool:
+        if any(cause.type == "ResourceVersionTooLarge" for cause in error.causes):
+            # One of several servers may lag; the only one has had its store restored.
+            return len(self._client.door.apiservers) == 1
+        return error.code == 410 or error.code in _UNWATCHABLE
 
     async def _watch_once(self, backoff: Backoff, parking: Parking | None) -> None:
         """Watch until the server ends it, it falls silent, or it fails."""
@@ -225,15 +236,19 @@ class Informer(Generic[T]):
             watch.stream.wait_in(parking)
         timers = self._client.actor.runtime.timers
         with _Patience(timers, watch) as patience:
+            began_s, empty = timers.now(), True
             async with watch:
                 while True:
                     try:
                         # Not through a name, which would keep a batch until the next one.
                         self._accept_all(await watch.next_batch())
                     except StopAsyncIteration:
-                        await self._ended(taking_stock)
+                        if empty and timers.now() - began_s < _SHORT_WATCH_S:
+                            await anyio.sleep(backoff.next_s())
+                        else:
+                            await self._ended(taking_stock)
                         return
-                    patience.heard_s = timers.now()
+                    patience.heard_s, empty = timers.now(), False
                     if self._unseen is None:
                         backoff.reset()
 

@@ -1,0 +1,21 @@
+"""Kubeconfig loading by the rules of client-go's ``tools/clientcmd``, for the CLI and the client.
+
+``load_config`` merges the files and resolves one context to a ``ClientConfig``: a server, a proxy
+and a user. ``Credentials`` turns that into a TLS context and request headers. Nothing here opens a
+connection or needs an event loop, and no error message quotes a credential.
+"""
+
+from kube_actors.kubeconfig.client_config import ClientConfig
+from kube_actors.kubeconfig.credentials import Credentials
+from kube_actors.kubeconfig.files import BadKubeconfig, MissingKubeconfig
+from kube_actors.kubeconfig.loading import load_config
+from kube_actors.kubeconfig.proxies import without_password
+
+__all__ = [
+    "BadKubeconfig",
+    "ClientConfig",
+    "Credentials",
+    "MissingKubeconfig",
+    "load_config",
+    "without_password",
+]
