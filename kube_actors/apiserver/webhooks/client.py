@@ -6,6 +6,7 @@ from functools import lru_cache
 from random import Random
 
 import anyio
+import attrs
 import orjson
 
 from kube_actors.actor import Clock
@@ -13,17 +14,11 @@ from kube_actors.actor.tcp import trusting
 from kube_actors.api import errors
 from kube_actors.api.manifest import decode_yaml
 from kube_actors.apiserver.cache import WatchCache
-from kube_actors.apiserver.webhooks.connection import (
-    Connection,
-    MalformedAnswer,
-    Reply,
-    TooLong,
-    Unanswered,
-)
 from kube_actors.apiserver.webhooks.endpoints import endpoint_of
 from kube_actors.apiserver.webhooks.failures import WebhookFailed, told
 from kube_actors.apiserver.webhooks.hook import Hook
 from kube_actors.apiserver.webhooks.simulated import SimulatedBackend
+from kube_actors.network import HttpConnection, MalformedResponse, StaleConnection
 
 ANSWER_BYTES_MAX = 32 * 1024 * 1024
 """Room for the conversion of a long list; an admission answer is some hundred bytes."""
@@ -38,6 +33,16 @@ _REDIRECTS_WITH_BODY = (307, 308)
 _REDIRECTS = (301, 302, 303, *_REDIRECTS_WITH_BODY)
 
 _Place = tuple[str, int, str, bytes]
+
+
+@attrs.frozen
+class Reply:
+    """A webhook's whole response."""
+
+    status: int
+    media_type: str
+    location: str
+    body: bytes = attrs.field(repr=False)
 
 
 @lru_cache(maxsize=256)
@@ -57,7 +62,8 @@ class WebhookClient:
         self._clock = clock
         self._random = random
         self._bytes_max = bytes_max
-        self._idle: dict[_Place, list[Connection]] = {}
+        self._idle: dict[_Place, list[tuple[HttpConnection, float]]] = {}
+        """Kept connections, each with the time since which it has been idle."""
 
     async def run(self) -> None:
         """Sweep for ever."""
@@ -89,7 +95,7 @@ class WebhookClient:
             raise WebhookFailed(_refusal(reply), code=reply.status)
         if not reply.body:
             raise WebhookFailed(f"0-length response with status code: {reply.status}")
-        return _from_yaml(reply.body) if reply.media_type == b"application/yaml" else reply.body
+        return _from_yaml(reply.body) if reply.media_type == "application/yaml" else reply.body
 
     async def _follow(self, hook: Hook, path: str, body: bytes | None) -> Reply:
         """Ask, and go where redirects lead within the webhook, as Go's ``http.Client`` does."""
@@ -110,15 +116,13 @@ class WebhookClient:
             while True:
                 connection = await self._connection(place)
                 try:
-                    return await connection.ask(request, self._bytes_max)
-                except Unanswered:
+                    return await self._ask(connection, request)
+                except StaleConnection:
                     # Each ends one kept connection, and a new one does not say it.
                     continue
                 finally:
                     await self._give_back(place, connection)
-        except TooLong:
-            raise WebhookFailed(f"the answer is larger than {self._bytes_max} bytes") from None
-        except MalformedAnswer as error:
+        except MalformedResponse as error:
             text = f"net/http: HTTP/1.x transport connection broken: {error}"
             raise WebhookFailed(text) from None
         except (
@@ -129,39 +133,50 @@ class WebhookClient:
         ) as error:
             raise WebhookFailed(told(error, host, port)) from None
 
-    async def _connection(self, place: _Place) -> Connection:
+    async def _ask(self, connection: HttpConnection, request: bytes) -> Reply:
+        await connection.request(request)
+        pieces, size = [], 0
+        while piece := await connection.read():
+            pieces.append(piece)
+            size += len(piece)
+            if size > self._bytes_max:
+                raise WebhookFailed(f"the answer is larger than {self._bytes_max} bytes")
+        headers = connection.headers
+        media_type = headers.get("content-type", "").partition(";")[0].strip().lower()
+        return Reply(connection.status, media_type, headers.get("location", ""), b"".join(pieces))
+
+    async def _connection(self, place: _Place) -> HttpConnection:
         idle = self._idle.get(place)
         while idle:
-            connection = idle.pop()
+            connection, _ = idle.pop()
             if not connection.is_stale():
                 return connection
-            await connection.close()
+            await connection.aclose()
         host, port, name, bundle = place
         try:
             context = _trust(bundle)
         except ValueError as error:
             raise WebhookFailed(f"unable to load root certificates: {error}") from None
-        return await Connection.open(host, port, name, context)
+        return await HttpConnection.open(host, port, context, name)
 
-    async def _give_back(self, place: _Place, connection: Connection) -> None:
+    async def _give_back(self, place: _Place, connection: HttpConnection) -> None:
         idle = self._idle.setdefault(place, [])
         if connection.reusable and len(idle) < IDLE_MAX:
-            connection.idle_since_s = self._clock.monotonic()
-            idle.append(connection)
+            idle.append((connection, self._clock.monotonic()))
         else:
-            await connection.close()
+            await connection.aclose()
 
     async def _close_idle(self, before_s: float) -> None:
         for place in list(self._idle):
             idle = self._idle[place]
-            old = [each for each in idle if each.idle_since_s <= before_s]
-            kept = [each for each in idle if each.idle_since_s > before_s]
+            old = [each for each, since_s in idle if since_s <= before_s]
+            kept = [(each, since_s) for each, since_s in idle if since_s > before_s]
             if kept:
                 self._idle[place] = kept
             else:
                 del self._idle[place]
             for connection in old:
-                await connection.close()
+                await connection.aclose()
 
 
 def _refusal(reply: Reply) -> str:
@@ -170,7 +185,7 @@ def _refusal(reply: Reply) -> str:
         status = orjson.loads(reply.body[:_STATUS_BYTES_MAX])
         if (status["kind"], status["status"]) == ("Status", "Failure"):
             return str(status["message"])
-    is_text = reply.media_type.startswith(b"text/")
+    is_text = reply.media_type.startswith("text/")
     said = reply.body[:2048].decode(errors="replace").strip() if is_text else ""
     return errors.generic(reply.status, said or "unknown").message
 

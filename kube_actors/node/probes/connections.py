@@ -6,18 +6,16 @@ response.
 """
 
 import ssl
-from contextlib import suppress
+from contextlib import aclosing, suppress
 from functools import cache
 from urllib.parse import urlsplit
 
 import anyio
-import h11
 from anyio.abc import ByteStream
-from anyio.streams.tls import TLSStream
 from attrs import define, evolve, field
 
 from kube_actors.api import with_port
-from kube_actors.network import connect_tcp, reason_of
+from kube_actors.network import HttpConnection, MalformedResponse, connect_tcp, reason_of
 from kube_actors.node.probes.requests import Request
 
 BODY_BYTES_MAX = 10240
@@ -130,53 +128,30 @@ async def _exchange(request: Request, response: _Response) -> None:
         raise ProbeFailed(f'unsupported protocol scheme "{request.scheme}"')
     url, data = urlsplit(request.url), request.encode()
     host = url.hostname or ""
-    async with await dial(host, url.port or _PORTS[request.scheme]) as plain:
-        stream = plain
+    connection = HttpConnection(await dial(host, url.port or _PORTS[request.scheme]))
+    async with aclosing(connection):
         try:
             if request.scheme == "https":
-                stream = await TLSStream.wrap(
-                    plain, hostname=host, ssl_context=_unverified(), standard_compatible=False
-                )
-            await stream.send(data)
-            await _read(stream, request, response)
-        except (
-            OSError,
-            EOFError,
-            anyio.EndOfStream,
-            anyio.BrokenResourceError,
-            h11.ProtocolError,
-        ) as error:
+                await connection.start_tls(_unverified(), host)
+            await connection.request(data, HEAD_BYTES_MAX)
+            await _read(connection, request, response)
+        except (OSError, anyio.EndOfStream, anyio.BrokenResourceError, MalformedResponse) as error:
             if not response.status:
                 raise ProbeFailed(_describe(error)) from None
-            response.body_error = _describe(error)
+            cut_short = isinstance(error, anyio.EndOfStream)
+            response.body_error = "unexpected EOF" if cut_short else _describe(error)
 
 
-async def _read(stream: ByteStream, request: Request, response: _Response) -> None:
-    # h11 only parses here: it would not send every request that Go sends.
-    parser = h11.Connection(h11.CLIENT, HEAD_BYTES_MAX)
-    parser.send(h11.Request(method="GET", target="/", headers=[("Host", "")]))
-    closed = False
+async def _read(connection: HttpConnection, request: Request, response: _Response) -> None:
+    location = connection.headers.get("location", "").encode("latin-1")
+    if connection.status in _REDIRECTS and location:
+        response.redirect = _local_redirect(request, location.decode(errors="replace"))
+    # This error stands unless the body is read to its end or to the limit.
+    response.status, response.body_error = connection.status, _BODY_TIMEOUT
     while response.redirect is None and len(response.body) < BODY_BYTES_MAX:
-        try:
-            event = parser.next_event()
-        except h11.RemoteProtocolError:
-            if closed:
-                raise EOFError("unexpected EOF" if response.status else "EOF") from None
-            raise
-        if event is h11.NEED_DATA:
-            data = await anext(stream, b"")
-            closed = not data
-            parser.receive_data(data)
-        elif isinstance(event, h11.Response):
-            location = dict(reversed(event.headers)).get(b"location", b"")
-            if event.status_code in _REDIRECTS and location:
-                response.redirect = _local_redirect(request, location.decode(errors="replace"))
-            # This error stands unless the body is read to its end or to the limit.
-            response.status, response.body_error = event.status_code, _BODY_TIMEOUT
-        elif isinstance(event, h11.Data):
-            response.body += event.data[: BODY_BYTES_MAX - len(response.body)]
-        elif not isinstance(event, h11.InformationalResponse):
+        if connection.status == 101 or not (piece := await connection.read()):
             break
+        response.body += piece[: BODY_BYTES_MAX - len(response.body)]
     response.body_error = ""
 
 
@@ -189,9 +164,7 @@ def _local_redirect(request: Request, location: str) -> Request | None:
 def _describe(error: Exception) -> str:
     if isinstance(error, ssl.SSLError) and getattr(error, "reason", "") in _NOT_TLS:
         return _PLAIN_HTTP
-    if isinstance(error, EOFError):
-        return str(error)
-    if isinstance(error, h11.ProtocolError):
+    if isinstance(error, MalformedResponse):
         return f"malformed HTTP response: {error}"
     return reason_of(error) or "EOF"
 
