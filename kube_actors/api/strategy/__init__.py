@@ -4,6 +4,7 @@ Generation, status, and the fields that an update may not touch are settled here
 as upstream's registry strategies do. Pure: time and identity are arguments.
 """
 
+from kube_actors.api.strategy.normal_form import normalized
 from kube_actors.api.strategy.preparation import (
     counts_generation,
     graceful_deletion_s,
@@ -11,4 +12,10 @@ from kube_actors.api.strategy.preparation import (
     prepare_for_update,
 )
 
-__all__ = ["counts_generation", "graceful_deletion_s", "prepare_for_create", "prepare_for_update"]
+__all__ = [
+    "normalized",
+    "counts_generation",
+    "graceful_deletion_s",
+    "prepare_for_create",
+    "prepare_for_update",
+]

@@ -2,7 +2,7 @@
 
 from kube_actors.api import Kind, Object, errors
 from kube_actors.api.defaults import apply_defaults
-from kube_actors.api.strategy import prepare_for_create, prepare_for_update
+from kube_actors.api.strategy import normalized, prepare_for_create, prepare_for_update
 from kube_actors.api.validation import validate_create, validate_update
 
 _WITH_SPEC = frozenset(("", "ephemeralcontainers", "resize", "scale"))
@@ -40,6 +40,9 @@ def updated(kind: Kind, new: Object, old: Object, subresource: str, warnings: li
     new = prepare_for_update(kind, new, old, subresource)
     part = "" if subresource == "scale" else subresource
     causes = validate_update(kind, new, old, part, warnings)
+    if causes and kind.definition is None and (current := normalized(kind, old)) != old:
+        # An earlier release stored ``old`` in another form: that changes no immutable field.
+        causes = validate_update(kind, normalized(kind, new), current, part, [])
     if causes:
         raise errors.invalid(kind, old["metadata"]["name"], causes)
     return new

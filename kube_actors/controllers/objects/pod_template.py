@@ -1,7 +1,8 @@
 """Pod templates: which are the same, and the pods they become.
 
-Two templates are the same when their digests are. Nulls and empty members do not count, because
-defaulting may add or drop them; nor does the ``pod-template-hash`` label, which says the digest.
+Two templates are the same when their digests are. A digest is taken of the normalized template, so
+one that an earlier release stored equals what this release makes of it. Nulls and empty members do
+not count; nor does the ``pod-template-hash`` label, which says the digest.
 """
 
 from collections.abc import Mapping
@@ -9,7 +10,8 @@ from typing import Any
 
 import orjson
 
-from kube_actors.api import Object
+from kube_actors.api import BUILTIN, Object, remembered
+from kube_actors.api.strategy import normalized
 from kube_actors.controllers.loop import Reference
 from kube_actors.controllers.objects.claims import controlled_by
 from kube_actors.controllers.objects.naming import safe_suffix
@@ -28,7 +30,13 @@ def _bare(value: Any) -> Any:
 
 def template_digest(template: Mapping[str, Any]) -> str:
     """Digest a pod template."""
-    bare = _bare(template)
+    return _digest(orjson.dumps(template))
+
+
+@remembered(256)
+def _digest(template: bytes) -> str:
+    holder = {"apiVersion": "v1", "kind": "PodTemplate", "template": orjson.loads(template)}
+    bare = _bare(normalized(BUILTIN.find("podtemplates"), holder)["template"])
     meta = bare.get("metadata", {})
     labels = {key: text for key, text in meta.get("labels", {}).items() if key != POD_TEMPLATE_HASH}
     bare["metadata"] = {**meta, "labels": labels}

@@ -56,9 +56,20 @@ def template_revision(obj: Object) -> TemplateRevision:
     )
 
 
-def revision_name(owner: str, digest: str) -> str:
-    """Name the revision of a template; a StatefulSet's pods have it in their hash label."""
-    return f"{owner}-{template_hash(digest)}"
+def _recorded(digest: str, known: Sequence[TemplateRevision]) -> TemplateRevision | None:
+    same = (one for one in known if one.digest == digest)
+    return max(same, key=lambda one: one.revision, default=None)
+
+
+def revision_name(workload: Object, known: Sequence[TemplateRevision]) -> str:
+    """Name the revision of a workload's present template: ``<workload>-<hash>``.
+
+    A template that is recorded keeps its name, which its pods carry, even if this release would
+    compute another hash for it.
+    """
+    digest = template_digest(workload["spec"]["template"])
+    mine = _recorded(digest, known)
+    return mine.name if mine else f"{workload['metadata']['name']}-{template_hash(digest)}"
 
 
 def record_template(
@@ -72,7 +83,7 @@ def record_template(
     owner, template = reference_to(workload), workload["spec"]["template"]
     digest = template_digest(template)
     highest = max((one.revision for one in known), default=0)
-    mine = next((one for one in known if one.digest == digest), None)
+    mine = _recorded(digest, known)
     if mine is not None:
         if mine.revision == highest:
             return ()
@@ -83,7 +94,7 @@ def record_template(
         "apiVersion": "apps/v1",
         "kind": "ControllerRevision",
         "metadata": {
-            "name": revision_name(owner.name, digest),
+            "name": revision_name(workload, known),
             "namespace": owner.namespace,
             "labels": {**labels, hash_label: template_hash(digest)},
             "annotations": workload["metadata"].get("annotations") or {},

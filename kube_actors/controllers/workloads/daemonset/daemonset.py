@@ -38,8 +38,6 @@ from kube_actors.controllers.objects import (
     pod_from,
     safe_suffix,
     suffixed,
-    template_digest,
-    template_hash,
     workload,
     workload_selector,
     write_status,
@@ -80,7 +78,7 @@ def reconcile(state: DaemonState, round_: Round) -> tuple[Effect, ...]:
     """Bring every node to one pod of the present template, within what may be unavailable."""
     daemonset, spec = state.daemonset, state.daemonset["spec"]
     owner, template = reference_to(daemonset), spec["template"]
-    hash_ = template_hash(template_digest(template))
+    hash_ = revision_name(daemonset, state.revisions).rpartition("-")[2]
     by_node: dict[str, list[PodRecord]] = {}
     for pod in sorted(state.pods, key=lambda pod: (pod.created_s, pod.name)):
         by_node.setdefault(pod.node, []).append(pod)
@@ -111,7 +109,7 @@ def reconcile(state: DaemonState, round_: Round) -> tuple[Effect, ...]:
 def _forget(state: DaemonState, owner: Reference) -> tuple[Effect, ...]:
     """Forget old templates that no pod has."""
     spec = state.daemonset["spec"]
-    present = revision_name(owner.name, template_digest(spec["template"]))
+    present = revision_name(state.daemonset, state.revisions)
     used = frozenset(
         {present, *(f"{owner.name}-{pod.labels.get(HASH_LABEL, '')}" for pod in state.pods)}
     )

@@ -36,6 +36,8 @@ def survey(deployment: Object, owned: Sequence[RevisionRecord]) -> Situation:
     """Find the ReplicaSet of the present template (the oldest of several) among those owned."""
     digest = template_digest(deployment["spec"]["template"])
     ordered = sorted(owned, key=lambda replicaset: (replicaset.created_s, replicaset.name))
-    new = next((replicaset for replicaset in ordered if replicaset.template == digest), None)
+    same = [replicaset for replicaset in ordered if replicaset.template == digest]
+    # Releases that stored one template in two forms may have left an older one, scaled to zero.
+    new = min(same, key=lambda replicaset: replicaset.replicas == 0, default=None)
     old = tuple(replicaset for replicaset in ordered if replicaset is not new)
     return Situation(deployment, rollout.strategy_of(deployment["spec"]), digest, new, old)

@@ -7,7 +7,7 @@ from attrs import field, frozen
 
 from kube_actors.api import Object
 from kube_actors.controllers.loop import OwnerReference, Record, Reference, identity, owners_of
-from kube_actors.controllers.objects import PodRecord, scaled_value, template_digest
+from kube_actors.controllers.objects import PodRecord, scaled_value
 from kube_actors.controllers.workloads.controller_revisions import (
     HASH_LABEL,
     TemplateRevision,
@@ -90,15 +90,19 @@ class Plan:
 def make_plan(state: StatefulState, owner: Reference, now_s: float) -> Plan:
     """Read what the StatefulSet asks for."""
     spec = state.statefulset["spec"]
-    update = revision_name(owner.name, template_digest(spec["template"]))
+    update = revision_name(state.statefulset, state.revisions)
     current = (state.statefulset.get("status") or {}).get("currentRevision") or update
     first = (spec.get("ordinals") or {}).get("start", 0)
     return Plan(owner, spec, first, first + spec.get("replicas", 1), current, update, now_s)
 
 
 def revision_of(pod: PodRecord) -> str:
-    """Give the name of the template that a pod was made of."""
-    return pod.labels.get(HASH_LABEL, "")
+    """Return the name of the ControllerRevision that a pod was made from.
+
+    The label holds that name, ``<set>-<hash>``. In data of format 1 it holds the hash alone.
+    """
+    label = pod.labels.get(HASH_LABEL, "")
+    return label if "-" in label or not label else f"{pod.name.rpartition('-')[0]}-{label}"
 
 
 def ordinal_of(name: str) -> int:
