@@ -45,7 +45,7 @@ class _Repeatable(ECAlgorithm):
 
 
 _JWS = PyJWS(algorithms=())
-_JWS.register_algorithm(_ALGORITHM, _Repeatable(hashes.SHA256, ec.SECP256R1))
+_JWS.register_algorithm(_ALGORITHM, _Repeatable(hashes.SHA256))
 
 
 @attrs.frozen
