@@ -270,10 +270,12 @@ def restore(file: Path, data_dir: Path, masters: int, **options: Any) -> None:
 
 
 def _read(file: Path) -> Any:
-    from kube_actors.store import CorruptLog, decode_saved
+    from kube_actors.store import CorruptLog, NewerFormat, decode_saved
 
     try:
         return decode_saved(file.read_bytes(), str(file))
+    except NewerFormat as error:
+        raise click.ClickException(str(error)) from None
     except CorruptLog as error:
         raise click.ClickException(
             f"{error}; use another file: save one with `kube-actors store snapshot save`"

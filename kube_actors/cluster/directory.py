@@ -12,6 +12,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from kube_actors.boundary import make_private_directory, remove_tree, write_private
+from kube_actors.cluster.formats import FORMAT_FILE, FORMAT_VERSION, format_problem
 from kube_actors.host import lock_file, unlock_file
 
 SCRATCH = "kube-actors-"
@@ -27,7 +28,8 @@ class DirectoryRefused(OSError):
 def cluster_directory(data_dir: Path | None) -> Iterator[Path]:
     """Give the directory to use; a scratch one is removed at the end.
 
-    Raises DirectoryRefused when another cluster holds it or it cannot be used.
+    Raises DirectoryRefused when another cluster holds it, its format is newer, or it cannot
+    be used.
     """
     if data_dir is None:
         scratch = Path(tempfile.mkdtemp(prefix=SCRATCH))
@@ -40,8 +42,12 @@ def cluster_directory(data_dir: Path | None) -> Iterator[Path]:
             if os.getpid() == owner:
                 remove_tree(scratch)
         return
+    if problem := format_problem(data_dir):
+        raise DirectoryRefused(problem)
     lock = _hold(data_dir)
     try:
+        if kept_number(data_dir, FORMAT_FILE) != FORMAT_VERSION:
+            keep_number(data_dir, FORMAT_FILE, FORMAT_VERSION)
         yield data_dir
     finally:
         unlock_file(lock)

@@ -217,7 +217,11 @@ class Recording:
 
     @classmethod
     def _from_header(cls, header: dict[str, Any]) -> "Recording":
-        if header.get("recording") != FORMAT:
+        version = header.get("recording")
+        if isinstance(version, int) and version > FORMAT:
+            text = f"recording format version {version}; this release reads up to {FORMAT}"
+            raise Malformed("", f"{text}: upgrade kube_actors")
+        if version != FORMAT:
             raise Malformed("", f'not the header of a recording ("recording": {FORMAT})')
         read = _BOUNDARY.read(_Header, header)
         recording = cls(read.scenario, read.seed)

@@ -155,10 +155,22 @@ def _problem(
     return ""
 
 
+def _reject_newer(fields: object) -> None:
+    """Schedules of format version 1 state no version, so a line that states one is a later one."""
+    if not isinstance(fields, dict):
+        return
+    for version in map(fields.get, ("schedule", "format", "version")):
+        if isinstance(version, float) and version > 1:
+            text = f"schedule format version {version:g}; this release reads up to 1"
+            raise Malformed("", f"{text}: upgrade kube_actors")
+
+
 def _read_fault(line: int, text: str) -> Fault:
     try:
         # Whole numbers too are times and amounts; one beyond all bounds becomes an endless one.
-        fault = _BOUNDARY.read(Fault, parse_json(text, parse_int=float))
+        fields = parse_json(text, parse_int=float)
+        _reject_newer(fields)
+        fault = _BOUNDARY.read(Fault, fields)
     except Malformed as error:
         raise ScheduleError(line, str(error)) from None
     if not fault.verb:

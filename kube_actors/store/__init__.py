@@ -19,6 +19,7 @@ from kube_actors.store.disk import (
     ForeignDisk,
     LostLog,
     MemoryDisk,
+    NewerFormat,
 )
 from kube_actors.store.group import CannotRebuild
 from kube_actors.store.member import run_member
@@ -124,6 +125,7 @@ __all__ = [
     "CompareTarget",
     "Corrupt",
     "CorruptLog",
+    "NewerFormat",
     "CurrentRevision",
     "Defragment",
     "DeleteDone",

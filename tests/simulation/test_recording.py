@@ -72,7 +72,8 @@ def changed(line: int, **fields: object) -> str:
     [
         ("", "line 1: not JSON"),
         ("[]", "line 1: expected an object, got []"),
-        (changed(1, recording=9), 'line 1: not the header of a recording ("recording": 1)'),
+        (changed(1, recording=9), "line 1: recording format version 9; this release reads up to 1"),
+        (changed(1, recording=0), 'line 1: not the header of a recording ("recording": 1)'),
         (changed(1, seed="x"), 'line 1: seed: expected an integer, got "x"'),
         (changed(1, lanes=[1]), "line 1: lanes[0]: expected a text, got 1"),
         (changed(1, more=1), 'line 1: unknown field "more", known are recording, scenario, seed'),

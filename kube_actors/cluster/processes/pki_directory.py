@@ -30,6 +30,7 @@ from kube_actors.apiserver.who import (
     load_key,
 )
 from kube_actors.boundary import make_private_directory, private_opener
+from kube_actors.cluster.formats import format_problem
 from kube_actors.cluster.keys import ADMIN_GROUP, ADMIN_USER, API_HOSTS, ClusterKeys, token_in
 from kube_actors.host import sync_file
 
@@ -235,7 +236,12 @@ class PkiDirectory:
         except ValueError as error:
             raise PkiRefused(f"{path} is no certificate ({error})") from error
 
+    def _check_format(self) -> None:
+        if problem := format_problem(self.path):
+            raise PkiRefused(problem)
+
     def _read(self, file: str) -> bytes:
+        self._check_format()
         try:
             return (self.path / file).read_bytes()
         except OSError as error:
@@ -254,6 +260,7 @@ class PkiDirectory:
         self._keep(f"{name}.crt", pair.certificate_pem)
 
     def _keep(self, file: str, data: bytes) -> None:
+        self._check_format()
         path = self.path / file
         try:
             descriptor = private_opener(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL)

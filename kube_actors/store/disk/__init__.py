@@ -6,6 +6,7 @@ sync is final. Nothing here knows Raft's messages or what the entries mean.
 """
 
 from kube_actors.store.disk.file_disk import FileDisk
+from kube_actors.store.disk.formats import unreadable
 from kube_actors.store.disk.frames import BadFrame, TornTail, pack_frame, read_frames
 from kube_actors.store.disk.identity import (
     ForgetfulKeeper,
@@ -17,6 +18,7 @@ from kube_actors.store.disk.identity import (
 )
 from kube_actors.store.disk.log_files import lock_directory, unlock_directory
 from kube_actors.store.disk.memory_disk import MemoryDisk
+from kube_actors.store.disk.preflight import reject_newer_files
 from kube_actors.store.disk.protocol import (
     CorruptLog,
     Disk,
@@ -27,6 +29,7 @@ from kube_actors.store.disk.protocol import (
     DiskShort,
     ForeignDisk,
     LostLog,
+    NewerFormat,
     Recovered,
     SavesAtOnce,
     StateSnapshot,
@@ -34,6 +37,9 @@ from kube_actors.store.disk.protocol import (
 )
 
 __all__ = [
+    "NewerFormat",
+    "reject_newer_files",
+    "unreadable",
     "BadFrame",
     "CorruptLog",
     "Disk",

@@ -41,12 +41,13 @@ _PADDING = tuple(bytes(count) + b"\xff" for count in range(ALIGNMENT))
 
 
 class BadFrame(Exception):
-    """The bytes at ``offset`` are damaged, and not by a torn last write."""
+    """The bytes at ``offset`` are damaged, and not by a torn last write; or ``newer``."""
 
-    def __init__(self, offset: int, reason: str) -> None:
+    def __init__(self, offset: int, reason: str, *, newer: bool = False) -> None:
         super().__init__(f"offset {offset}: {reason}")
         self.offset = offset
         self.reason = reason
+        self.newer = newer
 
 
 @frozen
@@ -160,6 +161,9 @@ def _parse(
     if crc32(header[:-4]) != header_crc:
         raise BadFrame(offset, "a record's header is damaged: its checksum does not match")
     if magic not in (PLAIN, FULL, HIDDEN):
+        if magic.startswith(MAGIC):
+            reason = f"frame format version {magic[-1]}; this release reads up to {HIDDEN[-1]}"
+            raise BadFrame(offset, reason, newer=True)
         raise BadFrame(offset, f"unknown format {magic!r}")
     if log_id is not None and identity != log_id:
         raise BadFrame(offset, f"a record of another log, {identity:016x}")

@@ -57,6 +57,16 @@ class CorruptLog(DiskError):
         self.reason = reason
 
 
+class NewerFormat(CorruptLog):
+    """A file is intact, but a newer release wrote it. It must not be repaired or rebuilt."""
+
+    def __str__(self) -> str:
+        return (
+            f"{self.file} was written by a newer release of kube_actors ({self.reason}): "
+            "upgrade kube_actors. The file was not changed"
+        )
+
+
 @frozen
 class StateSnapshot:
     """The replicated state after the entry that ``metadata`` names."""

@@ -89,7 +89,14 @@ Record = SegmentHead | HardState | Entry | SnapshotMark | Boot | Continued | Own
 
 
 class BadRecord(Exception):
-    """An intact frame holds something that this version cannot have written."""
+    """An intact frame holds something that this version cannot have written.
+
+    ``newer``: a later format version could have.
+    """
+
+    def __init__(self, reason: str, *, newer: bool = False) -> None:
+        super().__init__(reason)
+        self.newer = newer
 
 
 def pack_records(records: Iterable[Record]) -> list[bytes]:
@@ -160,17 +167,18 @@ def _unpack_entry(payload: bytes, at: int, end: int) -> Entry:
         return Entry(index, term, cast(bytes, parts))
     if entry_type == EntryType.CONFIG:
         return Entry(index, term, payload[start:end], EntryType.CONFIG)
-    raise BadRecord(f"unknown entry type {entry_type}")
+    raise BadRecord(f"unknown entry type {entry_type}", newer=True)
 
 
 def _unpack(kind: int, body: bytes) -> Record:
     if kind == Kind.HARD_STATE:
         return HardState(*_HARD_STATE.unpack(body))
     if kind == Kind.SEGMENT:
-        version, number, size = _SEGMENT.unpack(body)
+        version = int.from_bytes(body[:4], "little")
         if version != FORMAT_VERSION:
-            raise BadRecord(f"format version {version} is not known")
-        return SegmentHead(number, size)
+            reason = f"log format version {version}; this release reads {FORMAT_VERSION}"
+            raise BadRecord(reason, newer=version > FORMAT_VERSION)
+        return SegmentHead(*_SEGMENT.unpack(body)[1:])
     if kind == Kind.SNAPSHOT:
         return SnapshotMark(*_SNAPSHOT.unpack(body))
     if kind == Kind.BOOT:
@@ -179,4 +187,4 @@ def _unpack(kind: int, body: bytes) -> Record:
         return Continued(*_BOOT.unpack(body))
     if kind == Kind.OWNER:
         return Owner(body[_BOOT.size :].decode(errors="replace"), *_BOOT.unpack_from(body))
-    raise BadRecord(f"unknown record kind {kind}")
+    raise BadRecord(f"unknown record kind {kind}", newer=kind > max(Kind))

@@ -13,6 +13,7 @@ from pathlib import Path
 from attrs import field, frozen
 
 from kube_actors.raft import Entry, HardState
+from kube_actors.store.disk.formats import unreadable
 from kube_actors.store.disk.frames import BadFrame, LogFrame, TornTail, read_frames
 from kube_actors.store.disk.protocol import CorruptLog
 from kube_actors.store.disk.records import (
@@ -114,9 +115,7 @@ class _Replay:
                     _check_head(records, number, len(data))
                 highest = max(highest, self._accept(frame, records))
         except (BadFrame, BadRecord) as error:
-            offset = error.offset if isinstance(error, BadFrame) else self.offset
-            reason = error.reason if isinstance(error, BadFrame) else str(error)
-            raise CorruptLog(str(path), offset, reason) from error
+            raise unreadable(str(path), self.offset, error) from error
         if self.offset == 0:
             raise CorruptLog(str(path), 0, "the segment is empty")
         self.segments.append(Segment(number, path, len(data), highest))

@@ -12,9 +12,10 @@ from pathlib import Path
 from kube_actors.boundary import private_opener
 from kube_actors.host import sync_directory, sync_file
 from kube_actors.raft import ConfigState, SnapshotMetadata
+from kube_actors.store.disk.formats import unreadable
 from kube_actors.store.disk.frames import BadFrame, TornTail, pack_frame, read_frames
 from kube_actors.store.disk.log_files import write_all
-from kube_actors.store.disk.protocol import CorruptLog, StateSnapshot
+from kube_actors.store.disk.protocol import StateSnapshot
 from kube_actors.store.disk.records import BadRecord, Owner, Record, pack_records, unpack_records
 from kube_actors.store.disk.recovery import TEMPORARY_SUFFIX
 from kube_actors.store.state import BadSnapshot, decode_state, encode_state
@@ -75,10 +76,8 @@ def read_newest_snapshot(directory: Path, log_id: int) -> StateSnapshot | None:
         if metadata.index != indexes[-1]:
             raise BadFrame(0, f"this is snapshot {metadata.index:x}, named {indexes[-1]:x}")
         return StateSnapshot(metadata, decode_state(b"".join(parts[1:-1])))
-    except BadFrame as error:
-        raise CorruptLog(str(path), error.offset, error.reason) from error
-    except (BadSnapshot, struct.error) as error:
-        raise CorruptLog(str(path), offset, str(error)) from error
+    except (BadFrame, BadSnapshot, struct.error) as error:
+        raise unreadable(str(path), offset, error) from error
 
 
 def records_in_head(payload: bytes) -> list[Record]:

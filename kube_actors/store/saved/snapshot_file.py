@@ -24,6 +24,7 @@ from kube_actors.store.disk import (
     TornTail,
     pack_frame,
     read_frames,
+    unreadable,
 )
 from kube_actors.store.saved.padding import without_padding
 from kube_actors.store.state import (
@@ -111,10 +112,8 @@ def decode_saved(data: bytes, name: str = "snapshot") -> SavedSnapshot:
         if magic != _NAME:
             raise BadFrame(0, "this is no saved snapshot")
         state = decode_state(b"".join(parts[1:-1]))
-    except BadFrame as error:
-        raise CorruptLog(name, error.offset, error.reason) from error
-    except (BadSnapshot, struct.error) as error:
-        raise CorruptLog(name, 0, str(error)) from error
+    except (BadFrame, BadSnapshot, struct.error) as error:
+        raise unreadable(name, 0, error) from error
     keyspace = state.keyspace
     return SavedSnapshot(
         index,

@@ -6,7 +6,13 @@ in ``encoding``. Long work is done in steps, so that somebody else may have a tu
 """
 
 from kube_actors.store.state.alarms import grows
-from kube_actors.store.state.encoding import BadSnapshot, decode_state, decoding, encode_state
+from kube_actors.store.state.encoding import (
+    BadSnapshot,
+    check_state_format,
+    decode_state,
+    decoding,
+    encode_state,
+)
 from kube_actors.store.state.frozen import FrozenKeyspace, FrozenState
 from kube_actors.store.state.keyspace import Keyspace
 from kube_actors.store.state.leases import Leases
@@ -42,6 +48,7 @@ __all__ = [
     "check_range",
     "check_txn",
     "check_watch",
+    "check_state_format",
     "decode_state",
     "decoding",
     "encode_change",

@@ -31,7 +31,21 @@ DECODED_BYTES = 1 << 22
 
 
 class BadSnapshot(Exception):
-    """These bytes are no state that this version has written."""
+    """These bytes are no state that this version has written; ``newer``: a later one has."""
+
+    def __init__(self, reason: str, *, newer: bool = False) -> None:
+        super().__init__(reason)
+        self.newer = newer
+
+
+def check_state_format(data: bytes) -> None:
+    """Raise BadSnapshot unless ``data`` begins with a format version that this release reads."""
+    magic = bytes(data[: len(_MAGIC)])
+    if magic[:-1] == _MAGIC[:-1] and magic > _MAGIC:
+        reason = f"state format version {magic[-1]}; this release reads up to {_MAGIC[-1]}"
+        raise BadSnapshot(reason, newer=True)
+    if len(magic) == len(_MAGIC) and magic not in (_MAGIC, _MAGIC_BEFORE):
+        raise BadSnapshot(f"unknown format {magic!r}")
 
 
 @message("store.roster_page")
@@ -138,10 +152,9 @@ def decode_state(data: bytes) -> FrozenState:
 
 def decoding(data: bytes) -> Steps[FrozenState]:
     """Do the same in steps."""
+    check_state_format(data)
     reader = _Reader(data)
     magic, revision, compact, first, leases, sessions, base, changes = reader.unpack(_HEAD)
-    if magic not in (_MAGIC, _MAGIC_BEFORE):
-        raise BadSnapshot(f"unknown format {magic!r}")
     guarded = reader.page() if magic == _MAGIC else GuardedPage(RosterPage(), Access())
     page = guarded.roster
     lease = _LEASE if magic == _MAGIC else _LEASE_BEFORE

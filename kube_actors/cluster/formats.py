@@ -1,0 +1,35 @@
+"""The format version of data directories and PKI directories.
+
+A file named ``format`` holds it. Versions 1 and 2 may lack the file, and a release that writes
+anything which earlier ones would misread must raise the number first.
+"""
+
+from pathlib import Path
+from typing import Final
+
+from kube_actors.store.disk import NewerFormat, reject_newer_files
+
+FORMAT_FILE: Final = "format"
+FORMAT_VERSION: Final = 2
+
+
+def format_problem(directory: Path) -> str:
+    """Explain why this release must not open ``directory``; empty if it may. Changes nothing."""
+    path = directory / FORMAT_FILE
+    try:
+        version = int(path.read_bytes())
+    except OSError:
+        # Missing; or the directory cannot be used at all, which opening it will report.
+        version = FORMAT_VERSION
+    except ValueError:
+        return f"{path} does not hold a format version: restore the file from a backup"
+    if version > FORMAT_VERSION:
+        return (
+            f"{directory} has format version {version}, and this release of kube_actors reads up "
+            f"to {FORMAT_VERSION}: upgrade kube_actors. The directory was not changed"
+        )
+    try:
+        reject_newer_files(directory / "store")
+    except NewerFormat as error:
+        return str(error)
+    return ""

@@ -1,0 +1,19 @@
+"""Tells files of a newer release from damaged ones.
+
+The remedies are opposite: a damaged member is rebuilt from its peers, while newer files must be
+left alone. A version or record kind counts as newer only inside a frame whose checksum matches.
+"""
+
+from kube_actors.store.disk.frames import BadFrame
+from kube_actors.store.disk.protocol import CorruptLog, NewerFormat
+from kube_actors.store.disk.records import BadRecord
+from kube_actors.store.state import BadSnapshot
+
+
+def unreadable(file: str, offset: int, error: Exception) -> CorruptLog:
+    """Make the error for a file that cannot be read; a ``BadFrame`` brings its own offset."""
+    newer = isinstance(error, BadFrame | BadRecord | BadSnapshot) and error.newer
+    kind = NewerFormat if newer else CorruptLog
+    if isinstance(error, BadFrame):
+        return kind(file, error.offset, error.reason)
+    return kind(file, offset, str(error))
