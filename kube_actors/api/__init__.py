@@ -52,6 +52,7 @@ from kube_actors.api.kinds import (
 from kube_actors.api.names import decimal_of
 from kube_actors.api.node_labels import restricted_labels
 from kube_actors.api.quantities import MalformedQuantity, is_quantity, parse_quantity
+from kube_actors.api.resource_versions import restored_between
 from kube_actors.api.sharing import remembered, shared_condition, shared_labels
 from kube_actors.api.simulated import (
     KWOK_NODE,
@@ -140,6 +141,7 @@ __all__ = [
     "resources_by_name",
     "remembered",
     "decimal_of",
+    "restored_between",
     "restricted_labels",
     "service_unavailable",
     "shared_condition",

@@ -102,7 +102,7 @@ async def _masters_missing(
     await health.refresh()
     if not health.leader:
         if engine and not any(health.members.values()):
-            return "the store's engine does not answer"
+            return f"the store's engine does not answer: {health.failure}"
         return "the store has no leader"
     serving = door.masters()
     if len(serving) < config.masters:

@@ -21,7 +21,8 @@ from kube_actors.grpc import Code, GrpcError
 
 OFFSET_KEY = b"/reservations/revision-offset"
 OFFSET_STEP = 1_000_000_000
-"""Offsets are multiples of this, so that processes that notice one restore choose the same."""
+"""Offsets are multiples of this, so that processes that notice one restore choose the same.
+Kubelets and controllers recognise a restore by it (``api.restored_between``)."""
 FOREIGN_AFTER_S = 15.0
 """How long the known cluster must be silent before a minority of endpoints can replace it."""
 _MOD, _DELETE = 2, 1

@@ -79,6 +79,9 @@ class Kubelet:
         self._reporter = NodeReporter(
             config, self._client, actor.clock, self._troubles, self._node_seen
         )
+        self._view: Informer[Record] = Informer(
+            self._client, "pods", field_selector=f"spec.nodeName={config.node_name}"
+        )
         self._usage = UsageMeter(config.runtime, self._pods, actor.clock)
         self._evictor = Evictor(context, self._usage)
 
@@ -107,11 +110,8 @@ class Kubelet:
             self._tasks.start_soon(self._reporter.follow_images, self._runtime)
         with Answering(self._actor, self._answer):
             await self._register()
-            view: Informer[Record] = Informer(
-                self._client, "pods", field_selector=f"spec.nodeName={self._config.node_name}"
-            )
-            view.subscribe(self._seen)
-            await view.run(self._synced, self._actor.resting)
+            self._view.subscribe(self._seen)
+            await self._view.run(self._synced, self._actor.resting)
 
     async def _register(self) -> None:
         await self._reporter.register()
@@ -158,6 +158,7 @@ class Kubelet:
 
     async def _report(self) -> None:
         self._evictor.relieve()
+        self._reporter.note_revision(self._view.resource_version)
         await self._reporter.report()
         self._plan_report()
 

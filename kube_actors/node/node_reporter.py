@@ -12,7 +12,7 @@ from contextlib import suppress
 import anyio
 
 from kube_actors.actor import ActorError, Clock, log_event
-from kube_actors.api import Object, StatusError
+from kube_actors.api import Object, StatusError, restored_between
 from kube_actors.client import Client
 from kube_actors.node.config import KubeletConfig
 from kube_actors.node.registration import (
@@ -99,6 +99,11 @@ class NodeReporter:
         self._failures = 0
         self.due_at = slot_after(self._clock.now(), config.lease_renew_s, config.node_name)
         return True
+
+    def note_revision(self, revision: int) -> None:
+        """Register again if a restore of the store lost the Node; a deleted one stays deleted."""
+        if not self._uid and restored_between(int(self._version or 0), revision):
+            self._registered = False
 
     async def follow_images(self, runtime: Stocked) -> None:
         """Have the next heartbeat tell when they are others, until cancelled; none waits for it."""

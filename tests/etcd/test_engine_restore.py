@@ -1,6 +1,7 @@
 """An etcd that is restored, wiped or replaced: revisions keep growing, everybody lists again."""
 
 import shutil
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -11,8 +12,10 @@ from kube_actors import Cluster
 from kube_actors.actor import Blob
 from kube_actors.api import StatusError
 from kube_actors.cluster import Timings
+from kube_actors.controllers.loop.informer_view import InformerView
 from kube_actors.etcd import EtcdStore, engine
 from kube_actors.etcd.history import FOREIGN_AFTER_S, OFFSET_KEY, OFFSET_STEP
+from kube_actors.grpc import Endpoint
 from kube_actors.store.messages import (
     Compacted,
     Compare,
@@ -30,7 +33,7 @@ from tests.apiserver import world as api
 from tests.cluster.test_engine import DEPLOYMENT
 from tests.etcd.members import members, put
 from tests.etcd.real_etcd import etcdctl, real_etcd
-from tests.etcd.wires import etcd_world
+from tests.etcd.wires import HERE, etcd_world
 from tests.polling import eventually
 
 pytestmark = pytest.mark.anyio
@@ -199,6 +202,25 @@ async def test_an_apiserver_whose_cache_stands_still_is_not_ready(
             assert await ready() == (200, b"ok")
 
 
+def test_a_controller_forgets_deleted_uids_when_revisions_jump_by_the_offset() -> None:
+    view = InformerView({})
+    for revision, remembered in ((OFFSET_STEP - 1, True), (OFFSET_STEP, False), (5, True)):
+        view.note_deleted("uid")
+        view.note_revision(revision)
+        assert view.was_deleted("uid") is remembered
+
+
+async def test_a_cluster_that_cannot_reach_its_etcd_says_why() -> None:
+    async def dial(endpoint: Endpoint) -> Any:
+        raise OSError("certificate verify failed")
+
+    unreachable = partial(EtcdStore, endpoints=(HERE,), dial=dial)
+    options: Any = {"masters": 1, "nodes": 1, "runtime": "simulated", "listen": None, "dns": False}
+    with pytest.raises(TimeoutError, match=r"engine does not answer: .*certificate verify failed"):
+        async with Cluster(engine=unreachable, ready_timeout_s=1, **options):
+            pass
+
+
 def _names(listed: Any) -> set[str]:
     return {each["metadata"]["name"] for each in listed["items"]}
 
@@ -239,3 +261,9 @@ async def test_controllers_scheduler_and_kubelets_go_on_after_a_real_restore(
             await eventually(lambda: scale(3), StatusError, timeout_s=200)
             pods = _names(await cluster.client.list("pods", "default"))
             assert (len(pods), saved < pods) == (3, True)
+            # An empty etcd has no Node either: the kubelet must register again.
+            etcd.kill()
+            shutil.rmtree(etcd.directory / "data")
+            etcd.start()
+            await eventually(lambda: cluster.client.create(DEPLOYMENT), StatusError, timeout_s=200)
+            await eventually(lambda: scale(1), StatusError, timeout_s=200)

@@ -40,6 +40,8 @@ class Health:
         self._known: dict[int, MemberStatus | None] = dict.fromkeys(range(1, masters + 1))
         self.serving: frozenset[int] = frozenset()
         """The masters whose API servers answered when they were asked last."""
+        self.failure = ""
+        """Why a request for a status failed last."""
 
     def follow(self, masters: Iterable[int]) -> None:
         """Ask these masters from now on; what is known of the others is forgotten."""
@@ -109,8 +111,8 @@ class Health:
     async def _ask(self, number: int) -> None:
         try:
             status: MemberStatus | None = await self._status(number)
-        except ActorError:
-            status = None
+        except ActorError as error:
+            status, self.failure = None, str(error)
         if number in self._known:
             self._known[number] = status
 

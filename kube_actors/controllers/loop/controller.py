@@ -45,7 +45,7 @@ class View(Protocol):
         """Tell when this controller saw the last heartbeat or the deletion (``timed`` watches)."""
 
     def was_deleted(self, uid: str) -> bool:
-        """Tell whether this controller saw the object with this uid go; uids never come back."""
+        """Tell whether this controller saw the object with this uid go, since the last restore."""
 
 
 @frozen

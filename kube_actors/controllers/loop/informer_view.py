@@ -8,7 +8,7 @@ from collections import OrderedDict
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
-from kube_actors.api import BUILTIN, Object
+from kube_actors.api import BUILTIN, Object, restored_between
 from kube_actors.client import Informer
 
 DELETED_MAX = 4096
@@ -26,6 +26,7 @@ class InformerView:
         self.kinds = BUILTIN
         self._changed_s: dict[tuple[str, str, str], float] = {}
         self._deleted: OrderedDict[str, None] = OrderedDict()
+        self._revision = 0
         self._unasked: dict[str, tuple[Callable[[], object], bool]] = {}
         self._begun: list[Informer[Any]] = []
 
@@ -98,6 +99,12 @@ class InformerView:
     def watches(self, resource: str) -> bool:
         """Tell whether a group resource is watched: only then can its writes be waited for."""
         return resource in self._by_resource
+
+    def note_revision(self, revision: int) -> None:
+        """Forget the deleted UIDs after a restore of the store, which can bring them back."""
+        if restored_between(self._revision, revision):
+            self._revision = revision
+            self._deleted.clear()
 
     def note_deleted(self, uid: str) -> None:
         """Remember that an object went; of more than ``DELETED_MAX`` the oldest is forgotten."""

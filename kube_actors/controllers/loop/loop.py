@@ -64,6 +64,7 @@ class Loop:
         """Take in one event of a view (``kind`` is its group resource)."""
         record = new if new is not None else old
         now_s = self._clock.now()
+        self._view.note_revision(record.resource_version)
         if new is None:
             self._view.note_deleted(record.uid)
         if watch.timed and (old is None or new is None or old.heartbeat != new.heartbeat):
