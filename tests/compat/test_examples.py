@@ -1,0 +1,45 @@
+"""The examples of every release run unchanged. They come from the repository's history."""
+
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.compat.conftest import RELEASES
+
+ROOT = Path(__file__).parents[2]
+
+
+def git(*args):
+    return subprocess.run(["git", *args], cwd=ROOT, capture_output=True, check=True).stdout
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_the_examples_of_a_release_run_unchanged(release, tmp_path):
+    try:
+        archive = git("archive", release, "examples")
+    except (OSError, subprocess.CalledProcessError):
+        pytest.skip(f"commit {release} is not here: this needs a clone with its history")
+    subprocess.run(["tar", "-x", "-C", str(tmp_path)], input=archive, check=True)
+    programs = sorted((tmp_path / "examples").rglob("*.py"))
+    assert programs
+    for path in programs:
+        today = ROOT / path.relative_to(tmp_path)
+        if today.exists() and today.read_bytes() == path.read_bytes():
+            continue  # the tests of today's examples run it
+        if path.name.endswith("_test.py"):
+            command = ["-m", "pytest", "-q", "-p", "no:cacheprovider", str(path)]
+        elif path.parent.name == "operators":
+            # These wait for a cluster when they are run; their imports and definitions must work.
+            command = ["-c", f"import {path.stem}"]
+        else:
+            command = [str(path)]
+        done = subprocess.run(
+            [sys.executable, *command],
+            cwd=path.parent,
+            capture_output=True,
+            text=True,
+            check=False,
+        )
+        assert done.returncode == 0, f"{path.name}: {done.stdout}{done.stderr}"

@@ -1,0 +1,142 @@
+"""What a release stored opens whole, and its workloads keep their pods."""
+
+import json
+from pathlib import Path
+
+import anyio
+import pytest
+import yaml
+from click.testing import CliRunner
+
+from kube_actors import Cluster
+from kube_actors.cli import main
+from kube_actors.cluster.processes import PkiDirectory
+from kube_actors.simulation import FaultSchedule, Recording, find_scenario
+
+pytestmark = pytest.mark.anyio
+
+WORKLOADS = Path(__file__).with_name("workloads.yaml")
+LONG_S = 45
+
+
+def opened(stored, source):
+    where = {"data_dir": stored / source}
+    if source.endswith(".snapshot"):
+        where = {"snapshot": (stored / source).read_bytes()}
+    return Cluster(3, 2, runtime="simulated", listen=None, seed=1, **where)
+
+
+def identities(objects):
+    """What a rollout or a replacement would change."""
+    return {
+        (kind, meta["name"]): (meta["uid"], meta.get("deletionTimestamp"))
+        for kind, items in objects.items()
+        for meta in (each["metadata"] for each in items)
+    }
+
+
+async def listed(cluster, kinds):
+    return {kind: (await cluster.client.list(kind, "shop"))["items"] for kind in kinds}
+
+
+def contains(new, old):
+    """Fields may have been added by defaulting, but none lost or changed."""
+    if isinstance(old, dict):
+        return isinstance(new, dict) and all(contains(new.get(k), v) for k, v in old.items())
+    if isinstance(old, list):
+        return len(new) >= len(old) and all(map(contains, new, old))
+    return new == old
+
+
+@pytest.mark.parametrize("source", ["data", "bytes.snapshot", "saved.snapshot"])
+async def test_every_object_is_there_and_no_pod_is_replaced(stored, source):
+    before = json.loads((stored / "objects.json").read_text())
+    assert len(before["pods"]) == 12
+    async with opened(stored, source) as cluster:
+        first = await listed(cluster, before)
+        await anyio.sleep(LONG_S)
+        after = await listed(cluster, before)
+    assert identities(after) == identities(before)
+    for kind, items in before.items():
+        for old, new in zip(items, first[kind], strict=True):
+            content = {key: old[key] for key in old.keys() - {"metadata", "status"}}
+            if old["metadata"]["name"] != "kube-root-ca.crt":
+                assert contains(new, content), (kind, old["metadata"]["name"])
+    phases = {pod["metadata"]["name"]: pod["status"]["phase"] for pod in after["pods"]}
+    assert phases == {pod["metadata"]["name"]: pod["status"]["phase"] for pod in before["pods"]}
+    for kind in ("deployments", "statefulsets", "daemonsets", "jobs"):
+        for old, new in zip(before[kind], after[kind], strict=True):
+            counts = {key: v for key, v in old["status"].items() if v and isinstance(v, int)}
+            counts.pop("observedGeneration", None)
+            assert {key: new["status"].get(key) for key in counts} == counts, old["metadata"]
+
+
+async def test_touching_a_workload_after_an_upgrade_starts_no_rollout_but_a_change_does(stored):
+    before = json.loads((stored / "objects.json").read_text())
+    unchanged = [
+        each
+        for each in yaml.safe_load(WORKLOADS.read_text())["items"]
+        if each["metadata"]["name"] not in ("canary-set", "alone")
+    ]
+    workloads = [("deployments", "web"), ("statefulsets", "db"), ("daemonsets", "agent")]
+    async with opened(stored, "bytes.snapshot") as cluster:
+        client = cluster.client
+        for kind, name in identities(before):
+            await client.patch(kind, name, {"metadata": {"labels": {"a": "b"}}}, "shop")
+        await anyio.sleep(LONG_S)
+        assert identities(await listed(cluster, before)) == identities(before)
+        await client.apply(unchanged)
+        await anyio.sleep(LONG_S)
+        assert identities(await listed(cluster, before)) == identities(before)
+
+        # The pod below the partition comes back with the template that it had.
+        await client.delete("pods", "canary-set-0", "shop")
+        for kind, name in workloads:
+            change = {"spec": {"template": {"metadata": {"labels": {"new": "yes"}}}}}
+            await client.patch(kind, name, change, "shop")
+        await anyio.sleep(LONG_S)
+        rolled = await client.list("pods", "shop", label_selector="app in (web,db,agent)")
+        assert [pod["metadata"]["labels"].get("new") for pod in rolled["items"]] == ["yes"] * 6
+        canary = await client.get("pods", "canary-set-0", "shop")
+        assert canary["spec"]["containers"][0]["image"] == "example/main:1"
+
+
+async def test_a_data_directory_keeps_its_keys_and_opens_a_second_time(stored):
+    keys = stored / "data" / "pki"
+    async with opened(stored, "data") as cluster:
+        assert cluster.keys.authority.certificate_pem == (keys / "ca.crt").read_bytes()
+        assert cluster.keys.admin_token == (keys / "admin.token").read_text()
+        await cluster.client.apply("{apiVersion: v1, kind: Namespace, metadata: {name: later}}")
+    async with opened(stored, "data") as cluster:
+        names = [each["metadata"]["name"] for each in (await cluster.client.list("ns"))["items"]]
+    assert {"shop", "later"} <= set(names)
+
+
+def test_a_pki_directory_serves_its_processes_and_issues_more(stored):
+    pki = PkiDirectory(stored / "pki")
+    for args in (["m2"], ["--etcd", "ann"]):
+        result = CliRunner().invoke(main, ["pki", "issue", str(pki.path), *args])
+        assert result.exit_code == 0, result.output
+    assert all(pki.tls(name) for name in ("m1", "n1", "m2"))
+    old, new = pki.keys("m1"), pki.keys("m2")
+    for keys in (old, new):
+        keys.server.certificate().verify_directly_issued_by(old.authority.certificate())
+    assert old.admin_token == (pki.path / "admin.token").read_text()
+
+
+@pytest.mark.parametrize("scenario", ["raft-5", pytest.param("cluster", marks=pytest.mark.soak)])
+def test_a_schedule_is_read_whole_and_runs(stored, scenario):
+    text = (stored / f"{scenario}.schedule").read_text()
+    schedule = FaultSchedule.from_json_lines(text)
+    written = [json.loads(line) for line in text.splitlines() if line.startswith("{")]
+    assert [(each.verb, each.at_s) for each in schedule.faults] == [
+        (each["verb"], each["at_s"]) for each in written
+    ]
+    run = find_scenario(scenario).run(3, schedule=schedule)
+    assert (run.findings, run.schedule.faults) == ((), schedule.faults)
+
+
+def test_a_recording_is_read_whole(stored):
+    text = (stored / "run.recording").read_text()
+    again = Recording.from_json_lines(text).to_json_lines()
+    assert list(map(json.loads, again.splitlines())) == list(map(json.loads, text.splitlines()))
