@@ -1,9 +1,14 @@
 """What an apiserver does by itself now and then: bookmarks for watchers, compaction of history."""
 
+import logging
+
 import anyio
 
 from kube_actors.actor import ActorError
 from kube_actors.apiserver.server import Server
+from kube_actors.store.messages import InvalidRequest
+
+_log = logging.getLogger(__name__)
 
 
 async def run_bookmarks(server: Server) -> None:
@@ -15,13 +20,18 @@ async def run_bookmarks(server: Server) -> None:
 
 async def run_compaction(server: Server) -> None:
     """Let the store forget what is older than one interval."""
-    before = 0
+    before, warned = 0, False
     while True:
         await anyio.sleep(server.config.compact_interval_s)
         if before:
             try:
                 await server.store.compact(before)
-            except ActorError:
+            except ActorError as error:
                 # No quorum, or another apiserver was faster; the next round tries again.
                 server.metrics.count("apiserver_compactions_failed_total")
+                if isinstance(error, InvalidRequest) and not warned:
+                    warned = True
+                    _log.warning(
+                        "the store denies compaction, so it must compact itself: %s", error
+                    )
         before = server.cache.revision

@@ -76,7 +76,7 @@ def from_cancel_reason(reason: str) -> GrpcError:
 def read_failure(error: GrpcError, *, server: str, revision: int, members: int) -> ActorError:
     """Translate the failure of a read."""
     if error.text.startswith(_LEADERLESS):
-        return NoQuorum(0, members)
+        return NoQuorum(1, members)
     if error.code is Code.DEADLINE_EXCEEDED:
         return DeadlineExceeded(f"{server}: {error.text}")
     if is_about_server(error):
@@ -91,7 +91,7 @@ def write_failure(error: GrpcError, *, server: str, revision: int, members: int)
     if not was_not_applied(error):
         return OutcomeUnknown(f"{server}: {error.text}")
     if error.text.startswith(_LEADERLESS):
-        return NoQuorum(0, members)
+        return NoQuorum(1, members)
     return Unreachable(f"{server} ({error.text})")
 
 

@@ -1,5 +1,6 @@
 """What a client reads when the store refuses: a Status that says what is wrong and what to do."""
 
+import anyio
 import pytest
 
 from kube_actors.actor import ActorError, Overloaded
@@ -59,3 +60,16 @@ async def test_a_refused_write_says_why_and_what_to_do(
         assert (await w.ask("GET", f"{MAPS}/a")).status == 200
         store.refusal = None
         await w.ok("PUT", f"{MAPS}/a", config_map("a", k="v"))
+
+
+@pytest.mark.anyio
+async def test_a_store_that_denies_compaction_is_reported_once(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    class Denying(MemoryStore):
+        async def compact(self, revision: int) -> int:
+            raise InvalidRequest("permission denied")
+
+    async with world(store=Denying(), compact_interval_s=1):
+        await anyio.sleep(5)
+    assert caplog.text.count("the store denies compaction") == 1

@@ -108,14 +108,18 @@ def on_update(call: Call, new: Object, old: Object) -> Placed:
     return _judged(call, new, old).placed
 
 
-def on_delete(call: Call, old: Object) -> tuple[Put | DeleteRange, ...]:
+def on_delete(call: Call, old: Object) -> Placed:
     """Return what goes with the removal of ``old``."""
-    if call.kind.plural == _QUOTAS and not call.kind.group:
-        # A guard over a range of quotas does not see that one is gone.
-        return (_new_terms(old["metadata"]["namespace"]),)
-    if call.kind.plural != "namespaces" or call.kind.group:
-        return ()
-    return (DeleteRange(terms_key(old["metadata"]["name"])),)
+    if call.kind.group or call.kind.plural not in (_QUOTAS, "namespaces"):
+        return NOTHING
+    if call.kind.plural == "namespaces":
+        return Placed(writes=(DeleteRange(terms_key(old["metadata"]["name"])),))
+    # Many quotas are guarded as a range, which does not see that one is gone. Few are deleted
+    # without a put, which a full store would reject.
+    cache, namespace = call.server.cache, old["metadata"]["namespace"]
+    if cache.resource("", _QUOTAS).count(namespace) > GUARDS_MAX:
+        return Placed(writes=(_new_terms(namespace),))
+    return Placed((_same_terms(namespace, cache.revision),))
 
 
 @attrs.frozen

@@ -116,8 +116,9 @@ async def _remove_marked(call: Call, stored: Stored) -> Stored:
 
 def delete_now(call: Call, old: Object, shown: bytes) -> Plan:
     """Return the removal, with all that the object held; ``shown`` is the ``Plan``'s value."""
-    held = (*allocation.on_delete(call, old), *charging.on_delete(call, old))
-    return Plan(value=shown, delete=True, also=held)
+    terms = charging.on_delete(call, old)
+    held = (*allocation.on_delete(call, old), *terms.writes)
+    return Plan(value=shown, delete=True, also=held, guards=terms.guards)
 
 
 def check_preconditions(kind: Kind, old: Object, options: DeleteOptions) -> None:
