@@ -49,6 +49,7 @@ AMBIENT = {
 
 ALLOWED = {
     "kube_actors/actor/loop/clock.py": {"time.time"},
+    "kube_actors/actor/loop/host_clock.py": {"time.time"},
     "kube_actors/simulation/virtual_time.py": {"time.sleep"},
     # Takes them away from everybody while a run lasts.
     "kube_actors/simulation/determinism.py": {
@@ -60,7 +61,7 @@ ALLOWED = {
     "kube_actors/simulation/guest/ambient.py": {"time.time", "time.time_ns", "time.monotonic"},
     "kube_actors/simulation/guest/loop.py": {"random.random"},
     # The wiring injects the machine's time and a fresh seed when its caller gives none.
-    "kube_actors/cluster/cluster.py": {"time.time", "os.urandom"},
+    "kube_actors/cluster/cluster.py": {"os.urandom"},
     "kube_actors/client/remote/gateway.py": {"os.urandom"},
     # What tells one real disk from another must not follow from a seed.
     "kube_actors/store/disk/identity.py": {"os.urandom"},

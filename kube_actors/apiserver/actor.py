@@ -86,7 +86,7 @@ async def run_apiserver(
 
 def _introduce(config: ApiServerConfig, clock: Clock, context: ssl.SSLContext) -> None:
     """Let a TLS context show that it is the front proxy who asks."""
-    pair = front_proxy_client(config, clock.now())
+    pair = front_proxy_client(config, clock.certificate_time())
     if pair is not None:
         load_chain(context, pair)
 

@@ -114,7 +114,7 @@ class EventRecorder:
             self._wake.set()
 
     def _is_one_of_many(self, key: _Key, message: str) -> bool:
-        now_s = self._clock.now()
+        now_s = self._clock.monotonic()
         similar = _used(self._similar, key, _Similar([], now_s))
         if now_s - similar.last_s > SIMILAR_S:
             similar.messages.clear()
@@ -126,7 +126,7 @@ class EventRecorder:
         return many
 
     def _allowed(self, source: _Key) -> bool:
-        now_s = self._clock.now()
+        now_s = self._clock.monotonic()
         bucket = _used(self._buckets, source, _Bucket(BURST, now_s))
         bucket.tokens = min(BURST, bucket.tokens + (now_s - bucket.filled_s) / REFILL_S)
         bucket.filled_s = now_s

@@ -8,6 +8,7 @@ from kube_actors.cluster.cluster import Cluster
 from kube_actors.cluster.config import ClusterConfig, InvalidConfig, NodeSpec, Timings
 from kube_actors.cluster.directory import DirectoryRefused, keep_masters, sweep_scratch
 from kube_actors.cluster.faults import Faults, UnknownTarget
+from kube_actors.cluster.host_loop import FORKED
 from kube_actors.cluster.keys import ADMIN_GROUP, ADMIN_USER, cluster_number, write_kubeconfig
 from kube_actors.cluster.life import NotRunning, RunsAlready
 from kube_actors.cluster.master import Engine
@@ -16,6 +17,7 @@ from kube_actors.debug import FaultRule
 from kube_actors.node.images import Image
 
 __all__ = [
+    "FORKED",
     "ADMIN_GROUP",
     "ADMIN_USER",
     "Cluster",

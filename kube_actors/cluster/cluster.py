@@ -6,7 +6,6 @@ global: several clusters live in one process.
 """
 
 import os
-import time
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
 from contextlib import asynccontextmanager, nullcontext
 from functools import partial
@@ -17,7 +16,7 @@ from typing import Any
 import anyio
 
 from kube_actors.actor import Actor, ActorSystem, Address, Child, Clock, MemoryNetwork, Supervisor
-from kube_actors.actor.loop import serving
+from kube_actors.actor.loop import HostClock, serving
 from kube_actors.api import with_port
 from kube_actors.apiserver import ApiServerConfig
 from kube_actors.apiserver.audit import AuditConfig
@@ -41,6 +40,7 @@ from kube_actors.cluster.disks import StoreDisks
 from kube_actors.cluster.faults import Faults, Machine
 from kube_actors.cluster.front_door import FrontDoor, listen, reached_at
 from kube_actors.cluster.health import Health
+from kube_actors.cluster.host_loop import CheckedLibrary
 from kube_actors.cluster.keys import (
     ADMIN_GROUP,
     ADMIN_USER,
@@ -240,7 +240,11 @@ class Cluster(Life, Talking):
         # Heartbeats come in slots; in a rollout many nodes report at the same time.
         nodes = len(self.config.nodes)
         at_once = max(nodes // HEARTBEAT_SLOTS, min(nodes, _REPORTING_MAX))
-        with cluster_directory(self.config.data_dir) as self._files, serving(at_once):
+        with (
+            self._loop.hosting(self),
+            cluster_directory(self.config.data_dir) as self._files,
+            serving(at_once),
+        ):
             if self._keeps_store:
                 keep_masters(self.config.data_dir, self.config.masters)
             listener, host, port = await listen(self.config.listen)
@@ -249,7 +253,7 @@ class Cluster(Life, Talking):
 
     @asynccontextmanager
     async def _serving(self, listener: Any, host: str, port: int) -> AsyncIterator[None]:
-        clock = self._clock or Clock(time.time())
+        clock = self._clock or HostClock()
         network = self._network or MemoryNetwork(self._seed)
         self.url = f"https://{with_port(host, port)}" if listener is not None else ""
         api_at = (host, port) if listener is None else reached_at(listener)
@@ -265,6 +269,7 @@ class Cluster(Life, Talking):
             ):
                 self.system = system
                 self.actor = embedder
+                system.ports[embedder.address].library = CheckedLibrary(system.library, self._loop)
                 self.faults = Faults(root, network, self.app.faults)
                 api = api_config(self.config, self.wiring, self.keys)
                 waves = self._start_machines(system, root, api)
@@ -316,7 +321,8 @@ class Cluster(Life, Talking):
         entropy: Callable[[int], bytes] = (
             os.urandom if self.config.seed is None else Random(f"{self._seed}/keys").randbytes
         )
-        return keys_for(self.config.data_dir, hosts, now_s=clock.now(), entropy=entropy)
+        now_s = clock.certificate_time()
+        return keys_for(self.config.data_dir, hosts, now_s=now_s, entropy=entropy)
 
     def _start_master(
         self, system: ActorSystem, root: Supervisor, number: int, api: ApiServerConfig

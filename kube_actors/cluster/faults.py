@@ -121,6 +121,14 @@ class Faults:
         """The last requests and events that rules struck, the oldest first."""
         return self._api.hits
 
+    def crash_loops(self, count: int) -> dict[str, str]:
+        """Return the last error of each part that has crashed by itself ``count`` times or more."""
+        found = self._root.crash_loops(count)
+        for machine in self.machines.values():
+            if machine.supervisor is not None:
+                found |= machine.supervisor.crash_loops(count)
+        return found
+
     def carry_out(self, verb: str, groups: Sequence[Sequence[str]]) -> None:
         """Carry out a verb by its name: on each target in turn, or on groups of them.
 

@@ -9,6 +9,7 @@ so that they work when no master does.
 
 import hmac
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Mapping
+from functools import partial
 from typing import Any
 
 import anyio
@@ -19,8 +20,9 @@ from anyio.streams.stapled import MultiListener
 from kube_actors.actor import ActorError
 from kube_actors.api import StatusError, forbidden, service_unavailable, unauthorized
 from kube_actors.apiserver.faults import RuleBook
-from kube_actors.apiserver.http import as_request
+from kube_actors.apiserver.http import ASGI, as_request
 from kube_actors.boundary import parse_json
+from kube_actors.cluster.mounted import HostServers, is_endless
 from kube_actors.debug import REQUEST_BYTES_MAX
 from kube_actors.host import close_on_fork
 from kube_actors.store import MemberStatus
@@ -61,6 +63,7 @@ class FrontDoor:
         self._token = token
         self._debug = debug
         self.faults = RuleBook(anyio.current_time)
+        self._hosts = HostServers()
         self.forwarded = 0
         self._coming: anyio.Event | None = None
         self.requests = 0
@@ -123,9 +126,31 @@ class FrontDoor:
                 await refuse(send, self._refusal(what, scope))
             return
         for number in self.masters()[:1]:
-            await self._forward(self._masters[number], scope, receive, send)
+            if scope.get("asgi") is not ASGI and _is_endless(scope, path):
+                await self._forward_endless(self._masters[number], scope, receive, send)
+            else:
+                await self._forward(self._masters[number], scope, receive, send)
             return
         await refuse(send, service_unavailable("no master is alive", retry_after_s=1))
+
+    async def _forward_endless(
+        self, master: _Master, scope: Scope, receive: Receive, send: Send
+    ) -> None:
+        """Forward a watch that came through the host's server, and end it with that server."""
+        last: Message = {}
+
+        async def noting_send(message: Message) -> None:
+            nonlocal last
+            last = message
+            await send(message)
+
+        forward = partial(self._forward, master, scope, receive, noting_send)
+        if not await self._hosts.run_until_shutdown(scope.get("server"), forward):
+            return
+        if not last:
+            await refuse(send, service_unavailable("the server is shutting down", retry_after_s=1))
+        elif last["type"] == "http.response.start" or last.get("more_body"):
+            await send({"type": "http.response.body", "body": b""})
 
     async def _forward(self, master: _Master, scope: Scope, receive: Receive, send: Send) -> None:
         self.forwarded += 1
@@ -199,6 +224,10 @@ class FrontDoor:
         return forbidden(None, "", detail)
 
 
+def _is_endless(scope: Scope, path: str) -> bool:
+    return scope.get("method") == "GET" and is_endless(path, scope.get("query_string", b""))
+
+
 def _impersonates(scope: Scope) -> bool:
     """Say whether the sender asks to be taken for another."""
     return any(name.startswith(b"impersonate-") for name, _ in scope["headers"])
@@ -265,7 +294,14 @@ async def listen(address: str | None) -> tuple[Any, str, int]:
         return None, "127.0.0.1", 6443
     host, _, port = address.rpartition(":")
     host = host.strip("[]") or "127.0.0.1"
-    listener = await anyio.create_tcp_listener(local_host=host, local_port=int(port), backlog=1024)
+    try:
+        listener = await anyio.create_tcp_listener(
+            local_host=host, local_port=int(port), backlog=1024
+        )
+    except OSError as error:
+        raise OSError(
+            error.errno, f"cannot listen on {address}: {error.strerror or error}"
+        ) from None
     for each in listener.listeners:
         close_on_fork(each.extra(SocketAttribute.raw_socket))
     return listener, dialled(host), reached_at(listener)[1]

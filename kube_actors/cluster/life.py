@@ -1,18 +1,21 @@
 """What lives in an ``async with`` block, or between ``start`` and ``stop``.
 
-A block belongs to the task that enters it. Notebooks run each cell in a task of its own, and so do
-the fixtures of some test runners: ``start`` therefore enters the block in a task beside them all,
-that ends with the event loop at the latest.
+Notebooks run each cell in a task of its own, and pytest-asyncio a fixture's setup and teardown. So
+the cluster lives in a task beside them all, that ends with the event loop at the latest. Only a
+block on trio stays in the task that enters it: trio has no other way to interrupt that task when
+the cluster fails.
 """
 
+import asyncio
+from collections.abc import Callable
 from contextlib import AbstractAsyncContextManager
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Self
 
 import anyio
-from anyio.lowlevel import EventLoopToken, current_token
 
 from kube_actors.actor.loop import only, running_library
+from kube_actors.cluster.host_loop import HostLoop
 
 
 class NotRunning(RuntimeError):
@@ -29,15 +32,17 @@ class Life:
     Asking for one of them earlier raises NotRunning.
     """
 
-    _block: AbstractAsyncContextManager[Any] | None = None
+    _block: "_DetachedBlock | _InlineBlock | None" = None
     _aside: "_Aside | None" = None
+    _loop: HostLoop
 
     def _live(self) -> AbstractAsyncContextManager[Any]:
         raise NotImplementedError
 
     async def __aenter__(self) -> Self:
         self._check_idle()
-        self._block = self._live()
+        self._loop = HostLoop()
+        self._block = (_DetachedBlock if self._loop.is_asyncio else _InlineBlock)(self._live())
         try:
             await self._block.__aenter__()
         except BaseException:
@@ -52,6 +57,10 @@ class Life:
         traceback: TracebackType | None,
     ) -> bool | None:
         assert self._block is not None
+        self._loop.exit_if_forked()
+        if kind is not GeneratorExit:
+            self._loop.check()
+            self._block.check_task()
         try:
             return await self._block.__aexit__(kind, error, traceback)
         finally:
@@ -63,6 +72,7 @@ class Life:
         Raises RunsAlready, and what entering raises.
         """
         self._check_idle()
+        self._loop = HostLoop()
         self._aside = _Aside(self._live())
         try:
             await self._aside.begin()
@@ -81,7 +91,7 @@ class Life:
             hint = "it ends with its `async with` block" if self._block else "start() it first"
             raise NotRunning(f"there is nothing to stop: {hint}")
         aside = self._aside
-        aside.check_loop()
+        self._loop.check()
         try:
             await aside.end()
         finally:
@@ -104,11 +114,13 @@ class Life:
 
 
 class _Aside:
-    """A block in a task of its own."""
+    """A block in a task of its own; ``failed`` is called if it ends by itself after it began."""
 
-    def __init__(self, block: AbstractAsyncContextManager[Any]) -> None:
+    def __init__(
+        self, block: AbstractAsyncContextManager[Any], failed: Callable[[], None] = lambda: None
+    ) -> None:
         self._block = block
-        self._loop: EventLoopToken = current_token()
+        self._failed = failed
         self._scope = anyio.CancelScope()
         self._begun = anyio.Event()
         self._leave = anyio.Event()
@@ -116,30 +128,30 @@ class _Aside:
         self._error: BaseException | None = None
         self._task: object = None
 
-    def check_loop(self) -> None:
-        """Raise RuntimeError in any other event loop than the block's."""
-        if current_token() != self._loop:
-            raise RuntimeError(
-                "this cluster was started in another event loop: stop it there, or use "
-                "kube_actors.testing.BlockingCluster, which has a loop of its own"
-            )
-
     async def begin(self) -> None:
         # Kept, for asyncio holds its tasks by weak references only.
         self._task = running_library().begin_task(self._run)
+        if isinstance(self._task, asyncio.Task):
+            # A task that is cancelled before its first step runs no `finally`.
+            self._task.add_done_callback(self._ended)
+        await self._wait(self._begun)
+
+    async def end(self, *, abruptly: bool = False) -> None:
+        if abruptly:
+            self._scope.cancel()
+        self._leave.set()
+        await self._wait(self._left)
+
+    async def _wait(self, event: anyio.Event) -> None:
+        """Wait and raise what the block ended with; if cancelled, end the block first."""
         try:
-            await self._begun.wait()
-        except BaseException:
+            await event.wait()
+        except anyio.get_cancelled_exc_class():
             self._scope.cancel()
             with anyio.CancelScope(shield=True):
                 await self._left.wait()
-            raise
-        if self._error is not None:
-            raise self._error
-
-    async def end(self) -> None:
-        self._leave.set()
-        await self._left.wait()
+            if self._error is None:
+                raise
         if self._error is not None:
             raise self._error
 
@@ -149,10 +161,71 @@ class _Aside:
                 async with self._block:
                     self._begun.set()
                     await self._leave.wait()
-        except* Exception as group:
-            # Told to whoever starts or stops it: nobody else waits for this task. A loop that ends
-            # cancels it meanwhile, and that must go on.
+        except* (anyio.get_cancelled_exc_class(), GeneratorExit, KeyboardInterrupt, SystemExit):
+            # A loop that ends cancels it, and that must go on.
+            raise
+        except* BaseException as group:
+            # Raised in whoever starts or stops it: nobody else waits for this task.
             self._error = only(group)
+            if self._begun.is_set() and not self._leave.is_set():
+                self._failed()
         finally:
-            self._begun.set()
-            self._left.set()
+            self._ended()
+
+    def _ended(self, _: object = None) -> None:
+        self._begun.set()
+        self._left.set()
+
+
+class _DetachedBlock(AbstractAsyncContextManager[None]):
+    """A block on asyncio that any task may leave.
+
+    If it fails, the task that entered it is cancelled, and leaving raises the failure.
+    """
+
+    def __init__(self, block: AbstractAsyncContextManager[Any]) -> None:
+        self._aside = _Aside(block, self._interrupt)
+        self._host = asyncio.current_task()
+        self._interrupted = False
+
+    async def __aenter__(self) -> None:
+        try:
+            await self._aside.begin()
+        except BaseException:
+            self._uncancel()
+            raise
+
+    async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        self._uncancel()
+        await self._aside.end(abruptly=kind is not None)
+
+    def check_task(self) -> None:
+        """Accept any task."""
+
+    def _interrupt(self) -> None:
+        self._interrupted = self._host is not None and self._host.cancel()
+
+    def _uncancel(self) -> None:
+        if self._interrupted and self._host is not None:
+            self._host.uncancel()
+
+
+class _InlineBlock(AbstractAsyncContextManager[None]):
+    """A block on trio, which only the task that entered it may leave."""
+
+    def __init__(self, block: AbstractAsyncContextManager[Any]) -> None:
+        self._block = block
+        self._host = anyio.get_current_task().id
+
+    async def __aenter__(self) -> None:
+        await self._block.__aenter__()
+
+    async def __aexit__(self, kind: type[BaseException] | None, *rest: Any) -> bool | None:
+        return await self._block.__aexit__(kind, *rest)
+
+    def check_task(self) -> None:
+        if anyio.get_current_task().id != self._host:
+            raise RuntimeError(
+                "on trio, `async with Cluster()` must end in the task that entered it: use "
+                "`await cluster.start()` and `await cluster.stop()`, which any task may call"
+            )

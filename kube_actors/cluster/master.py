@@ -1,7 +1,7 @@
 """One master: a store member, an apiserver, controllers and a scheduler under one supervisor."""
 
 import logging
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any
 
@@ -115,7 +115,10 @@ async def run_master(
         try:
             for child in _children(plan, machine, door):
                 supervisor.start(child)
-            await anyio.sleep_forever()
+            # Controllers keep deadlines in wall time. New ones compute them again, and give every
+            # node its full grace period; at once, before the old ones declare a node dead.
+            with system.clock.on_step(partial(supervisor.restart, f"controllers/{plan.number}")):
+                await anyio.sleep_forever()
         finally:
             machine.supervisor = None
             door.closed(plan.number)
@@ -220,11 +223,15 @@ def _children(plan: MasterPlan, machine: Machine, door: FrontDoor) -> list[Child
             door.closed(number)
 
     async def controllers(actor: Actor) -> None:
+        def sign(request: bytes, usages: Sequence[str], *, now_s: float, valid_s: float) -> bytes:
+            now_s = actor.clock.certificate_time()
+            return sign_request(plan.authority, request, usages, now_s=now_s, valid_s=valid_s)
+
         config = ControllersConfig(
             master=number,
             apiservers=plan.apiservers,
             root_certificate=plan.authority.certificate_pem.decode(),
-            sign=partial(sign_request, plan.authority) if plan.authority.key_pem else None,
+            sign=sign if plan.authority.key_pem else None,
             sign_token=_token_signer(plan.api),
             election=timings.election,
             node_grace_s=timings.node_grace_s,

@@ -101,13 +101,21 @@ async def run_node(
                 supervisor.start(Child(f"proxy/{name}", partial(_run_proxy, plan), rests=True))
                 kubelet = partial(_run_kubelet, plan, runtime)
                 supervisor.start(Child(f"kubelet/{name}", kubelet, rests=True))
-                while True:
-                    await actor.resting.wait()
+                # A kubelet plans heartbeats, probes and token renewals in wall time. A new one
+                # plans them again and adopts the running containers.
+                restart = partial(supervisor.restart, f"kubelet/{name}")
+                with system.clock.on_step(partial(_soon, system, restart)):
+                    while True:
+                        await actor.resting.wait()
             finally:
                 machine.supervisor = machine.shut_down = None
     finally:
         with anyio.CancelScope(shield=True):
             await runtime.aclose()
+
+
+def _soon(system: ActorSystem, action: Callable[[], None]) -> None:
+    system.timers.after(0, action)
 
 
 async def _shut_down(system: ActorSystem, plan: NodePlan, switch_off: Callable[[], None]) -> None:

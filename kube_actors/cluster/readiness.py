@@ -1,7 +1,7 @@
 """When a cluster that starts is ready, and what is missing as long as it is not.
 
 Ready means: the store has a leader, every apiserver serves, every node is Ready. Waiting ends early
-when it cannot help, for a majority of the store's disks cannot be used.
+when it cannot help: a majority of the store's disks cannot be used, or a part keeps crashing.
 """
 
 from collections.abc import Callable, Collection, Iterator, Sequence
@@ -22,6 +22,8 @@ from kube_actors.debug import MasterState, NodeState
 
 READY_POLL_S = 0.02
 _TURNS = 10
+CRASHES_MAX = 4
+_NEEDED = frozenset(("master", "apiserver", "node", "kubelet"))
 WAVE_MIN, WAVES_MAX = 16, 8
 _WAVE_TURNS = 32
 """Turns of the loop in which a node has registered, about."""
@@ -77,8 +79,11 @@ async def wait_ready(
                 await _start_all(waves, patience)
                 missing = of_nodes = await _nodes_missing(config, client, faults)
             _check_disks(config, faults)
+            if missing:
+                _check_crashes(config, faults)
         return
-    raise NotReady(f"not ready after {timeout_s:g} s: {missing}")
+    causes = (*faults.troubles, *_describe(faults.crash_loops(1)))
+    raise NotReady("; ".join((f"not ready after {timeout_s:g} s: {missing}", *causes)))
 
 
 async def _start_all(waves: Iterator[None], patience: anyio.CancelScope) -> None:
@@ -94,6 +99,18 @@ def _check_disks(config: ClusterConfig, faults: Faults) -> None:
     troubles = faults.troubles
     if len(troubles) > config.masters // 2:
         raise NotReady(f"the store cannot be opened: {'; '.join(troubles)}")
+
+
+def _check_crashes(config: ClusterConfig, faults: Faults) -> None:
+    """Raise NotReady if a part that readiness needs crashes again and again."""
+    loops = faults.crash_loops(CRASHES_MAX)
+    parts = [address.partition("/")[0] for address in loops]
+    if parts.count("store") > config.masters // 2 or not _NEEDED.isdisjoint(parts):
+        raise NotReady(f"the cluster cannot start: {'; '.join(_describe(loops))}")
+
+
+def _describe(crashes: dict[str, str]) -> list[str]:
+    return [f"{address} crashed with {error}" for address, error in list(crashes.items())[:3]]
 
 
 async def _masters_missing(

@@ -5,6 +5,7 @@ interpreter offers. Descriptors that are registered here are closed in a forked 
 imports nothing else of the project.
 """
 
+from kube_actors.host.clocks import real_monotonic, real_time
 from kube_actors.host.files import (
     allocate,
     open_file,
@@ -16,6 +17,7 @@ from kube_actors.host.files import (
     write_at,
 )
 from kube_actors.host.forking import close_descriptor, close_on_fork, exit_child, on_fork
+from kube_actors.host.listeners import Listener, find_listeners
 from kube_actors.host.locks import lock_file, unlock_file
 from kube_actors.host.resources import (
     descriptors_max,
@@ -25,17 +27,21 @@ from kube_actors.host.resources import (
 )
 
 __all__ = [
+    "Listener",
     "allocate",
     "close_descriptor",
     "close_on_fork",
     "descriptors_max",
     "exit_child",
+    "find_listeners",
     "is_readable",
     "lock_file",
     "on_fork",
     "open_file",
     "peak_memory_bytes",
     "read_at",
+    "real_monotonic",
+    "real_time",
     "rename_open",
     "runs_processes",
     "sync_data",

@@ -4,6 +4,7 @@ For ordinary tests that drive kubectl, the official Python client or a program o
 against ``kubeconfig``. Every call waits for its answer and raises what the awaited one does.
 """
 
+import os
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import AbstractContextManager
 from functools import partial
@@ -14,7 +15,7 @@ from typing import Any, ParamSpec, Self, TypeVar
 from anyio.from_thread import BlockingPortal, start_blocking_portal
 
 from kube_actors.api import Object
-from kube_actors.cluster import Cluster, NotRunning, RunsAlready
+from kube_actors.cluster import FORKED, Cluster, NotRunning, RunsAlready
 from kube_actors.testing.baseline import Baseline
 
 P = ParamSpec("P")
@@ -34,6 +35,7 @@ class BlockingCluster:
         self._thread: AbstractContextManager[BlockingPortal] | None = None
         self._portal: BlockingPortal | None = None
         self._baseline: Baseline | None = None
+        self._process = os.getpid()
         self.broken = False
         """Whether ``chaos`` was called: what it broke may take its time to heal."""
 
@@ -52,6 +54,7 @@ class BlockingCluster:
         """Start the thread and the cluster; raises what entering a ``Cluster`` raises."""
         if self._portal is not None:
             raise RunsAlready("this cluster runs already: use it, or make another one")
+        self._process = os.getpid()
         self._thread = start_blocking_portal(self._backend, name="kube-actors")
         self._portal = self._thread.__enter__()
         try:
@@ -62,7 +65,12 @@ class BlockingCluster:
         return self
 
     def stop(self) -> None:
-        """End the cluster and its thread; raises NotRunning when there is none."""
+        """End the cluster and its thread; raises NotRunning when there is none.
+
+        In a forked child it does nothing: the cluster is the parent's.
+        """
+        if self._portal is not None and os.getpid() != self._process:
+            return
         try:
             self.run(self.cluster.stop)
         finally:
@@ -78,6 +86,8 @@ class BlockingCluster:
         """Call an async function in the cluster's event loop and wait for what it returns."""
         if self._portal is None:
             raise NotRunning("the cluster does not run: enter its `with` block, or start() it")
+        if os.getpid() != self._process:
+            raise NotRunning(FORKED)
         return self._portal.call(partial(function, *args, **options))
 
     # What ordinary tests ask most; see ``Cluster`` and ``Client``.

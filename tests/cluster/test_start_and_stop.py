@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable
+from functools import partial
 from typing import Any
 
 import anyio
@@ -99,3 +100,68 @@ def test_a_program_on_trio_that_forgets_to_stop_it_ends_all_the_same() -> None:
 
     # A system task that raises would bring down the whole program.
     assert anyio.run(forget, backend="trio").system.ports == {}
+
+
+async def test_a_block_may_end_in_another_task_or_says_what_to_use(anyio_backend_name: str) -> None:
+    cluster = small()
+
+    async def leave() -> None:
+        await cluster.__aexit__(None, None, None)
+
+    async def fail_to_leave() -> None:
+        with pytest.raises(RuntimeError, match=r"on trio.*cluster\.stop\(\)"):
+            await leave()
+
+    if anyio_backend_name == "trio":
+        async with cluster:
+            await in_its_own_task(fail_to_leave)
+    else:
+        await in_its_own_task(cluster.__aenter__)
+        await in_its_own_task(cluster.status)
+        await in_its_own_task(leave)
+    assert cluster.system.ports == {}
+
+
+async def test_a_failure_inside_the_cluster_interrupts_its_block() -> None:
+    async def fail() -> None:
+        raise LookupError("planted")
+
+    async def run() -> None:
+        async with small() as cluster:
+            cluster.actor.spawn(fail)
+            await anyio.sleep_forever()
+
+    with pytest.raises(LookupError, match="planted"):
+        await run()
+    await anyio.sleep(1)
+
+
+@pytest.mark.real_time
+async def test_a_call_from_another_loop_names_the_remedy() -> None:
+    async def watch() -> None:
+        async with client.watch("pods") as events:
+            await anext(events)
+
+    def elsewhere() -> None:
+        for ask in (partial(client.get, "namespaces", "default"), watch):
+            with pytest.raises(RuntimeError, match="same loop_scope"):
+                anyio.run(ask)
+
+    async with small() as cluster:
+        client = cluster.client
+        await anyio.to_thread.run_sync(elsewhere)
+
+
+@pytest.mark.parametrize(
+    ("part", "address"),
+    [("master.run_member", "store/1"), ("node.run_kubelet", "kubelet/node-1")],
+)
+async def test_a_start_that_keeps_crashing_names_the_cause(
+    part: str, address: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def crash(*_: object) -> None:
+        raise AttributeError("planted")
+
+    monkeypatch.setattr(f"kube_actors.cluster.{part}", crash)
+    with pytest.raises(NotReady, match=f"cannot start: {address} crashed with AttributeError: pl"):
+        await small(ready_timeout_s=3600).start()

@@ -50,6 +50,8 @@ class ChildRecord:
     started_s: float = 0.0
     crashes_in_a_row: int = 0
     crashes: int = 0
+    own_crashes: int = 0
+    """Those that were neither injected nor caused by a shortage or trouble from outside."""
     restarts: int = 0
     crash: str = ""
     error: BaseException | None = None
@@ -172,6 +174,7 @@ class ChildRecord:
             crash = event_of(address, "actor-crashed", error=self.crash)
             logger.warning("%s crashed: %s", address, self.crash, extra=crash)
         else:
+            self.own_crashes += 1
             crash = event_of(address, "actor-crashed", error=self.crash)
             logger.error("%s crashed: %s", address, self.crash, exc_info=error, extra=crash)
 

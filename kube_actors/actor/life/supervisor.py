@@ -183,6 +183,20 @@ class Supervisor:
             else:
                 self._launch(record)
 
+    def restart(self, address: str) -> None:
+        """Replace a running child by a new incarnation, which counts as no crash."""
+        if address in self._records and self._records[address].state is State.RUNNING:
+            self.kill(address)
+            self.revive(address)
+
+    def crash_loops(self, count: int) -> dict[str, str]:
+        """Return the last error of each child that has crashed ``count`` times or more.
+
+        Injected crashes, shortages and trouble from outside are left out: they may pass.
+        """
+        records = self._records.values() if self._crashes else ()
+        return {each.child.address: each.crash for each in records if each.own_crashes >= count}
+
     def pause(self, address: str) -> None:
         """Hold what a child receives and sends, as a stopped process."""
         record = self._find(address)

@@ -10,6 +10,7 @@ or a message is.
 from kube_actors.actor.loop.clock import Clock, loop_time
 from kube_actors.actor.loop.collector import growing, serving, short_collections
 from kube_actors.actor.loop.exception_groups import only
+from kube_actors.actor.loop.host_clock import HostClock
 from kube_actors.actor.loop.parking import Library, Parking, Slot
 from kube_actors.actor.loop.running import running_library
 from kube_actors.actor.loop.shortage import (
@@ -28,6 +29,7 @@ __all__ = [
     "loop_time",
     "Slot",
     "Clock",
+    "HostClock",
     "Library",
     "MEMORY",
     "Parking",

@@ -6,6 +6,8 @@ and advances with the running loop; two systems may live in different years.
 
 import asyncio
 import time
+from collections.abc import Callable
+from contextlib import AbstractContextManager, nullcontext
 from datetime import UTC, datetime
 from functools import lru_cache
 
@@ -65,6 +67,14 @@ class Clock:
         if self._started_s is None:
             self._started_s = now_s
         return self._epoch_s + now_s - self._started_s
+
+    def certificate_time(self) -> float:
+        """Return the Unix time from which a certificate that is issued now is valid."""
+        return self.now()
+
+    def on_step(self, listener: Callable[[], None]) -> AbstractContextManager[None]:
+        """Call ``listener`` whenever ``now`` jumps while the block lasts; this clock never does."""
+        return nullcontext()
 
     def timestamp(self) -> str:
         """Kubernetes' ``Time``: ``2026-01-01T00:00:00Z``."""

@@ -12,6 +12,8 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 
+from kube_actors.host import on_fork
+
 _SERVING, _SHORT, _GROWING = 5_000, 10_000, 200_000
 _OF_A_REQUEST = 300
 """Objects that there are for a request while it is under way, and some more."""
@@ -67,6 +69,10 @@ class _Threshold:
         finally:
             self._change(self._wanted.remove, threshold)
 
+    def renew_lock(self) -> None:
+        """Replace the lock in a forked child, where the thread that held it is gone."""
+        self._lock = threading.RLock()
+
     def _change(self, change: Callable[[int], None], threshold: int) -> None:
         with self._lock:
             if (found := gc.get_threshold()[0]) != self._set:
@@ -77,6 +83,7 @@ class _Threshold:
 
 
 _THRESHOLD = _Threshold()
+on_fork(_THRESHOLD.renew_lock)
 
 
 class _Collector:

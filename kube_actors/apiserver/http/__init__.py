@@ -6,13 +6,14 @@ vanished client ends its own connection only. WebSockets, other upgrades and HTT
 lifespan events are not.
 """
 
-from kube_actors.apiserver.http.connection import PUT_OFF, AsgiApp, Endpoint, serve_connection
+from kube_actors.apiserver.http.connection import ASGI, PUT_OFF, AsgiApp, Endpoint, serve_connection
 from kube_actors.apiserver.http.exchange import HALF_A_HEAD, ClientGone
 from kube_actors.apiserver.http.limits import Limits
 from kube_actors.apiserver.http.server import Drain, serve
 from kube_actors.apiserver.http.websocket import MORE, ONE_WAY, as_request
 
 __all__ = [
+    "ASGI",
     "MORE",
     "ONE_WAY",
     "PUT_OFF",

@@ -42,7 +42,7 @@ PEER_FAULTS = (
 )
 PUT_OFF = "kube_actors.put_off"
 """Of our own in a scope: ``BareStream.put_off``, for who only waits for the peer to leave."""
-_ASGI = {"version": "3.0", "spec_version": "2.4"}
+ASGI = {"version": "3.0", "spec_version": "2.4"}
 _UPGRADED_READS = 8
 """So many times as much is read at once of who has been let in: he may be copying files."""
 _log = logging.getLogger(__name__)
@@ -74,7 +74,7 @@ class Endpoint:
         path = unquote_to_bytes(raw_path) if b"%" in raw_path else raw_path
         return {
             "type": "http",
-            "asgi": _ASGI,
+            "asgi": ASGI,
             "http_version": request.version,
             "method": request.method,
             "scheme": self.scheme,

@@ -14,7 +14,8 @@ from typing import Any
 import anyio
 import attrs
 
-from kube_actors.actor import Actor, ActorSystem, Address, Child, Clock, Supervisor, TcpNetwork
+from kube_actors.actor import Actor, ActorSystem, Address, Child, Supervisor, TcpNetwork
+from kube_actors.actor.loop import HostClock
 from kube_actors.api import with_port
 from kube_actors.apiserver import ApiServerConfig, StaticToken
 from kube_actors.apiserver.audit import AuditConfig
@@ -212,7 +213,7 @@ class MasterProcess:
                     may_send=self.master_list.may_send,
                 ) as self.network,
                 ActorSystem(
-                    self.network, Clock.of_machine(), seed, first_number=(incarnation << 32) + 1
+                    self.network, HostClock(), seed, first_number=(incarnation << 32) + 1
                 ) as system,
                 Supervisor(system, name=name, intensity=RESTARTS_MAX) as root,
                 system.client(f"client/{name}") as self.actor,

@@ -20,10 +20,10 @@ from kube_actors.actor import (
     ActorSystem,
     Address,
     Child,
-    Clock,
     Supervisor,
     TcpNetwork,
 )
+from kube_actors.actor.loop import HostClock
 from kube_actors.api import StatusError
 from kube_actors.client import Client
 from kube_actors.cluster.addresses import SIMULATED_PLAN, answering_dns, real_plan
@@ -119,7 +119,7 @@ class NodeProcess:
                     may_send=options.join.may_send,
                 ) as self.network,
                 ActorSystem(
-                    self.network, Clock.of_machine(), seed, first_number=(incarnation << 32) + 1
+                    self.network, HostClock(), seed, first_number=(incarnation << 32) + 1
                 ) as system,
                 Supervisor(system, name=name, intensity=RESTARTS_MAX) as root,
                 system.client(f"client/{name}") as actor,

@@ -1,0 +1,174 @@
+"""The host's event loop as a cluster needs it: ticking, its own, and never run by a forked child.
+
+Every hook here is optional: a loop that does not look as expected is left as it is.
+"""
+
+import asyncio
+import ctypes
+import os
+import threading
+from collections import Counter, deque
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from typing import Any, NoReturn
+
+import sniffio
+
+from kube_actors.actor.loop import Library, Parking, Slot
+from kube_actors.host import exit_child, on_fork, real_monotonic
+
+FORKED = (
+    "this cluster runs in the parent process and cannot be used in a forked child: pass the child "
+    "a file from write_kubeconfig(), or start another cluster in it"
+)
+FORKED_IN_LOOP = (
+    "a forked child returned to the event loop that runs its parent's cluster: end the child with "
+    "os._exit(), or use multiprocessing"
+)
+OTHER_LOOP = (
+    "this cluster was started in another event loop: use it there (with pytest-asyncio, give the "
+    "fixture and its tests the same loop_scope), or use kube_actors.testing.BlockingCluster, "
+    "which has a loop of its own"
+)
+
+_running: dict["HostLoop", object] = {}
+_pinned: Counter[int] = Counter()
+"""How many clusters rely on a loop's real clock; the last one calls its entry in ``_undo``."""
+_undo: dict[int, Callable[[], object]] = {}
+_TRIO_HOOKS = ("before_task_step", "before_io_wait")
+
+
+def _current_loop() -> Any:
+    """Return the running asyncio loop, or trio's token."""
+    if sniffio.thread_local.name == "trio":
+        import trio
+
+        return trio.lowlevel.current_trio_token()
+    return asyncio._get_running_loop()
+
+
+class HostLoop:
+    """The event loop, thread and process in which it is made."""
+
+    def __init__(self) -> None:
+        self._loop = _current_loop()
+        self._thread = threading.get_ident()
+        self._process = os.getpid()
+
+    @property
+    def is_asyncio(self) -> bool:
+        """True on asyncio, False on trio."""
+        return isinstance(self._loop, asyncio.AbstractEventLoop)
+
+    def check(self) -> None:
+        """Raise RuntimeError, with the remedy, in another event loop or a forked child."""
+        if _current_loop() is not self._loop:
+            raise RuntimeError(OTHER_LOOP if os.getpid() == self._process else FORKED)
+
+    def exit_if_forked(self) -> None:
+        """End this process if it is a child that is about to tear down its parent's cluster."""
+        if os.getpid() != self._process:
+            _exit_child()
+
+    @contextmanager
+    def hosting(self, cluster: object) -> Iterator[None]:
+        """Keep the loop's clock real, and forked children out of it, while ``cluster`` runs."""
+        _running[self] = cluster
+        try:
+            with _real_clock(self._loop if self.is_asyncio else None):
+                yield
+        finally:
+            _running.pop(self, None)
+
+    def _close_to_child(self) -> None:
+        """Make the first thing that the inherited loop runs end the process."""
+        if threading.get_ident() != self._thread:
+            return
+        if not self.is_asyncio:
+            import trio
+
+            stop: Any = type("Stop", (), dict.fromkeys(_TRIO_HOOKS, _exit_child))()
+            trio.lowlevel.add_instrument(stop)
+        elif not self._loop.is_closed():
+            self._loop.call_soon(_exit_child)
+            if isinstance(ready := getattr(self._loop, "_ready", None), deque):
+                ready.rotate(1)
+
+
+def _exit_child(*_: object) -> NoReturn:
+    exit_child(FORKED_IN_LOOP)
+
+
+def _after_fork() -> None:
+    for loop, cluster in _running.items():
+        # Never collected: at exit, the `finally` blocks of its tasks would kill the parent's pods.
+        ctypes.pythonapi.Py_IncRef(ctypes.py_object(cluster))
+        loop._close_to_child()
+    _running.clear()
+
+
+on_fork(_after_fork)
+
+
+@contextmanager
+def _real_clock(loop: asyncio.AbstractEventLoop | None) -> Iterator[None]:
+    """Keep freezegun and mocks of ``time.monotonic`` from stopping the timers of a loop.
+
+    ``loop`` is None for trio. A loop with a clock of its own, such as virtual time, keeps it.
+    """
+    owner: Any = loop
+    if loop is None:
+        import trio
+
+        owner = trio.lowlevel.current_clock()
+    key = id(owner)
+    if not _pinned[key]:
+        _undo[key] = _pin_trio(owner) if loop is None else _pin_asyncio(loop)
+    _pinned[key] += 1
+    try:
+        yield
+    finally:
+        _pinned[key] -= 1
+        if not _pinned[key]:
+            del _pinned[key]
+            _undo.pop(key)()
+
+
+def _continuing(now_s: object) -> Callable[[], float]:
+    """Return a real monotonic clock that goes on from a loop's present time."""
+    offset_s = now_s - real_monotonic() if isinstance(now_s, float | int) else 0.0
+    return real_monotonic if abs(offset_s) < 1 else lambda: real_monotonic() + offset_s
+
+
+def _pin_asyncio(loop: asyncio.AbstractEventLoop) -> Callable[[], object]:
+    if getattr(loop.time, "__func__", None) is not asyncio.BaseEventLoop.time:
+        return lambda: None
+    vars(loop)["time"] = _continuing(loop.time())
+    return lambda: vars(loop).pop("time", None)
+
+
+def _pin_trio(clock: Any) -> Callable[[], object]:
+    stock = type(clock)
+    if stock.__name__ != "SystemClock":
+        return lambda: None
+    methods = {"__slots__": (), "current_time": staticmethod(_continuing(clock.current_time()))}
+    object.__setattr__(clock, "__class__", type("RealClock", (stock,), methods))
+    return lambda: object.__setattr__(clock, "__class__", stock)
+
+
+class CheckedLibrary:
+    """The library of the embedder's actor: waiting in the wrong loop or process fails at once."""
+
+    def __init__(self, library: Library, loop: HostLoop) -> None:
+        self._library, self._check = library, loop.check
+        self.time, self.sleep, self.begin_task = library.time, library.sleep, library.begin_task
+
+    def slot(self) -> Slot:
+        """Make the place for a call's response; raises RuntimeError."""
+        self._check()
+        return self._library.slot()
+
+    def parking(self) -> Parking:
+        """Make the wait queue of a stream; raises RuntimeError."""
+        self._check()
+        return self._library.parking()

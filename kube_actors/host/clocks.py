@@ -1,0 +1,32 @@
+"""The machine's clocks, unaffected by libraries that patch or freeze ``time`` for tests."""
+
+import os
+import tempfile
+import time
+from collections.abc import Callable
+from importlib.machinery import BuiltinImporter
+from importlib.util import module_from_spec
+from typing import Any
+
+
+def _fresh_time_module() -> Any:
+    """Instantiate ``time`` again: the imported module may have been patched already."""
+    if (spec := BuiltinImporter.find_spec("time")) is None:
+        return time
+    module = module_from_spec(spec)
+    BuiltinImporter.exec_module(module)
+    return module
+
+
+real_monotonic: Callable[[], float] = _fresh_time_module().monotonic
+"""``time.monotonic``, whatever freezegun or a mock has put in its place."""
+
+
+def real_time() -> float:
+    """Return the Unix time that C libraries such as OpenSSL see, to about a second.
+
+    time-machine patches every clock function of the interpreter, so this dates a temporary file.
+    Raises OSError.
+    """
+    with tempfile.TemporaryFile() as file:
+        return os.fstat(file.fileno()).st_mtime

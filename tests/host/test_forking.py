@@ -1,0 +1,79 @@
+"""A forked child neither hangs on its parent's cluster, nor keeps or destroys any of it."""
+
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+PRELUDE = """
+import asyncio, os, socket, sys, anyio
+from kube_actors import Cluster
+from kube_actors.testing import BlockingCluster
+
+SMALL = dict(masters=1, nodes=1, runtime="simulated", data_dir=sys.argv[1])
+
+def status_of(pid):
+    return os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
+"""
+BLOCKING = """
+with BlockingCluster(**SMALL) as cluster:
+    if not (child := os.fork()):
+        in_a_loop = lambda *asked: asyncio.run(cluster.cluster.client.get(*asked))
+        for get in (cluster.get, in_a_loop):
+            try:
+                get("namespaces", "default")
+            except RuntimeError as error:
+                print("forked child" in str(error) and "write_kubeconfig" in str(error))
+        with BlockingCluster(**SMALL | {"data_dir": None}) as own:
+            print(own.get("namespaces", "default")["kind"])
+        sys.exit(7)
+    print(status_of(child), cluster.get("namespaces", "default")["kind"], flush=True)
+    address = cluster.url.removeprefix("https://")
+    client = socket.create_connection(("127.0.0.1", int(address.partition(":")[2])))
+    cluster.get("namespaces", "default")
+    read, write = os.pipe()
+    if not (child := os.fork()):
+        os.close(write)
+        os._exit(len(os.read(read, 1)))
+try:
+    print(client.recv(1))
+except ConnectionResetError:
+    print(b"")
+with BlockingCluster(**SMALL, listen=address) as again:
+    print(again.url == cluster.url)
+"""
+IN_THE_LOOP = """
+async def main():
+    async with Cluster(**SMALL | {"data_dir": None}) as cluster:
+        for leave in ("exit", "await"):
+            if not (child := os.fork()):
+                if leave == "exit":
+                    sys.exit(7)
+                await (asyncio.sleep(0) if sys.argv[2] == "asyncio" else anyio.sleep(0))
+                os._exit(99)
+            print(status_of(child), flush=True)
+        await anyio.to_thread.run_sync(int)
+        print((await cluster.client.get("namespaces", "default"))["kind"], cluster._files.exists())
+
+anyio.run(main, backend=sys.argv[2])
+"""
+
+
+def run(program: str, *arguments: object) -> tuple[list[str], str]:
+    command = [sys.executable, "-Wignore", "-c", PRELUDE + program, *map(str, arguments)]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=100, check=False)
+    assert done.returncode == 0, done.stderr
+    return done.stdout.splitlines(), done.stderr
+
+
+def test_a_child_of_a_blocking_cluster_is_rejected_and_holds_nothing(tmp_path: Path) -> None:
+    lines = ["True", "True", "Namespace", "7 Namespace", "b''", "True"]
+    assert run(BLOCKING, tmp_path) == (lines, "")
+
+
+@pytest.mark.parametrize("backend", ["asyncio", "trio"])
+def test_a_child_never_runs_or_ends_the_inherited_cluster(backend: str, tmp_path: Path) -> None:
+    lines, errors = run(IN_THE_LOOP, tmp_path, backend)
+    assert lines == ["7", "1", "Namespace True"]
+    assert errors.count("end the child with os._exit()") == 1
