@@ -9,7 +9,7 @@ import os
 import threading
 from collections import Counter, deque
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from typing import Any, NoReturn
 
 import sniffio
@@ -35,6 +35,8 @@ _running: dict["HostLoop", object] = {}
 _pinned: Counter[int] = Counter()
 """How many clusters rely on a loop's real clock; the last one calls its entry in ``_undo``."""
 _undo: dict[int, Callable[[], object]] = {}
+_forking = threading.local()
+_PAUSE_MAX_S = 2.0
 _TRIO_HOOKS = ("before_task_step", "before_io_wait")
 
 
@@ -80,6 +82,27 @@ class HostLoop:
         finally:
             _running.pop(self, None)
 
+    def _pause(self, resume: threading.Event) -> None:
+        """Hold a loop of another thread between two steps, until ``resume`` is set.
+
+        A child that is forked in mid-step inherits half-built caches and held import locks.
+        """
+        if threading.get_ident() == self._thread or (
+            self.is_asyncio and not self._loop.is_running()
+        ):
+            return
+        paused = threading.Event()
+
+        def pause() -> None:
+            paused.set()
+            resume.wait(_PAUSE_MAX_S)
+
+        with suppress(RuntimeError):  # The loop has ended.
+            (self._loop.call_soon_threadsafe if self.is_asyncio else self._loop.run_sync_soon)(
+                pause
+            )
+            paused.wait(_PAUSE_MAX_S)
+
     def _close_to_child(self) -> None:
         """Make the first thing that the inherited loop runs end the process."""
         if threading.get_ident() != self._thread:
@@ -99,6 +122,16 @@ def _exit_child(*_: object) -> NoReturn:
     exit_child(FORKED_IN_LOOP)
 
 
+def _before_fork() -> None:
+    _forking.resume = threading.Event()
+    for loop in {each._thread: each for each in list(_running)}.values():
+        loop._pause(_forking.resume)
+
+
+def _after_fork_in_parent() -> None:
+    _forking.resume.set()
+
+
 def _after_fork() -> None:
     for loop, cluster in _running.items():
         # Never collected: at exit, the `finally` blocks of its tasks would kill the parent's pods.
@@ -107,7 +140,7 @@ def _after_fork() -> None:
     _running.clear()
 
 
-on_fork(_after_fork)
+on_fork(_after_fork, before=_before_fork, after_in_parent=_after_fork_in_parent)
 
 
 @contextmanager

@@ -19,10 +19,13 @@ _sockets: WeakSet[socket.socket] = WeakSet()
 _descriptors: set[int] = set()
 
 
-def on_fork(in_child: Callable[[], None]) -> None:
-    """Call ``in_child`` in every child that this process forks, where there is ``fork``."""
+def on_fork(in_child: Callable[[], None], **others: Callable[[], None]) -> None:
+    """Call ``in_child`` in every child that this process forks, where there is ``fork``.
+
+    ``others`` are ``before`` and ``after_in_parent``, as ``os.register_at_fork`` takes them.
+    """
     if hasattr(os, "register_at_fork"):
-        os.register_at_fork(after_in_child=in_child)
+        os.register_at_fork(after_in_child=in_child, **others)
 
 
 def close_on_fork(resource: Resource) -> Resource:

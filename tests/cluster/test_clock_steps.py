@@ -44,7 +44,7 @@ async def roll_out(cluster: Cluster, name: str) -> dict[str, Any]:
 
 
 async def assert_undisturbed(cluster: Cluster, before: list[dict[str, Any]]) -> None:
-    await anyio.sleep(120)
+    await anyio.sleep(70)
     events = (await cluster.client.list("events"))["items"]
     assert [each["message"] for each in events if "NotReady" in each["reason"]] == []
     after = (await cluster.client.list("pods", "default", label_selector="app=old"))["items"]

@@ -10,6 +10,7 @@ Go does not write some fields when they are zero: these are unset here, as null 
 A wrong type is a decoding error here; custom kinds, where it is not, have a compiler of their own.
 """
 
+import threading
 from collections.abc import Callable, Mapping
 from typing import Any
 
@@ -42,12 +43,18 @@ class Compiler:
         self._definitions, self._zeros = definitions, zeros
         self._nodes: dict[str, Node] = {}
         self._open: dict[str, list[Node]] = {}
+        # Clusters in several threads share a compiler, and must not see each other's open nodes.
+        self._lock = threading.RLock()
 
     def named(self, name: str) -> Node:
         """Return the node of a definition; a definition may refer to itself."""
         found = self._nodes.get(name)
         if found is not None:
             return found
+        with self._lock:
+            return self._nodes.get(name) or self._compile(name)
+
+    def _compile(self, name: str) -> Node:
         if name in self._open:
             return _forward(self._open[name], go_name(name))
         self._open[name] = []

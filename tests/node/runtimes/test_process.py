@@ -334,6 +334,8 @@ async def test_what_a_former_owner_left_is_killed_at_the_start(tmp_path: Path) -
     (place / "0.pid").write_text(f"{left.pid} {start_ticks(left.pid)}\n")
     # A number that now belongs to another process is not killed.
     (place / "1.pid").write_text(f"{other.pid} 12345\n")
+    copied = f"{other.pid} {start_ticks(other.pid)} {place.stat().st_ino + 1}\n"
+    (place / "2.pid").write_text(copied)
     try:
         async with ProcessRuntime(tmp_path):
             assert left.wait(60) == -signal.SIGKILL

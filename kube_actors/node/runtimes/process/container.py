@@ -86,7 +86,8 @@ class ProcessContainer:
         stdin = Stdin.TERMINAL if self.config.tty else stdin
         self.cgroup.limit(self.config.limits)
         with self._kept(self.place.start(self.argv(), self._env(stdin), stdin)) as group:
-            self.pid_file.write_text(f"{group.pid} {group.started_ticks}\n")
+            inode = self.pid_file.parent.stat().st_ino
+            self.pid_file.write_text(f"{group.pid} {group.started_ticks} {inode}\n")
         self.group, group.stop_signal = group, self.image.stop_signal
         return group
 

@@ -16,11 +16,13 @@ def clear_leftovers(root_dir: Path) -> None:
     """Kill what a former owner of the directory left running, then empty its pods.
 
     A pid file counts only while the process started when the file says: numbers are reused.
+    And only in the directory whose inode it names: a copy's processes belong to the original.
     """
     pods = root_dir / "pods"
     for pid_file in sorted(pods.glob("*/containers/*/*.pid")):
         words = pid_file.read_text().split()
-        if len(words) == 2 and words[1] == str(start_ticks(int(words[0]))):
+        is_original = words[2:] in ([], [str(pid_file.parent.stat().st_ino)])
+        if len(words) >= 2 and is_original and words[1] == str(start_ticks(int(words[0]))):
             kill_group(int(words[0]))
     remove_tree(pods)
     make_private_directory(pods)
