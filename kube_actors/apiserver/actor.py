@@ -17,6 +17,7 @@ from kube_actors.apiserver.aggregation import ApiServices, Forwarder
 from kube_actors.apiserver.audit import AuditWriter
 from kube_actors.apiserver.bootstrap import (
     is_bootstrapped,
+    relocate,
     run_api_services,
     run_bootstrap,
     run_bootstrap_after_relists,
@@ -66,7 +67,8 @@ async def run_apiserver(
     if config.compacts:
         actor.spawn(run_compaction, server, name="compaction")
     await filled.wait()
-    if config.bootstrap and is_bootstrapped(server):
+    moved = config.relocates and await relocate(server)
+    if config.bootstrap and is_bootstrapped(server) and not moved:
         # Reads need no quorum: they are not kept waiting for one by what may be missing.
         actor.spawn(run_bootstrap, server, name="bootstrap")
     elif config.bootstrap:

@@ -88,6 +88,8 @@ class ApiServerConfig:
     bootstrap: bool = True
     node_of: Callable[[Address], str] | None = None
     audit: AuditConfig | None = None
+    relocates: bool = False
+    """Move stored objects into ``service_cidr`` if they were written with another range."""
 
     def __attrs_post_init__(self) -> None:
         if "" in self.static_tokens:

@@ -92,6 +92,7 @@ def api_config(config: ClusterConfig, wiring: Wiring, keys: ClusterKeys) -> ApiS
     return ApiServerConfig(
         stores=(Address("store/1"),),
         service_cidr=wiring.plan.services,
+        relocates=True,
         dual_stack=config.dual_stack,
         advertise_address=wiring.api[0],
         advertise_port=wiring.api[1],

@@ -15,7 +15,6 @@ from kube_actors.cluster import (
     DirectoryRefused,
     InvalidConfig,
     NodeSpec,
-    NoFreeBlock,
     NotReady,
     Timings,
 )
@@ -278,9 +277,11 @@ async def test_a_second_cluster_keeps_the_block_of_the_stored_addresses(tmp_path
             made = await cluster.client.create(service(f"s{len(plans)}"))
             plans.append(made["spec"]["clusterIP"].split(".")[:2])
     assert plans[0] == plans[1]
-    with contextlib.closing(reclaim_block(int(plans[0][1]))), pytest.raises(NoFreeBlock):
-        async with Cluster(masters=1, nodes=1, data_dir=tmp_path, timings=QUICK):
-            raise AssertionError
+    with contextlib.closing(reclaim_block(int(plans[0][1]))):
+        async with Cluster(masters=1, nodes=1, data_dir=tmp_path, timings=QUICK) as cluster:
+            moved = (await cluster.client.get("services", "s0", "default"))["spec"]["clusterIP"]
+            assert moved.split(".")[:2] == cluster.wiring.plan.services.split(".")[:2] != plans[0]
+    assert (tmp_path / "block").read_text().strip() == moved.split(".")[1]
 
 
 @pytest.mark.anyio

@@ -13,10 +13,12 @@ from kube_actors.apiserver.bootstrap.bootstrap import (
 )
 from kube_actors.apiserver.bootstrap.flow_control import run_flow_control
 from kube_actors.apiserver.bootstrap.objects import kubernetes_service
+from kube_actors.apiserver.bootstrap.relocation import relocate
 
 __all__ = [
     "is_bootstrapped",
     "kubernetes_service",
+    "relocate",
     "run_api_services",
     "run_bootstrap",
     "run_bootstrap_after_relists",

@@ -114,14 +114,24 @@ def first_service_ip(config: ApiServerConfig) -> str:
     return str(ipaddress.ip_network(config.service_cidr)[1])
 
 
-def kubernetes_service(config: ApiServerConfig) -> list[Object]:
-    """Return the Service that leads to the API, its endpoints and its address."""
-    ip = first_service_ip(config)
+def ip_address_of(namespace: str, name: str, ip: str) -> Object:
+    """Return the IPAddress that reserves a cluster IP for a Service."""
     labels = {
         "ipaddress.kubernetes.io/ip-family": ip_family(ip),
         "ipaddress.kubernetes.io/managed-by": "ipallocator.k8s.io",
     }
-    parent = {"group": "", "resource": "services", "namespace": "default", "name": "kubernetes"}
+    parent = {"group": "", "resource": "services", "namespace": namespace, "name": name}
+    return {
+        "apiVersion": "networking.k8s.io/v1",
+        "kind": "IPAddress",
+        "metadata": {"name": ip, "labels": labels},
+        "spec": {"parentRef": parent},
+    }
+
+
+def kubernetes_service(config: ApiServerConfig) -> list[Object]:
+    """Return the Service that leads to the API, its endpoints and its address."""
+    ip = first_service_ip(config)
     return [
         {
             "apiVersion": "v1",
@@ -147,12 +157,7 @@ def kubernetes_service(config: ApiServerConfig) -> list[Object]:
                 "type": "ClusterIP",
             },
         },
-        {
-            "apiVersion": "networking.k8s.io/v1",
-            "kind": "IPAddress",
-            "metadata": {"name": ip, "labels": labels},
-            "spec": {"parentRef": parent},
-        },
+        ip_address_of("default", "kubernetes", ip),
         {
             "apiVersion": "v1",
             "kind": "Endpoints",

@@ -1,5 +1,6 @@
 """A cluster holds a block of this machine's loopback addresses while it lives."""
 
+import logging
 from collections.abc import Iterator
 from contextlib import contextmanager
 from random import Random
@@ -7,6 +8,8 @@ from random import Random
 from kube_actors.cluster.addresses.plan import (
     SIMULATED_PLAN,
     AddressPlan,
+    BlockClaim,
+    NoFreeBlock,
     claim_block,
     real_plan,
     reclaim_block,
@@ -14,13 +17,15 @@ from kube_actors.cluster.addresses.plan import (
 from kube_actors.cluster.config import ClusterConfig, InvalidConfig
 from kube_actors.cluster.directory import keep_number, kept_number
 
+logger = logging.getLogger(__name__)
+
 # 240.0.0.0/4 is reserved, and Linux routes it: nobody out there has such an address.
 _FIRST = {"loopback": 127, "namespaces": 240}
 
 
 @contextmanager
 def claimed_plan(config: ClusterConfig, seed: int) -> Iterator[AddressPlan]:
-    """Give the addresses of a cluster, the same ones whenever its directory is opened.
+    """Give the addresses of a cluster: those that its directory had last, if they are free.
 
     Raises NoFreeBlock. Nothing is claimed where every node is simulated.
     """
@@ -40,12 +45,24 @@ def claimed_plan(config: ClusterConfig, seed: int) -> Iterator[AddressPlan]:
         and (kept_number(config.data_dir, "network") or _FIRST["loopback"]) != first
     ):
         raise InvalidConfig(f"{config.data_dir} was made with the other pod network: keep to that")
-    claim = claim_block(Random(seed).randrange(200)) if kept is None else reclaim_block(kept)
-    if kept is None:
-        if config.pod_network != "loopback":
-            keep_number(config.data_dir, "network", first)
-        keep_number(config.data_dir, "block", claim.block)
+    claim = _claim(kept, seed)
     try:
+        if claim.block != kept:
+            if config.pod_network != "loopback":
+                keep_number(config.data_dir, "network", first)
+            keep_number(config.data_dir, "block", claim.block)
         yield real_plan(claim.block, first).in_family(ipv6=ipv6)
     finally:
         claim.close()
+
+
+def _claim(kept: int | None, seed: int) -> BlockClaim:
+    """Hold the kept block, or else a free one, to which the apiservers move what is stored."""
+    if kept is not None:
+        try:
+            return reclaim_block(kept)
+        except NoFreeBlock:
+            logger.warning(
+                "another cluster holds 127.%d.0.0/16: the stored Services get new addresses", kept
+            )
+    return claim_block(Random(seed).randrange(200))

@@ -276,6 +276,7 @@ class MasterProcess:
         return ApiServerConfig(
             stores=(Address(f"store/{self.number}"),),
             service_cidr=self._wiring.plan.services,
+            relocates=True,
             unenforced=self._wiring.unenforced,
             advertise_address=host,
             advertise_port=port,

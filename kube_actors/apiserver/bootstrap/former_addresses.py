@@ -1,0 +1,191 @@
+"""Rewrites of stored objects that carry another cluster's addresses. Pure.
+
+Each function returns the object as it should be stored, or None to leave it. Applied to its own
+result, it returns None.
+"""
+
+from collections.abc import Container, Iterable, Sequence
+from contextlib import suppress
+from ipaddress import IPv4Address, IPv4Network, ip_network
+from typing import Any
+
+from attrs import frozen
+
+from kube_actors.api import Object, ip_family, twin, untwinned
+
+_BLOCKS = (IPv4Network("127.0.0.0/8"), IPv4Network("240.0.0.0/8"))
+"""Every cluster of real pods has a /16 in one of these."""
+_SIMULATED = (IPv4Network("10.1.0.0/16"), IPv4Network("10.64.0.0/10"))
+"""The addresses of simulated nodes and of their pods."""
+_STATIC = 16
+"""The first addresses of a range are left to well-known Services, such as ``kube-dns``."""
+
+
+@frozen
+class Move:
+    """The primary Service range as it was stored, and the ranges of this cluster by family.
+
+    ``added`` are the ranges of the user's own ServiceCIDRs.
+    """
+
+    former: str
+    ranges: tuple[str, ...]
+    added: tuple[str, ...] = ()
+
+    def range_of(self, family: str) -> str:
+        """Return the Service range of a family, "" if this cluster has none."""
+        return next((each for each in self.ranges if ip_family(each) == family), "")
+
+    def keeps(self, ip: str) -> bool:
+        """Return whether a Service may keep its cluster IP."""
+        if not (own := self.range_of(ip_family(ip))):
+            return False
+        # On loopback, the other cluster listens at an address from an added range too.
+        added = () if ip.startswith("127.") else self.added
+        return any(ip_network(ip)[0] in ip_network(each) for each in (own, *added))
+
+    def is_stale(self, address: str) -> bool:
+        """Return whether a kubelet of the former cluster gave out this address or block."""
+        if (found := _ipv4(address)) is None:
+            return False
+        if _block(address) is None:
+            return any(found in each for each in _SIMULATED)
+        return _block(address) != _block(self.ranges[0]) or not self.range_of(ip_family(address))
+
+    def translated(self, address: str) -> str:
+        """Move an address that a user wrote from the former cluster's block into this one's."""
+        former, own, found = _block(self.former), _block(self.ranges[0]), _ipv4(address)
+        if former is None or own is None or found is None or found not in former:
+            return address
+        moved = str(own[int(found) & 0xFFFF])
+        return twin(moved) if ip_family(address) == "IPv6" else moved
+
+
+def _ipv4(address: str) -> IPv4Address | None:
+    """Return an IPv4 address, or the one whose IPv6 counterpart this is; else None."""
+    host = address.partition("/")[0]
+    with suppress(ValueError):
+        if host in (plain := untwinned(host), twin(plain)):
+            return IPv4Address(plain)
+    return None
+
+
+def _block(address: str) -> IPv4Network | None:
+    found = _ipv4(address)
+    if found is None or not any(found in each for each in _BLOCKS):
+        return None
+    return IPv4Network((found, 16), strict=False)
+
+
+def cluster_ips(service: Object) -> list[str]:
+    """Return the addresses that a Service holds."""
+    return [ip for ip in service["spec"].get("clusterIPs") or () if ip != "None"]
+
+
+def _same_offset(ip: str, cidr: str) -> str:
+    """Return the address of a range with the offset that ``ip`` had in its own; "" if too far."""
+    network, offset = ip_network(cidr), int(ip_network(ip)[0]) & 0xFFFF
+    return str(network[offset]) if 0 < offset < network.num_addresses - 1 else ""
+
+
+def _new_ip(ip: str, cidr: str, taken: Container[str]) -> str:
+    if (same := _same_offset(ip, cidr)) and same not in taken:
+        return same
+    network = ip_network(cidr)
+    size, start = network.num_addresses - 1 - _STATIC, int(ip_network(ip)[0])
+    for step in range(size):
+        if (found := str(network[_STATIC + (start + step) % size])) not in taken:
+            return found
+    raise ValueError(f"the stored Services do not fit into {cidr}: restore them on simulated nodes")
+
+
+def moved_service(service: Object, move: Move, taken: Container[str]) -> Object | None:
+    """Give a Service addresses of this cluster, none of them ``taken``; raises ValueError."""
+    spec, old = dict(service["spec"]), cluster_ips(service)
+    if old or spec.get("selector"):
+        asked = spec.get("ipFamilies") or []
+        families = [each for each in asked if move.range_of(each)] or [ip_family(move.ranges[0])]
+        if asked and families != asked:
+            spec["ipFamilies"] = families
+            if spec.get("ipFamilyPolicy") == "RequireDualStack":
+                spec["ipFamilyPolicy"] = "PreferDualStack"
+    if old:
+        served = [ip for ip in old if move.range_of(ip_family(ip))] or old[:1]
+        ranges = [move.range_of(ip_family(ip)) or move.ranges[0] for ip in served]
+        spec["clusterIPs"] = [
+            ip if move.keeps(ip) else _new_ip(ip, cidr, taken)
+            for ip, cidr in zip(served, ranges, strict=True)
+        ]
+        spec["clusterIP"] = spec["clusterIPs"][0]
+    if spec.get("externalIPs"):
+        spec["externalIPs"] = list(map(move.translated, spec["externalIPs"]))
+    new = {**service, "spec": spec}
+    if cluster_ips(new) != old and "loadBalancerClass" not in spec and "status" in service:
+        new["status"] = {**service["status"], "loadBalancer": {}}
+    return None if new == service else new
+
+
+def _without(fields: Object, *names: str) -> Object:
+    return {name: value for name, value in fields.items() if name not in names}
+
+
+def _any_stale(move: Move, entries: Iterable[Any] | None, key: str) -> bool:
+    return any(move.is_stale(each.get(key, "")) for each in entries or ())
+
+
+def cleared_node(node: Object, move: Move) -> Object | None:
+    """Make a Node one whose kubelet has yet to report its addresses and its readiness."""
+    spec, status = node.get("spec") or {}, node.get("status") or {}
+    if not any(map(move.is_stale, spec.get("podCIDRs") or ())):
+        return None
+    status = _without(status, "addresses")
+    status["conditions"] = [c for c in status.get("conditions") or () if c["type"] != "Ready"]
+    return {**node, "spec": _without(spec, "podCIDR", "podCIDRs"), "status": status}
+
+
+def cleared_pod(pod: Object, move: Move, timestamp: str) -> Object | None:
+    """Take its addresses and its readiness from a pod, until a kubelet runs it here."""
+    status = pod.get("status") or {}
+    if not _any_stale(move, (*status.get("podIPs", ()), *status.get("hostIPs", ())), "ip"):
+        return None
+    status = _without(status, "podIP", "podIPs", "hostIP", "hostIPs")
+    status["conditions"] = [
+        {**each, "status": "False", "lastTransitionTime": timestamp}
+        if (each["type"], each["status"]) == ("Ready", "True")
+        else each
+        for each in status.get("conditions") or ()
+    ]
+    return {**pod, "status": status}
+
+
+def _remains(endpoint: Object, addresses: Sequence[str], move: Move) -> bool:
+    is_pod = (endpoint.get("targetRef") or {}).get("kind") == "Pod"
+    return not (is_pod and any(map(move.is_stale, addresses)))
+
+
+def moved_slice(endpoint_slice: Object, move: Move) -> Object | None:
+    """Drop the former pods from an EndpointSlice, and translate what a user has put there."""
+    old = endpoint_slice.get("endpoints") or []
+    new = [
+        {**each, "addresses": list(map(move.translated, each["addresses"]))}
+        for each in old
+        if _remains(each, each["addresses"], move)
+    ]
+    return None if new == old else {**endpoint_slice, "endpoints": new}
+
+
+def moved_endpoints(endpoints: Object, move: Move) -> Object | None:
+    """Drop the former pods from an Endpoints object, and translate what a user has put there."""
+    old, new, keys = endpoints.get("subsets") or [], [], ("addresses", "notReadyAddresses")
+    for subset in old:
+        moved = {
+            key: [
+                {**each, "ip": move.translated(each["ip"])}
+                for each in subset.get(key) or ()
+                if _remains(each, [each["ip"]], move)
+            ]
+            for key in keys
+        }
+        if kept := {key: found for key, found in moved.items() if found}:
+            new.append(_without(subset, *keys) | kept)
+    return None if new == old else {**endpoints, "subsets": new}
