@@ -93,6 +93,10 @@ def api_config(config: ClusterConfig, wiring: Wiring, keys: ClusterKeys) -> ApiS
         stores=(Address("store/1"),),
         service_cidr=wiring.plan.services,
         relocates=True,
+        pod_cidrs={
+            spec.name: wiring.plan_of(spec).pod_cidr(number)
+            for number, spec in enumerate(config.nodes, 1)
+        },
         dual_stack=config.dual_stack,
         advertise_address=wiring.api[0],
         advertise_port=wiring.api[1],

@@ -14,7 +14,7 @@ import attrs
 from kube_actors.actor import Actor, ActorError, ActorSystem, Address, Child, Supervisor, log_event
 from kube_actors.api import CNI_LABEL, StatusError
 from kube_actors.client import ShutDown, objects_of
-from kube_actors.cluster.addresses import SIMULATED_PLAN, Wiring, pods_dns
+from kube_actors.cluster.addresses import Wiring, pods_dns
 from kube_actors.cluster.config import InvalidConfig, NodeSpec, Timings
 from kube_actors.cluster.faults import Machine
 from kube_actors.network import NodeNetwork
@@ -62,7 +62,7 @@ def plan_node(
 ) -> NodePlan:
     """Plan node ``number``, from 1; a simulated one has addresses that exist nowhere."""
     real = spec.runtime != "simulated"
-    plan = wiring.plan if real else SIMULATED_PLAN.in_family(ipv6=wiring.plan.ipv6)
+    plan = wiring.plan_of(spec)
     first = number % len(apiservers)
     return NodePlan(
         spec=spec,

@@ -9,6 +9,9 @@ import anyio
 import attrs
 import orjson
 import pytest
+
+from kube_actors import Cluster
+from kube_actors.apiserver.bootstrap import relocation
 from kube_actors.apiserver.bootstrap.former_addresses import (
     Move,
     cleared_node,
@@ -17,9 +20,6 @@ from kube_actors.apiserver.bootstrap.former_addresses import (
     moved_service,
     moved_slice,
 )
-
-from kube_actors import Cluster
-from kube_actors.apiserver.bootstrap import relocation
 from kube_actors.cluster.addresses import real_plan
 
 MOVE = Move("127.20.0.0/20", ("127.30.0.0/20",), added=("192.168.0.0/24", "127.5.0.0/24"))
@@ -47,8 +47,8 @@ def service(*ips: str, **spec: Any) -> dict[str, Any]:
     [
         (service("127.20.3.7"), service("127.30.3.7")),
         (service("240.20.0.10"), service("127.30.0.10")),
-        (service("127.20.0.99"), service("127.30.6.229")),
-        (service("10.0.200.1"), service("127.30.10.1")),
+        (service("127.20.0.99"), service("127.30.5.188")),
+        (service("10.0.200.1"), service("127.30.4.56")),
         (service("127.5.0.7"), service("127.30.0.7")),
         (service("fd00:6b61::a00:107"), service("127.30.1.7")),
         (
@@ -87,7 +87,8 @@ def test_what_a_former_kubelet_gave_out_is_taken_back(ip: str, stale: bool) -> N
     ready = [{"type": "Ready", "status": "True"}]
     unready = [{"type": "Ready", "status": "False", "lastTransitionTime": "now"}]
     of_pod = {"targetRef": {"kind": "Pod"}}
-    node = {"spec": {"podCIDR": ip, "podCIDRs": [f"{ip}/32"]}, "status": {"conditions": ready}}
+    named = {"metadata": {"name": "gone"}}
+    node = {**named, "spec": {"podCIDRs": [f"{ip}/32"]}, "status": {"conditions": ready}}
     pod = {"status": {"podIP": ip, "podIPs": [{"ip": ip}], "conditions": ready}}
     found = [
         cleared_node(node, MOVE),
@@ -96,7 +97,7 @@ def test_what_a_former_kubelet_gave_out_is_taken_back(ip: str, stale: bool) -> N
         moved_endpoints({"subsets": [{"addresses": [{"ip": ip, **of_pod}]}]}, MOVE),
     ]
     cleared = [
-        {"spec": {}, "status": {"conditions": []}},
+        {**named, "spec": {}, "status": {"conditions": []}},
         {"status": {"conditions": unready}},
         {"endpoints": []},
         {"subsets": []},
@@ -115,6 +116,8 @@ def test_a_users_endpoints_leave_only_the_former_block() -> None:
 
 async def addresses_of(cluster: Cluster) -> set[str]:
     listed = [(await cluster.client.list(kind))["items"] for kind in KINDS]
+    for each in (each for items in listed for each in items):
+        each["metadata"].pop("managedFields", None)
     return set(re.findall(r'"(\d+\.\d+)\.\d+\.\d+[/"]', orjson.dumps(listed).decode()))
 
 
@@ -124,8 +127,8 @@ async def test_a_snapshot_is_moved_whole_though_its_apiservers_race_and_crash(
 ) -> None:
     def plan(block: int) -> None:
         unbound = attrs.evolve(real_plan(block), real=False)
-        for module in ("addresses.claiming", "node"):
-            monkeypatch.setattr(f"kube_actors.cluster.{module}.SIMULATED_PLAN", unbound)
+        for module in ("claiming", "wiring"):
+            monkeypatch.setattr(f"kube_actors.cluster.addresses.{module}.SIMULATED_PLAN", unbound)
 
     async def commit(*arguments: Any) -> bool:
         if next(commits) in (4, 7):
@@ -149,6 +152,8 @@ async def test_a_snapshot_is_moved_whole_though_its_apiservers_race_and_crash(
     monkeypatch.setattr(relocation, "_commit", commit)
     async with Cluster(3, 1, runtime="simulated", listen=None, seed=1, snapshot=saved) as second:
         assert "127.20" not in await addresses_of(second)
+        node = await second.client.get("nodes", "node-1")
+        assert node["spec"]["podCIDRs"] == ["127.30.32.0/25"]
         services = (await second.client.list("services"))["items"]
         reserved = (await second.client.list("ipaddresses"))["items"]
         held = {each["metadata"]["name"]: each["spec"]["clusterIP"] for each in services}

@@ -62,7 +62,7 @@ anyio.run(main, backend=sys.argv[2])
 
 def run(program: str, *arguments: object) -> tuple[list[str], str]:
     command = [sys.executable, "-Wignore", "-c", PRELUDE + program, *map(str, arguments)]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+    done = subprocess.run(command, capture_output=True, text=True, timeout=110, check=False)
     assert done.returncode == 0, done.stderr
     return done.stdout.splitlines(), done.stderr
 

@@ -4,14 +4,14 @@ Each function returns the object as it should be stored, or None to leave it. Ap
 result, it returns None.
 """
 
-from collections.abc import Container, Iterable, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from contextlib import suppress
 from ipaddress import IPv4Address, IPv4Network, ip_network
 from typing import Any
 
-from attrs import frozen
+from attrs import field, frozen
 
-from kube_actors.api import Object, ip_family, twin, untwinned
+from kube_actors.api import Object, ip_family, stacked, twin, untwinned
 
 _BLOCKS = (IPv4Network("127.0.0.0/8"), IPv4Network("240.0.0.0/8"))
 """Every cluster of real pods has a /16 in one of these."""
@@ -25,12 +25,13 @@ _STATIC = 16
 class Move:
     """The primary Service range as it was stored, and the ranges of this cluster by family.
 
-    ``added`` are the ranges of the user's own ServiceCIDRs.
+    ``added`` are the ranges of the user's own ServiceCIDRs, ``pod_cidrs`` those of its nodes.
     """
 
     former: str
     ranges: tuple[str, ...]
     added: tuple[str, ...] = ()
+    pod_cidrs: Mapping[str, str] = field(factory=dict)
 
     def range_of(self, family: str) -> str:
         """Return the Service range of a family, "" if this cluster has none."""
@@ -134,13 +135,18 @@ def _any_stale(move: Move, entries: Iterable[Any] | None, key: str) -> bool:
 
 
 def cleared_node(node: Object, move: Move) -> Object | None:
-    """Make a Node one whose kubelet has yet to report its addresses and its readiness."""
+    """Give a Node its new block, if it has one; its kubelet reports address and readiness."""
     spec, status = node.get("spec") or {}, node.get("status") or {}
-    if not any(map(move.is_stale, spec.get("podCIDRs") or ())):
+    own = move.pod_cidrs.get(node["metadata"]["name"])
+    old, new = spec.get("podCIDRs") or [], list(stacked(own, len(move.ranges) > 1)) if own else []
+    if old == new or not (own or any(map(move.is_stale, old))):
         return None
+    spec = _without(spec, "podCIDR", "podCIDRs") | (
+        {"podCIDR": own, "podCIDRs": new} if own else {}
+    )
     status = _without(status, "addresses")
     status["conditions"] = [c for c in status.get("conditions") or () if c["type"] != "Ready"]
-    return {**node, "spec": _without(spec, "podCIDR", "podCIDRs"), "status": status}
+    return {**node, "spec": spec, "status": status}
 
 
 def cleared_pod(pod: Object, move: Move, timestamp: str) -> Object | None:

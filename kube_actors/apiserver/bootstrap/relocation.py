@@ -75,7 +75,9 @@ def _marker(server: Server) -> Entry | None:
 def _move(server: Server, former: str, ranges: tuple[str, ...]) -> Move:
     entries = server.cache.resource(_NETWORKING, "servicecidrs").entries()
     added = (each.decode()["spec"]["cidrs"] for each in entries if each.name != "kubernetes")
-    return Move(former, ranges, tuple(cidr for cidrs in added for cidr in cidrs))
+    return Move(
+        former, ranges, tuple(cidr for cidrs in added for cidr in cidrs), server.config.pod_cidrs
+    )
 
 
 async def _rewrite(server: Server, marker: Entry, move: Move) -> bool:

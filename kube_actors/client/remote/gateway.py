@@ -16,12 +16,11 @@ from kube_actors.actor import (
     Address,
     Blob,
     Child,
-    Clock,
     Delivery,
     MemoryNetwork,
     Supervisor,
 )
-from kube_actors.actor.loop import only
+from kube_actors.actor.loop import HostClock, only
 from kube_actors.api import StatusError, errors
 from kube_actors.client.client import Client
 from kube_actors.client.door import Door
@@ -60,7 +59,7 @@ async def connect(kubeconfig: str | Path | None = None, context: str = "") -> As
     try:
         async with (
             transport.http,
-            ActorSystem(MemoryNetwork(seed), Clock.of_machine(), seed) as system,
+            ActorSystem(MemoryNetwork(seed), HostClock(), seed) as system,
             Supervisor(system, name="remote") as root,
             system.client("client/remote") as actor,
         ):

@@ -16,8 +16,8 @@ from kube_actors.api import stacked
 from kube_actors.client import Client, objects_of
 from kube_actors.cluster.addresses.claiming import claimed_plan
 from kube_actors.cluster.addresses.dns import dns_sockets, insist, run_cluster_dns
-from kube_actors.cluster.addresses.plan import AddressPlan
-from kube_actors.cluster.config import ClusterConfig, InvalidConfig
+from kube_actors.cluster.addresses.plan import SIMULATED_PLAN, AddressPlan
+from kube_actors.cluster.config import ClusterConfig, InvalidConfig, NodeSpec
 from kube_actors.cluster.faults import Faults
 from kube_actors.dns import DnsSockets, Resolve
 from kube_actors.network import Fabric, NodeNetwork, carry_late
@@ -70,6 +70,12 @@ class Wiring:
     def unenforced(self) -> dict[str, str]:
         """What the API is to warn of, where there is traffic at all."""
         return {"networkpolicies": _NO_POLICIES} if self.plan.real and not self.fabric else {}
+
+    def plan_of(self, node: NodeSpec) -> AddressPlan:
+        """Return the plan of a node's addresses; a simulated node's exist nowhere."""
+        if node.runtime == "simulated":
+            return SIMULATED_PLAN.in_family(ipv6=self.plan.ipv6)
+        return self.plan
 
     def start_services(self, tasks: TaskGroup, root: Supervisor, client: Client) -> None:
         """Start who answers names, and who lets this machine in."""
