@@ -9,7 +9,7 @@ from kube_actors.kubeconfig.client_config import ClientConfig
 from kube_actors.kubeconfig.credentials import Credentials
 from kube_actors.kubeconfig.files import BadKubeconfig, MissingKubeconfig
 from kube_actors.kubeconfig.loading import load_config
-from kube_actors.kubeconfig.proxies import without_password
+from kube_actors.kubeconfig.proxies import proxy_from_environment, without_password
 
 __all__ = [
     "BadKubeconfig",
@@ -17,5 +17,6 @@ __all__ = [
     "Credentials",
     "MissingKubeconfig",
     "load_config",
+    "proxy_from_environment",
     "without_password",
 ]

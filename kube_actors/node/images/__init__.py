@@ -7,7 +7,8 @@ loaded from files or pulled from registries into the machine's ``ImageStore``.
 from kube_actors.node.images.catalogue import BUILTIN_IMAGES, PYTHON, Catalogue, Image, split_name
 from kube_actors.node.images.layers import BadImage
 from kube_actors.node.images.logins import logins_for
-from kube_actors.node.images.manifests import ARCHITECTURE, load
+from kube_actors.node.images.manifests import load
+from kube_actors.node.images.platforms import ARCHITECTURE
 from kube_actors.node.images.registry import pull
 from kube_actors.node.images.store import HeldImage, ImageStore, StoredImage
 

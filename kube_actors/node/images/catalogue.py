@@ -14,6 +14,7 @@ from typing import Final
 
 from attrs import evolve, field, frozen
 
+HUB, HUB_ALIAS = "docker.io", "index.docker.io"
 PYTHON = os.path.abspath(sys.executable)
 """Without the ``..`` that it may have been called by, which leads elsewhere inside a container."""
 WEB_PROGRAM = os.path.abspath(Path(__file__).with_name("web.py"))
@@ -87,3 +88,11 @@ def full_name(name: str) -> str:
     path = f"library/{path}" if host == "docker.io" and "/" not in path else path
     digest = name.partition("@")[2]
     return f"{host}/{path}@{digest}" if digest else f"{host}/{path}:{tag}"
+
+
+def repository_of(name: str) -> tuple[str, str]:
+    """Return an image's registry and path: ``("docker.io", "library/nginx")`` for ``nginx:1``."""
+    if name.startswith(f"{HUB_ALIAS}/"):
+        name = HUB + name.removeprefix(HUB_ALIAS)
+    host, _, path = split_name(full_name(name))[0].partition("/")
+    return host, path

@@ -58,6 +58,9 @@ class _Reading:
 
 def _members(archived: IO[bytes]) -> Generator[tuple[tarfile.TarInfo, Any], None, None]:
     """Give each entry with its content; the library would remember them all."""
+    if not archived.read(1):
+        return
+    archived.seek(0)
     reading = _Reading(archived)
     archive: Any
     with tarfile.open(fileobj=cast("IO[bytes]", reading), mode="r|") as archive:
@@ -122,16 +125,28 @@ def lay(layer: Path, root: Path, left: Allowance) -> None:
             left.files -= 1 + len(missing)
             if left.files < 0:
                 raise BadImage(f"{member.name[:200]}: {_TOO_MUCH}")
+            if place == root:
+                continue
+            if place.name.startswith(_WHITEOUT) and not _holds_entries(place, missing):
+                continue
+            for each in reversed(missing):
+                each.mkdir()
+                each.chmod(0o755)
             if place.name == _OPAQUE:
                 _clear(place.parent, laid)
             elif place.name.startswith(_WHITEOUT):
-                _remove(place.with_name(segment(place.name.removeprefix(_WHITEOUT))))
-            elif place != root and not (member.ischr() or member.isblk()):
-                for each in reversed(missing):
-                    each.mkdir()
-                    each.chmod(0o755)
+                _hide(place.with_name(segment(place.name.removeprefix(_WHITEOUT))), laid)
+            elif member.ischr() or member.isblk():
+                # It is left out, but hides what was there: 0:0 is overlayfs' form of a whiteout.
+                _remove(place)
+            else:
                 _put(layer / str(number), member, place, root)
-                laid.update(hash(str(each)) for each in (place, *place.parents))
+            laid.update(hash(str(each)) for each in (place, *place.parents))
+
+
+def _holds_entries(place: Path, missing: list[Path]) -> bool:
+    """Return whether the parent is or can become a directory; a file may have replaced it."""
+    return place.parents[len(missing)].is_dir()
 
 
 def _member(line: str) -> tarfile.TarInfo:
@@ -157,7 +172,12 @@ def _remove(place: Path) -> None:
 
 def _clear(directory: Path, laid: set[int]) -> None:
     for each in list(directory.iterdir()) if _is_directory(directory) else ():
-        _clear(each, laid) if hash(str(each)) in laid else _remove(each)
+        _hide(each, laid)
+
+
+def _hide(place: Path, laid: set[int]) -> None:
+    """Remove what lower layers have put here: a whiteout does not apply to its own layer."""
+    _clear(place, laid) if hash(str(place)) in laid else _remove(place)
 
 
 def _put(content: Path, member: tarfile.TarInfo, place: Path, root: Path) -> None:

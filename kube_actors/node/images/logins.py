@@ -1,45 +1,84 @@
-"""Which logins of a pod's ``imagePullSecrets`` are for an image's registry. Pure.
+"""The credentials in a pod's ``imagePullSecrets`` that match an image. Pure.
 
-As Kubernetes' documentation has it ("Images", "Interpretation of config.json"): each part of a host
-may be a pattern, a path is a prefix, and the most specific entry is tried first.
+The rules are the kubelet's (pkg/credentialprovider): each label of a host may be a glob, the port
+must be equal, a path is a prefix, and the most specific entry is tried first.
 """
 
 import base64
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from fnmatch import fnmatchcase
+from typing import Any
 
 import orjson
 
 from kube_actors.api import Object
+from kube_actors.node.images.catalogue import HUB, HUB_ALIAS, repository_of
 
-_HUB = "docker.io"
+_CONFIG_JSON = ".dockerconfigjson"
+_DATA_KEYS = {
+    "kubernetes.io/dockerconfigjson": (_CONFIG_JSON,),
+    "kubernetes.io/dockercfg": (".dockercfg",),
+    None: (_CONFIG_JSON, ".dockercfg"),
+}
+"""Where a Secret of each type has its credentials; a Secret of any other type has none."""
+_MALFORMED = (ValueError, KeyError, TypeError, AttributeError)
 
 
 def logins_for(image: str, secrets: Iterable[Object]) -> tuple[str, ...]:
-    """Return ``user:password`` of each entry that fits; a Secret that makes no sense has none."""
-    host, slash, path = image.partition("/")
-    if not slash or not ("." in host or ":" in host or host == "localhost"):
-        host, path = _HUB, image
-    entries = sorted((each for secret in secrets for each in _entries(secret)), reverse=True)
-    return tuple(login for place, login in entries if _fits(place, host, path))
+    """Return ``user:password`` of each matching entry, best first; malformed ones are skipped."""
+    host, path = repository_of(image)
+    entries = [each for secret in secrets for each in _entries(secret)]
+    # The sort is stable: credentials for the same key stay in the order of their Secrets.
+    entries.sort(key=lambda entry: entry[0], reverse=True)
+    found = [login for key, login in entries if _matches(key, host, path)]
+    if not found and host == HUB:
+        found = [login for key, login in entries if key == HUB_ALIAS]
+    return tuple(dict.fromkeys(found))
 
 
 def _entries(secret: Object) -> Iterator[tuple[str, str]]:
-    data = secret.get("data") or {}
-    with suppress(ValueError, KeyError, TypeError, AttributeError):
-        config = orjson.loads(base64.b64decode(data.get(".dockerconfigjson") or data[".dockercfg"]))
-        for url, entry in config.get("auths", config).items():
-            place = url.rpartition("://")[2].removesuffix("/v1/").replace(f"index.{_HUB}", _HUB)
-            login = base64.b64decode(entry.get("auth", "")).decode()
-            yield place, login or f"{entry['username']}:{entry['password']}"
+    for name in _DATA_KEYS.get(secret.get("type"), ()):
+        with suppress(*_MALFORMED):
+            config = orjson.loads(base64.b64decode(secret["data"][name]))
+            for url, entry in (
+                _folded(config)["auths"] if name == _CONFIG_JSON else config
+            ).items():
+                with suppress(*_MALFORMED):
+                    yield _key(url), _login(_folded(entry))
 
 
-def _fits(place: str, host: str, path: str) -> bool:
-    pattern, _, prefix = place.partition("/")
-    parts, patterns = host.split("."), pattern.split(".")
+def _folded(members: Mapping[str, Any]) -> dict[str, Any]:
+    """Lower-case the keys of a JSON object: Go matches field names in any case."""
+    return {name.lower(): value for name, value in members.items()}
+
+
+def _key(url: str) -> str:
+    """Reduce a server URL to ``host[/path]``; a leading /v1/ or /v2/ is no part of the path."""
+    host, _, path = url.removeprefix("https://").removeprefix("http://").partition("/")
+    path = path[3:] if path.startswith(("v1/", "v2/")) else path
+    return host.rpartition("@")[2] + (f"/{path}" if path else "")
+
+
+def _login(entry: Mapping[str, Any]) -> str:
+    """Return ``user:password``; ``auth``, with or without padding, overrides the two fields."""
+    if entry.get("auth"):
+        login = base64.b64decode(entry["auth"] + "==").decode()
+    else:
+        login = f"{entry.get('username') or ''}:{entry.get('password') or ''}"
+    if ":" not in login or login == ":":
+        raise ValueError("the entry has no credentials")
+    return login
+
+
+def _matches(key: str, host: str, path: str) -> bool:
+    pattern, _, prefix = key.partition("/")
+    if not path.startswith(prefix):
+        return False
+    if host.startswith("[") or pattern == host:
+        return pattern == host
+    (name, _, port), (glob, _, wanted_port) = host.partition(":"), pattern.partition(":")
+    labels, globs = name.split("."), glob.split(".")
     return (
-        len(parts) == len(patterns)
-        and all(map(fnmatchcase, parts, patterns))
-        and path.startswith(prefix)
+        port == wanted_port and len(labels) == len(globs) and all(map(fnmatchcase, labels, globs))
     )

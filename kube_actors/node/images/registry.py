@@ -1,91 +1,287 @@
-"""Pulls from any registry, by the OCI Distribution Specification and Docker's tokens. It blocks."""
+"""Blocking pulls by the OCI Distribution Specification and Docker's token authentication.
 
-import re
+Redirects, retries and tokens follow containerd (core/remotes/docker). Each origin on the way gets
+only the authorization that it asked for itself, and the pod's credentials go only to the image's
+own registry and to the token service that this registry names.
+"""
+
+import io
 import threading
-from base64 import b64encode
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from http.client import BadStatusLine, HTTPException, HTTPResponse
 from typing import Any
-from urllib.error import HTTPError
-from urllib.parse import urlencode
+from urllib.parse import SplitResult, urlencode, urljoin, urlsplit
 
 import orjson
 
-from kube_actors.node.images.catalogue import full_name, split_name
+from kube_actors.node.images.catalogue import HUB, full_name, repository_of, split_name
+from kube_actors.node.images.challenges import parse_challenges
 from kube_actors.node.images.layers import BadImage
-from kube_actors.node.images.manifests import take
+from kube_actors.node.images.manifests import MEDIA_TYPES, take
 from kube_actors.node.images.store import ImageStore, refusing
+from kube_actors.node.images.transport import Transport, Unreachable, basic, is_loopback
 
-_ACCEPT = ", ".join(
-    f"application/vnd.{each}+json"
-    for each in (
-        "oci.image.index.v1",
-        "oci.image.manifest.v1",
-        "docker.distribution.manifest.list.v2",
-        "docker.distribution.manifest.v2",
-    )
-)
-_LOOPBACK = re.compile(r"(localhost|127(\.\d+){3})(:\d+)?")
-_SILENCE_S = 30.0
+_ACCEPT = ", ".join((*MEDIA_TYPES, "*/*"))
+_REDIRECTS, _REDIRECTS_MAX = (301, 302, 303, 307, 308), 10
+_RETRIES = {408: 4, 429: 4, 500: 1, 503: 1, 504: 1}
+"""How often a request is repeated, by the status of its response."""
+_RETRY_PAUSE_S = 0.05
+_RESUMES_MAX = 3
+"""How often in a row a download may break without progress."""
+_TOKEN_BYTES_MAX, _ERROR_BYTES_MAX = 1 << 20, 1 << 16
+_Origin = tuple[str, str | None, int]
+
+
+class _Rejected(Exception):
+    """A server's final response was an error; other credentials may fare better."""
+
+    def __init__(self, status: int, message: str) -> None:
+        super().__init__(message)
+        self.status = status
 
 
 def pull(store: ImageStore, name: str, logins: Sequence[str], given_up: threading.Event) -> None:
-    """Let a name mean what it means at its registry; each login is tried, and at last none.
+    """Make a name mean what it means at its registry; each login is tried, and at last none.
 
-    A registry on this machine is asked without TLS. Raises BadImage.
+    An image that has not changed costs one HEAD request. Raises BadImage.
     """
-    bare, reference = split_name(full_name(name))
+    reference = split_name(full_name(name))[1]
+    transport, errors = Transport(), []
     with refusing():
         for login in (*logins, ""):
-            fetch = _Repository(bare, login, given_up).fetch
+            repository = _Repository(transport, name, login, given_up)
             try:
-                return take(store, (name,), reference, fetch, pulled=True)
-            except HTTPError as error:
-                error.close()
-                if error.code not in (401, 403) or not login:
-                    raise BadImage(f"{bare} answers {error.code} {error.reason}") from None
-    return None
+                known = store.manifest_digests(name)
+                if not known or repository.digest_of(reference) not in known:
+                    take(store, (name,), reference, repository.fetch, pulled=True)
+                return
+            except _Rejected as error:
+                errors.append(str(error))
+    raise BadImage("; ".join(dict.fromkeys(errors)))
+
+
+def _origin(url: SplitResult) -> _Origin:
+    return url.scheme, url.hostname, url.port or (443 if url.scheme == "https" else 80)
+
+
+def _rejection(server: str, response: HTTPResponse) -> _Rejected:
+    """Close an error response, and describe it with the messages in its body."""
+    text = f"{server} answers {response.status} {response.reason}"
+    with response, suppress(OSError, HTTPException, ValueError, LookupError, TypeError):
+        errors = orjson.loads(response.read(_ERROR_BYTES_MAX))["errors"]
+        text += "".join(f": {each['message']}" for each in errors)[:500]
+    return _Rejected(response.status, text)
 
 
 class _Repository:
-    def __init__(self, bare: str, login: str, given_up: threading.Event) -> None:
-        host, _, self._path = bare.partition("/")
-        self._scheme = "http://" if _LOOPBACK.fullmatch(host) else "https://"
-        self._host = "registry-1.docker.io" if host == "docker.io" else host
-        self._basic = login and f"Basic {b64encode(login.encode()).decode()}"
-        self._shown, self._given_up = "", given_up
+    """One repository of a registry, as seen with one login."""
+
+    def __init__(
+        self, transport: Transport, image: str, login: str, given_up: threading.Event
+    ) -> None:
+        host, self._path = repository_of(image)
+        self._name = f"{host}/{self._path}"
+        self._root = urlsplit(f"https://{'registry-1.docker.io' if host == HUB else host}")
+        if is_loopback(self._root):
+            self._root = self._root._replace(scheme="http")
+        self._may_want_tls = self._root.scheme == "http"
+        self._transport, self._login, self._given_up = transport, login, given_up
+        self._authorizations: dict[_Origin, str] = {}
+
+    def digest_of(self, reference: str) -> str:
+        """Return the digest that a tag has now; "" if only a GET can tell, or can tell why not."""
+        with suppress(_Rejected), self._request("HEAD", "manifests", reference) as response:
+            pinned = reference if ":" in reference else ""
+            return pinned or response.headers.get("docker-content-digest", "")
+        return ""
 
     def fetch(self, kind: str, reference: str) -> Any:
+        """Open one of the ``manifests`` or ``blobs``."""
+        if kind == "manifests":
+            return self._request("GET", kind, reference)
+        return io.BufferedReader(_Download(self, reference))
+
+    def open_blob(self, digest: str, offset: int) -> HTTPResponse:
+        """Request a blob from ``offset`` on; the server may send all of it instead."""
+        return self._request(
+            "GET", "blobs", digest, {"Range": f"bytes={offset}-"} if offset else {}
+        )
+
+    def check_wanted(self) -> None:
+        """Raise BadImage if the pull was given up."""
         if self._given_up.is_set():
             raise BadImage("nobody waits for it any more")
-        url = f"{self._scheme}{self._host}/v2/{self._path}/{kind}/{reference}"
-        try:
-            return _get(url, self._shown)
-        except HTTPError as error:
-            if error.code != 401:
-                raise
-            error.close()
-            self._shown = self._answer(error.headers.get("www-authenticate", ""))
-        return _get(url, self._shown)
 
-    def _answer(self, challenge: str) -> str:
-        if not challenge.lower().startswith("bearer"):
-            return self._basic
-        said = dict(re.findall(r'(\w+)="([^"]*)"', challenge))
-        if not said["realm"].startswith((self._scheme, "https://")):
-            raise BadImage(f"tokens are to come from {said['realm']}, which has no TLS")
-        query = urlencode(
-            {"service": said.get("service", ""), "scope": f"repository:{self._path}:pull"}
+    def _request(
+        self, method: str, kind: str, reference: str, headers: Mapping[str, str] | None = None
+    ) -> HTTPResponse:
+        if self._may_want_tls:
+            # A registry on loopback may or may not use TLS: the first response shows which.
+            self._may_want_tls = False
+            try:
+                return self._request(method, kind, reference, headers)
+            except _Rejected as error:
+                if error.status != 400:
+                    raise
+                plain: Exception = error
+            except Unreachable as error:
+                if not isinstance(error.__cause__, BadStatusLine | ConnectionResetError):
+                    raise
+                plain = error
+            root, self._root = self._root, self._root._replace(scheme="https")
+            try:
+                return self._request(method, kind, reference, headers)
+            except Unreachable:
+                self._root = root
+                raise plain from None
+        url = self._root._replace(path=f"/v2/{self._path}/{kind}/{reference}")
+        for _ in range(_REDIRECTS_MAX + 1):
+            response = self._authorized(method, url, {"Accept": _ACCEPT, **(headers or {})})
+            if response.status < 300:
+                return response
+            if (following := _redirect(url, response)) is None:
+                own = _origin(url) == _origin(self._root)
+                raise _rejection(
+                    self._name if own else f"{url.hostname} for {self._name}", response
+                )
+            # Blobs are verified by their digests; what a tag means rests on TLS alone.
+            if kind == "manifests" and (url.scheme, following.scheme) == ("https", "http"):
+                raise BadImage(f"{self._name} redirects to {following.hostname} without TLS")
+            url = following
+        raise BadImage(f"{self._name}: stopped after {_REDIRECTS_MAX} redirects")
+
+    def _authorized(self, method: str, url: SplitResult, headers: dict[str, str]) -> HTTPResponse:
+        """Send one hop, answering its challenge once: for the first token, or an expired one."""
+        origin = _origin(url)
+        if known := self._authorizations.get(origin):
+            if not url.path.startswith("/v2/"):
+                # Storage behind the registry's own host may reject a signed URL plus a token.
+                response = self._send(method, url, headers)
+                if response.status < 400:
+                    return response
+                response.close()
+            headers["Authorization"] = known
+        response = self._send(method, url, headers)
+        if response.status != 401:
+            return response
+        challenges = parse_challenges(response.headers.get_all("www-authenticate", []))
+        login = self._login if origin == _origin(self._root) else ""
+        if "bearer" not in challenges and not login:
+            return response
+        response.close()
+        if "bearer" in challenges:
+            self._authorizations[origin] = f"Bearer {self._token(url, challenges['bearer'], login)}"
+        else:
+            self._authorizations[origin] = basic(login)
+        return self._send(method, url, headers | {"Authorization": self._authorizations[origin]})
+
+    def _send(
+        self, method: str, url: SplitResult, headers: Mapping[str, str], body: bytes | None = None
+    ) -> HTTPResponse:
+        retries = 0
+        while True:
+            self.check_wanted()
+            response = self._transport.send(method, url, headers, body)
+            if retries >= _RETRIES.get(response.status, 0):
+                return response
+            response.close()
+            retries += 1
+            self._given_up.wait(_RETRY_PAUSE_S)
+
+    def _token(self, asker: SplitResult, challenge: Mapping[str, str], login: str) -> str:
+        realm = urlsplit(challenge.get("realm", ""))
+        if not realm.hostname:
+            raise BadImage(f"{asker.hostname} asks for a token, but names no realm to get it from")
+        if realm.scheme not in (asker.scheme, "https"):
+            raise BadImage(f"tokens are to come from {realm.geturl()}, which has no TLS")
+        own_scope = f"repository:{self._path}:pull"
+        scopes = dict.fromkeys(challenge.get("scope", "").split() or [own_scope])
+        service = {"service": challenge["service"]} if "service" in challenge else {}
+        query = urlencode([*service.items(), *(("scope", each) for each in scopes)])
+        url = realm._replace(query=f"{realm.query}&{query}".lstrip("&"))
+        response = self._get_token(url, login)
+        if login and response.status in (400, 401, 403, 404, 405):
+            # Some token services take credentials only as an OAuth2 grant.
+            rejection = _rejection(f"the token service of {self._name}", response)
+            user, _, secret = login.partition(":")
+            grant = {"grant_type": "password", "username": user, "password": secret}
+            grant = grant if user else {"grant_type": "refresh_token", "refresh_token": secret}
+            form = {**grant, **service, "scope": " ".join(scopes), "client_id": "kube-actors"}
+            content = {"Content-Type": "application/x-www-form-urlencoded"}
+            response = self._send("POST", realm, content, urlencode(form).encode())
+            if response.status >= 300:
+                response.close()
+                raise rejection
+        if response.status >= 300:
+            raise _rejection(f"the token service of {self._name}", response)
+        with response, suppress(ValueError, AttributeError):
+            issued = orjson.loads(response.read(_TOKEN_BYTES_MAX))
+            if (token := issued.get("access_token") or issued.get("token")).isprintable():
+                return str(token)
+        raise BadImage(f"the token service of {self._name} did not answer with a token")
+
+    def _get_token(self, realm: SplitResult, login: str) -> HTTPResponse:
+        url = realm
+        for _ in range(_REDIRECTS_MAX + 1):
+            trusted = login and _origin(url) == _origin(realm)
+            response = self._send("GET", url, {"Authorization": basic(login)} if trusted else {})
+            if (following := _redirect(url, response)) is None:
+                return response
+            url = following
+        raise BadImage(
+            f"the token service of {self._name}: stopped after {_REDIRECTS_MAX} redirects"
         )
-        with _get(f"{said['realm']}?{query}", self._basic) as answer:
-            issued = orjson.loads(answer.read(1 << 20))
-        return f"Bearer {issued.get('token') or issued['access_token']}"
 
 
-def _get(url: str, authorization: str) -> Any:
-    from urllib.request import Request, urlopen  # no cluster's start is to wait for this
+def _redirect(url: SplitResult, response: HTTPResponse) -> SplitResult | None:
+    """Close a redirect and return its target; None for any other response."""
+    if response.status not in _REDIRECTS or "location" not in response.headers:
+        return None
+    response.close()
+    return urlsplit(urljoin(url.geturl(), response.headers["location"]))
 
-    request = Request(url, headers={"Accept": _ACCEPT})
-    if authorization:
-        # Layers often lie with somebody else, who must not learn it.
-        request.add_unredirected_header("Authorization", authorization)
-    return urlopen(request, timeout=_SILENCE_S)
+
+class _Download(io.RawIOBase):
+    """A blob whose download is resumed with a Range request if the connection breaks."""
+
+    def __init__(self, repository: _Repository, digest: str) -> None:
+        self._repository, self._digest = repository, digest
+        self._response: HTTPResponse | None = None
+        self._offset = 0
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: Any) -> int:
+        self._repository.check_wanted()
+        problem = "the connection was closed"
+        for _ in range(_RESUMES_MAX + 1):
+            try:
+                response = self._response or self._open()
+                count = response.readinto(buffer)
+                if count or not response.length:
+                    self._offset += count
+                    return count
+            except (OSError, HTTPException) as error:
+                problem = str(error)
+            self._disconnect()
+        raise BadImage(
+            f"the download of {self._digest} broke after {self._offset} bytes: {problem}"
+        )
+
+    def _open(self) -> HTTPResponse:
+        response = self._response = self._repository.open_blob(self._digest, self._offset)
+        repeated = 0 if response.status == 206 else self._offset
+        while repeated and (piece := response.read(min(repeated, 1 << 20))):
+            repeated -= len(piece)
+        return response
+
+    def _disconnect(self) -> None:
+        if self._response is not None:
+            self._response.close()
+        self._response = None
+
+    def close(self) -> None:
+        self._disconnect()
+        super().close()

@@ -41,6 +41,9 @@ _LINKS_MAX = 16_000
 _FULL, _ROOMY, _YOUNG_S = 0.85, 0.80, 120.0
 _PULLED = "pulled"
 """An empty file of an image that was never loaded; it was changed when that was used last."""
+_MANIFESTS = "manifests"
+"""A directory of an image: an empty file for each digest of a manifest that has led to it."""
+_RTMIN, _RTMAX = 34, 64
 # A frame, or one that is to be skipped (RFC 8878); a peek may give less than all of it.
 _ZSTD = (b"\x28\xb5\x2f\xfd", *(b"%c\x2a\x4d\x18" % first for first in range(0x50, 0x60)))
 
@@ -60,12 +63,19 @@ def _program(config: bytes) -> tuple[Image, str]:
     said = orjson.loads(config).get("config") or {}
     env = dict(each.partition("=")[::2] for each in said.get("Env") or ())
     entry, arguments = (tuple(map(str, said.get(key) or ())) for key in ("Entrypoint", "Cmd"))
-    stop = str(said.get("StopSignal")).upper().removeprefix("SIG")
-    number = next(
-        (each for each in Signals if stop in (each.name[3:], f"{each:d}")), Signals.SIGTERM
-    )
+    number = _stop_signal(str(said.get("StopSignal")))
     program = Image(entry, arguments, env, str(said.get("WorkingDir") or ""), stop_signal=number)
     return program, str(said.get("User") or 0)
+
+
+def _stop_signal(text: str) -> int:
+    """Read ``SIGQUIT``, ``quit``, ``3`` or ``SIGRTMIN+3``; anything else is SIGTERM."""
+    name = text.upper().removeprefix("SIG")
+    if found := re.fullmatch(r"([0-9]{1,2})|RTMIN(\+[0-9]{1,2})?|RTMAX(-[0-9]{1,2})?", name):
+        base = {"RTMIN": _RTMIN, "RTMAX": _RTMAX}.get(name[:5], 0)
+        number = base + int(found[1] or found[2] or found[3] or 0)
+        return number if 0 < number <= _RTMAX else Signals.SIGTERM
+    return Signals.__members__.get(f"SIG{name}", Signals.SIGTERM)
 
 
 def _id(text: str) -> int:
@@ -162,8 +172,21 @@ class ImageStore:
             return StoredImage(self._link(name).resolve())
         return None
 
+    def manifest_digests(self, name: str) -> set[str]:
+        """Return the digests of the manifests and indexes known to lead to the named image."""
+        if (image := self.open(name)) is None:
+            return set()
+        with closing(image):
+            return {f"sha256:{each.name}" for each in image.root.parent.glob(f"{_MANIFESTS}/*")}
+
     def add(
-        self, names: Sequence[str], config: bytes, layers: Sequence[Layer], *, pulled: bool = False
+        self,
+        names: Sequence[str],
+        config: bytes,
+        layers: Sequence[Layer],
+        *,
+        pulled: bool = False,
+        manifest_digest: str = "",
     ) -> None:
         """Give an image names; only layers that no image has are read. Raises BadImage."""
         place = self.directory / "images" / hashlib.sha256(config).hexdigest()
@@ -182,6 +205,9 @@ class ImageStore:
                     (own / "new").rename(place)
                 if not pulled:
                     (place / _PULLED).unlink(missing_ok=True)
+                if manifest_digest:
+                    (place / _MANIFESTS).mkdir(exist_ok=True)
+                    (place / _MANIFESTS / manifest_digest.removeprefix("sha256:")).touch()
                 for name in names:
                     (own / "link").symlink_to(f"../images/{place.name}")
                     (own / "link").replace(self._link(name))
@@ -263,7 +289,7 @@ def _used_share(path: Path) -> float:
 
 def _build(config: bytes, layers: Sequence[Layer], place: Path, images: Path) -> None:
     _program(config)
-    digests = orjson.loads(config)["rootfs"]["diff_ids"]
+    digests = orjson.loads(config)["rootfs"].get("diff_ids") or ()
     if len(digests) != len(layers):
         raise BadImage(f"it has {len(layers)} layers, and its configuration names {len(digests)}")
     (place / "root").mkdir(parents=True)
