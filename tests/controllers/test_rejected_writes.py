@@ -216,6 +216,60 @@ async def test_a_cronjob_keeps_its_schedule_while_its_history_cannot_be_deleted(
         assert DENIED in (await warnings(p, "FailedDelete"))[0]
 
 
+async def test_a_statefulset_reports_every_claim_that_keeps_a_pod_from_starting() -> None:
+    async with plane() as p:
+        p.start_controllers(only=("statefulset", "serviceaccount"))
+        await deny(p, "CREATE", "persistentvolumeclaims")
+        templates = [{"metadata": {"name": name}, "spec": CLAIM} for name in "vw"]
+        spec = WORKLOAD | {"volumeClaimTemplates": templates}
+        await make(p, "apps/v1", "StatefulSet", "s", spec=spec)
+        await anyio.sleep(2)
+        *claims, pod = sorted(await warnings(p, "FailedCreate"))
+        assert [each.split()[2] for each in claims] == ["v-s-0", "w-s-0"]
+        assert pod.startswith(
+            "create Pod s-0 in StatefulSet s failed error: [failed to create PVC v"
+        )
+        assert await names(p, "pods") == []
+
+
+async def test_a_cronjob_follows_its_jobs_while_it_cannot_create_the_next() -> None:
+    async with plane() as p:
+        p.start_controllers(only=("cronjob",))
+        job = {"spec": {"template": {"spec": POD | {"restartPolicy": "Never"}}}}
+        await make(
+            p, "batch/v1", "CronJob", "c", spec={"schedule": "* * * * *", "jobTemplate": job}
+        )
+        (first,) = await p.until(partial(names, p, "jobs"))
+        await deny(p, "CREATE", "jobs")
+        before = (await p.client.get("cronjobs", "c"))["status"]
+        await p.until(partial(warnings, p, "FailedCreate"))
+        await p.client.delete("jobs", first, propagation="Background")
+        await anyio.sleep(2)
+        assert len(before.pop("active")) == 1
+        assert (await p.client.get("cronjobs", "c"))["status"] == before
+
+
+async def test_a_node_that_cannot_be_tainted_does_not_hold_up_the_next() -> None:
+    async with plane() as p:
+        for name, ready in zip("abcd", ("Unknown", "Unknown", "True", "True"), strict=True):
+            status = {"conditions": [{"type": "Ready", "status": ready}]}
+            await make(p, "v1", "Node", name, "", status=status)
+        await deny(p, "UPDATE", "nodes", unless="object.metadata.name != 'a'")
+        p.start_controllers(only=("node-eviction",))
+        await anyio.sleep(15)
+        assert "NoExecute" in str((await p.client.get("nodes", "b"))["spec"])
+
+
+async def test_one_orphaned_pod_that_cannot_be_updated_does_not_keep_the_others() -> None:
+    async with plane() as p:
+        p.start_controllers(only=("pod-garbage-collector", "serviceaccount"))
+        await deny(p, "UPDATE", "pods/status", unless="object.metadata.name != 'a'")
+        for name in "ab":
+            await make(p, "v1", "Pod", name, spec=POD | {"nodeName": "gone"})
+        await anyio.sleep(90)
+        assert await names(p, "pods") == ["a"]
+
+
 SERVICE = ("v1", "Service", {"selector": {"a": "b"}, "ports": [{"port": 1}]})
 VOLUME = {"name": "v", "ephemeral": {"volumeClaimTemplate": {"spec": CLAIM}}}
 

@@ -100,15 +100,16 @@ def reconcile(zone: Zone, round_: Round) -> tuple[Effect, ...]:
     pause_s = pace_s(zone.well, sum(not node.excluded for node in (*zone.waiting, *zone.emptied)))
     if not zone.waiting or pause_s is None:
         return ()
-    left_s = 0.0 if round_.memory is None else round_.memory + pause_s - round_.now_s
+    last_s, last_name = round_.memory or (None, "")
+    left_s = 0.0 if last_s is None else last_s + pause_s - round_.now_s
     if left_s > 0:
         return (RequeueAfter(left_s),)
-    # After a rejected write the next node has its turn, or one node would hold up all others.
-    rejected = round_.failure and round_.failure.reason != "Conflict"
-    turn = round_.failure.attempts % len(zone.waiting) if round_.failure and rejected else 0
-    first = sorted(zone.waiting, key=lambda node: (node.since_s, node.name))[turn]
+    queue = sorted(zone.waiting, key=lambda node: (node.since_s, node.name))
+    # If the last node still waits, its taint was rejected: it must not hold up the others.
+    turn = next((place + 1 for place, node in enumerate(queue) if node.name == last_name), 0)
+    first = queue[turn % len(queue)]
     later = (RequeueAfter(pause_s),) if len(zone.waiting) > 1 else ()
-    return (_tainted(first, round_, evict=True), Remember(round_.now_s), *later)
+    return (_tainted(first, round_, evict=True), Remember((round_.now_s, first.name)), *later)
 
 
 def _tainted(node: ZoneNode, round_: Round, *, evict: bool) -> Patch:

@@ -8,8 +8,17 @@ collector does the rest. A claim left by an earlier pod of the name must be gone
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from kube_actors.api import Object
-from kube_actors.controllers.loop import Announce, Create, Effect, Patch, Reference, independent
+from kube_actors.api import Object, aggregate
+from kube_actors.controllers.loop import (
+    Announce,
+    Create,
+    Effect,
+    Emit,
+    Patch,
+    Reference,
+    Round,
+    independent,
+)
 from kube_actors.controllers.objects import PodRecord, controlled_by
 from kube_actors.controllers.workloads.statefulset.plan import (
     Plan,
@@ -49,6 +58,17 @@ def missing_claims(state: StatefulState, plan: Plan, name: str) -> list[Effect]:
             )
             made.append(Create(_claim(template, claim, plan, labels), told, exists_ok=True))
     return [*independent(*([each] for each in made))]
+
+
+def claim_failures(plan: Plan, round_: Round) -> Iterator[Emit]:
+    """Report each pod whose claims could not be created in the last attempt."""
+    errors: dict[str, list[str]] = {}
+    for each in round_.failures("create", kind="PersistentVolumeClaim"):
+        pod = f"{plan.owner.name}-{ordinal_of(each.name)}"
+        errors.setdefault(pod, []).append(f"failed to create PVC {each.name}: {each.message}")
+    for pod, messages in errors.items():
+        text = f"create Pod {pod} in StatefulSet {plan.owner.name} failed error: "
+        yield Emit(plan.owner, "FailedCreate", text + aggregate(messages), "Warning")
 
 
 def _claim(template: Mapping[str, Any], name: str, plan: Plan, labels: Mapping[str, str]) -> Object:

@@ -37,7 +37,11 @@ from kube_actors.controllers.workloads.controller_revisions import (
     record_template,
     template_revision,
 )
-from kube_actors.controllers.workloads.statefulset.claims import claim_names, hand_over
+from kube_actors.controllers.workloads.statefulset.claims import (
+    claim_failures,
+    claim_names,
+    hand_over,
+)
 from kube_actors.controllers.workloads.statefulset.plan import (
     Plan,
     StatefulState,
@@ -67,6 +71,7 @@ def reconcile(state: StatefulState, round_: Round) -> tuple[Effect, ...]:
     used = frozenset({plan.current, plan.update, *map(revision_of, state.pods)})
     return (
         *record_template(statefulset, state.revisions, hash_label=REVISION_HASH),
+        *claim_failures(plan, round_),
         *independent(
             status,
             (*hand_over(state, plan), *next_steps(state, plan)),
