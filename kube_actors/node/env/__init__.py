@@ -1,5 +1,6 @@
 """The environment of a container, and ``$(NAME)`` in what is said about it. Pure."""
 
+from kube_actors.node.env.encoding import to_bytes, valid_utf8
 from kube_actors.node.env.env import (
     MissingReference,
     Reference,
@@ -23,4 +24,6 @@ __all__ = [
     "field_value",
     "references",
     "resource_value",
+    "to_bytes",
+    "valid_utf8",
 ]

@@ -14,6 +14,7 @@ from typing import Any
 from attrs import field, frozen
 
 from kube_actors.api import Object, containers_of, parse_quantity, with_port
+from kube_actors.node.env.encoding import from_bytes
 from kube_actors.node.env.expansion import expand
 from kube_actors.node.env.fields import field_value
 
@@ -74,6 +75,13 @@ def data_of(kind: str, obj: Object) -> dict[str, bytes]:
     return entries | {key: base64.b64decode(value or "") for key, value in binary.items()}
 
 
+def _values_of(kind: str, obj: Object) -> dict[str, str]:
+    """Return the entries usable as variables; a ConfigMap's ``binaryData`` is for volumes only."""
+    if kind == "Secret":
+        return {key: from_bytes(value) for key, value in data_of(kind, obj).items()}
+    return dict(obj.get("data") or {})
+
+
 def environment(pod: Object, container: dict[str, Any], sources: Sources) -> dict[str, str]:
     """Return the container's variables in order. Raises MissingReference."""
     result: dict[str, str] = {}
@@ -97,10 +105,8 @@ def _env_from(source: dict[str, Any], sources: Sources) -> dict[str, str]:
         if reference:
             obj = sources.objects.get(Reference(kind, reference["name"]))
             if obj is not None:
-                return {
-                    prefix + name: value.decode("utf-8", "replace")
-                    for name, value in sorted(data_of(kind, obj).items())
-                }
+                values = sorted(_values_of(kind, obj).items())
+                return {prefix + name: value for name, value in values}
             if not reference.get("optional"):
                 raise MissingReference(_not_found(kind, reference["name"]))
     return {}
@@ -147,18 +153,18 @@ def _key(pod: Object, kind: str, reference: dict[str, Any], sources: Sources) ->
         if reference.get("optional"):
             return None
         raise MissingReference(_not_found(kind, name))
-    data = data_of(kind, obj)
+    data = _values_of(kind, obj)
     if key not in data:
         if reference.get("optional"):
             return None
         namespace = pod["metadata"]["namespace"]
         raise MissingReference(f"couldn't find key {key} in {kind} {namespace}/{name}")
-    return data[key].decode("utf-8", "replace")
+    return data[key]
 
 
 def _file_key(reference: dict[str, Any], sources: Sources) -> str | None:
     key, path = reference["key"], reference["path"]
-    text = sources.files.get((reference["volumeName"], path), b"").decode("utf-8", "replace")
+    text = from_bytes(sources.files.get((reference["volumeName"], path), b""))
     found = next((value for name, value in _ASSIGNMENT.findall(text) if name == key), None)
     if found is None and not reference.get("optional"):
         raise MissingReference(f'environment variable key "{key}" not found in file "{path}"')

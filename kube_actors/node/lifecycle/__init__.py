@@ -7,6 +7,7 @@ Nothing here waits or knows an event loop, so every rule is tested as a table.
 
 from kube_actors.node.lifecycle.actions import (
     GRACE_S_MIN,
+    POST_START_FAILED,
     TERMINAL,
     Action,
     Finish,
@@ -14,11 +15,11 @@ from kube_actors.node.lifecycle.actions import (
     Pull,
     Reclaim,
     RunSandbox,
+    Signal,
     Start,
     Stop,
     StopSandbox,
     decide,
-    grace_period_s,
 )
 from kube_actors.node.lifecycle.admission import Offer, Room, Share, offer_of, share_of, unsuited
 from kube_actors.node.lifecycle.assessment import Patience, images_of
@@ -28,12 +29,13 @@ from kube_actors.node.lifecycle.observation import (
     Observed,
     Problem,
     Rejection,
+    Resize,
     recover_runs,
 )
 from kube_actors.node.lifecycle.preemption import CRITICAL, Tenant, preempted
-from kube_actors.node.lifecycle.restarts import Role, definition_of, roles
+from kube_actors.node.lifecycle.restarts import Role, definition_of, is_outdated, roles
 from kube_actors.node.lifecycle.security import limits_of, security_of, unenforced, with_namespaces
-from kube_actors.node.lifecycle.status import compute_status
+from kube_actors.node.lifecycle.status import RESIZING, compute_status
 
 __all__ = [
     "CRITICAL",
@@ -44,6 +46,10 @@ __all__ = [
     "Finish",
     "GRACE_S_MIN",
     "Observed",
+    "POST_START_FAILED",
+    "RESIZING",
+    "Resize",
+    "Signal",
     "Offer",
     "Patience",
     "Plan",
@@ -66,8 +72,8 @@ __all__ = [
     "definition_of",
     "eviction_rank",
     "exceeded_limit",
-    "grace_period_s",
     "images_of",
+    "is_outdated",
     "limits_of",
     "offer_of",
     "recover_runs",

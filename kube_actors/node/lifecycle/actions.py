@@ -6,7 +6,7 @@ after another, sidecars before the rest); a pod that is deleted, failed, past it
 unknown to the API is brought to an end with its grace period and then finished.
 """
 
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 
 from attrs import frozen
 
@@ -26,7 +26,10 @@ from kube_actors.node.timestamps import parse_timestamp
 
 DEFAULT_GRACE_S = 30.0
 GRACE_S_MIN = 2.0
-"""What Kubernetes leaves a container, however long its hook and those before it took."""
+"""What Kubernetes leaves a container after its stop signal, whatever the grace period is."""
+POD_GRACE_S_MIN = 1.0
+"""A pod's grace period is at least this, so even a forced deletion starts preStop hooks."""
+POST_START_FAILED = "FailedPostStartHook"
 TERMINAL = ("Succeeded", "Failed")
 _UNPROBED = ProbeView(False, False)
 
@@ -55,12 +58,25 @@ class Start:
 
 @frozen
 class Stop:
-    """End a run within ``grace_s``; ``why`` if it is to be started again."""
+    """Begin to end a run within ``grace_s``, or shorten its time; ``why`` if its pod goes on.
+
+    Its preStop hook starts now. If it has one, or ``waits`` for other containers, the stop signal
+    is left to a later ``Signal``.
+    """
 
     name: str
     container_id: str
     grace_s: float
     why: str = ""
+    waits: bool = False
+
+
+@frozen
+class Signal:
+    """Send the stop signal that ``Stop`` held back, and kill the run after ``grace_s``."""
+
+    container_id: str
+    grace_s: float
 
 
 @frozen
@@ -78,7 +94,7 @@ class Finish:
     """All is ended: report it, delete the pod from the API (grace 0) and forget it."""
 
 
-Action = RunSandbox | Pull | Start | Stop | StopSandbox | Reclaim | Finish
+Action = RunSandbox | Pull | Start | Stop | Signal | StopSandbox | Reclaim | Finish
 
 
 @readonly
@@ -111,23 +127,36 @@ def grace_period_s(pod: Object, observed: Observed) -> float:
 def decide(pod: Object, observed: Observed, patience: Patience, now: float) -> Plan:
     """Return what to do for ``pod`` now. Pure; see the module."""
     containers = assess_all(pod, observed, patience, now)
-    deleted = observed.gone or bool(pod["metadata"].get("deletionTimestamp"))
-    phase = (pod.get("status") or {}).get("phase")
+    if is_ending(pod, containers, observed, now):
+        return _end(pod, containers, observed, now)
     deadline = deadline_at(pod, observed)
-    overdue = now >= deadline and phase not in TERMINAL
-    if deleted or phase in TERMINAL or overdue or observed.rejection or observed.eviction:
-        return _end(pod, containers, observed, now, deleted=deleted)
-    if is_over(containers):
-        return _end(pod, containers, observed, now, deleted=False)
     problem = observed.sandbox_problem
     if _needs_sandbox(pod, containers, observed):
         if problem is not None and problem.retry_at > now:
             return Plan((), min(problem.retry_at, deadline))
         return Plan((RunSandbox(),), deadline)
+    signals, signal_at = _signals(containers, observed, now)
     if observed.sandbox is None or observed.sandbox.state is not SandboxState.READY:
-        return Plan((), deadline)
+        return Plan(signals, min(signal_at, deadline))
     actions, wake_at = _advance(pod, containers, observed, now)
-    return Plan(tuple(actions), min(wake_at, deadline))
+    return Plan((*actions, *signals), min(wake_at, signal_at, deadline))
+
+
+def is_deleted(pod: Object, observed: Observed) -> bool:
+    """Say whether the pod is being deleted, or is gone from the API already."""
+    return observed.gone or bool(pod["metadata"].get("deletionTimestamp"))
+
+
+def is_ending(pod: Object, containers: Containers, observed: Observed, now: float) -> bool:
+    """Say whether the pod is terminating or has finished: none of its containers starts again."""
+    return (
+        is_deleted(pod, observed)
+        or (pod.get("status") or {}).get("phase") in TERMINAL
+        or now >= deadline_at(pod, observed)
+        or observed.rejection is not None
+        or observed.eviction is not None
+        or is_over(containers)
+    )
 
 
 def _needs_sandbox(pod: Object, containers: Containers, observed: Observed) -> bool:
@@ -158,7 +187,8 @@ def _advance(
     """Start what may start, stop what is to be started anew."""
     outlived = [found for found in containers.every if found.outlived and found.alive]
     if outlived:
-        return _stops(outlived, 0.0, observed, now, "ends with all the others"), float("inf")
+        why = "ends with all the others"
+        return _stops(outlived, 0.0, observed, now, why=why), float("inf")
     actions: list[Action] = []
     wake_at = float("inf")
     # A postStart hook holds back the containers behind it: service meshes count on that.
@@ -192,10 +222,12 @@ def _in_turn(containers: Containers, observed: Observed) -> Iterator[Assessment]
 
 
 def _condemned(pod: Object, found: Assessment, observed: Observed) -> Stop | None:
-    """Stop a run that fails a probe, or is of a container that has been changed."""
+    """Stop a run that fails a probe or its postStart hook, or whose container has changed."""
     run, failed = found.run, observed.probes.get(found.name, _UNPROBED).failed
     if run is None or run.id in observed.stopping:
         return None
+    if run.id in observed.failed_hooks:
+        return Stop(found.name, run.id, grace_period_s(pod, observed), POST_START_FAILED)
     if found.role is not Role.INIT and is_outdated(found.container, run):
         return Stop(found.name, run.id, grace_period_s(pod, observed), "definition changed")
     if failed is None:
@@ -205,24 +237,23 @@ def _condemned(pod: Object, found: Assessment, observed: Observed) -> Stop | Non
     return Stop(found.name, run.id, grace_s, f"failed {failed} probe")
 
 
-def _end(
-    pod: Object,
-    containers: Containers,
-    observed: Observed,
-    now: float,
-    *,
-    deleted: bool,
-) -> Plan:
-    """Stop the other containers, then each sidecar from the last, within one grace period."""
-    grace_s = grace_period_s(pod, observed)
-    if observed.ending_since is not None:
-        grace_s = max(observed.ending_since + grace_s - now, min(grace_s, GRACE_S_MIN))
-    sidecars = ([found] for found in reversed(containers.of(Role.SIDECAR)))
-    for group in (containers.of(Role.APP, Role.INIT, Role.EPHEMERAL), *sidecars):
-        alive = [found for found in group if found.alive]
-        if alive:
-            return Plan(tuple(_stops(alive, grace_s, observed, now)))
-    if deleted:
+def _end(pod: Object, containers: Containers, observed: Observed, now: float) -> Plan:
+    """Stop all containers within one grace period, in the order of KEP-753.
+
+    All preStop hooks start at once. A sidecar gets its stop signal when the app containers and the
+    sidecars declared after it have exited, or when the grace period is over.
+    """
+    if alive := [found for found in containers.every if found.alive]:
+        grace_s = max(grace_period_s(pod, observed), POD_GRACE_S_MIN)
+        if observed.ending_since is not None:
+            grace_s = max(observed.ending_since + grace_s - now, 0.0)
+        waiting = [found.name for found in alive if found.role is Role.SIDECAR]
+        if not any(found.role is Role.APP for found in alive):
+            del waiting[-1:]
+        if stops := _stops(alive, grace_s, observed, now, waiting=waiting):
+            return Plan(tuple(stops))
+        return Plan(*_signals(containers, observed, now, waiting))
+    if is_deleted(pod, observed):
         return Plan((Finish(),))
     sandbox = observed.sandbox
     if sandbox is not None and sandbox.state is not SandboxState.STOPPED:
@@ -233,11 +264,34 @@ def _end(
 
 
 def _stops(
-    alive: list[Assessment], grace_s: float, observed: Observed, now: float, why: str = ""
+    alive: list[Assessment],
+    grace_s: float,
+    observed: Observed,
+    now: float,
+    *,
+    why: str = "",
+    waiting: Container[str] = (),
 ) -> list[Action]:
     """Ask each once; ask again only to shorten the time it was given."""
     return [
-        Stop(found.name, found.run.id, grace_s, why)
+        Stop(found.name, found.run.id, grace_s, why, found.name in waiting)
         for found in alive
         if found.run and now + grace_s <= observed.stopping.get(found.run.id, float("inf")) - 1.0
     ]
+
+
+def _signals(
+    containers: Containers, observed: Observed, now: float, waiting: Container[str] = ()
+) -> tuple[tuple[Action, ...], float]:
+    """Return the held-back stop signals that are due, and when the next is due at the latest."""
+    signals: list[Action] = []
+    due_at = float("inf")
+    for found in containers.every if observed.unsignalled else ():
+        if found.run is None or not found.alive or found.run.id not in observed.unsignalled:
+            continue
+        deadline, hook_runs = observed.stopping[found.run.id], observed.unsignalled[found.run.id]
+        if now < deadline and (hook_runs or found.name in waiting):
+            due_at = min(due_at, deadline)
+        else:
+            signals.append(Signal(found.run.id, max(deadline - now, GRACE_S_MIN)))
+    return tuple(signals), due_at

@@ -137,6 +137,8 @@ def _assess(
     if not rerun and not restarts(pod, container, role, run, stopped=run.id in observed.stopping):
         return Assessment(container, role, Need.DONE, run, previous, run.attempt)
     found = Assessment(container, role, Need.START, run, previous, run.attempt + 1, outlived)
+    if run.id in observed.failed_hooks and now < (shown_until := run.finished_at + ERROR_SHOWN_S):
+        return _wait(found, "PostStartHookError", observed.failed_hooks[run.id], shown_until)
     backoff = observed.backoffs.get(f"restart/{name}")
     due = retry_at(backoff, patience.restart, run.finished_at, now)
     if due > now and backoff is not None and not is_outdated(container, run):

@@ -2,27 +2,38 @@
 
 from typing import Any
 
+from kube_actors.api import Object
 from kube_actors.node.lifecycle.assessment import Assessment, Need
-from kube_actors.node.lifecycle.observation import Observed
+from kube_actors.node.lifecycle.observation import NOT_LOCATED, Observed
 from kube_actors.node.lifecycle.restarts import Role
+from kube_actors.node.lifecycle.security import security_of
 from kube_actors.node.probes import ProbeView
-from kube_actors.node.runtimes import ContainerState, ContainerStatus
+from kube_actors.node.runtimes import ContainerState, ContainerStatus, User
 from kube_actors.node.timestamps import format_timestamp
 
 Entry = dict[str, Any]
 
 
 def container_status(
-    found: Assessment, observed: Observed, waiting_reason: str, old: dict[str, Entry]
+    pod: Object,
+    found: Assessment,
+    observed: Observed,
+    waiting_reason: str,
+    old: dict[str, Entry],
+    *,
+    ending: bool,
 ) -> Entry:
     """``waiting_reason`` is shown while it has no reason of its own (ContainerCreating …).
 
     ``old`` are the entries the API has, by name: where the runtime kept no previous run, the
-    last state reported stays.
+    last state reported stays. In a pod that is ``ending`` no container waits for a restart.
     """
     name, container = found.name, found.container
     reported = old.get(name) or {}
-    state = _state(found, observed, waiting_reason)
+    if ending and found.run is not None and not found.alive:
+        state = {"terminated": _terminated(found.run)}
+    else:
+        state = _state(found, observed, waiting_reason)
     run = found.run
     view = observed.probes.get(name, ProbeView(False, False))
     entry: Entry = {
@@ -41,9 +52,38 @@ def container_status(
         entry["resources"] = resources
         if "requests" in resources:
             entry["allocatedResources"] = resources["requests"]
+    if observed.resize and run and found.running and reported.get("containerID") == run.id:
+        entry["resources"] = reported.get("resources") or {}
+    if run is not None and (user := run.user or _declared_user(pod, container, observed)):
+        groups = {"supplementalGroups": list(user.groups)} if user.groups else {}
+        entry["user"] = {"linux": {"uid": user.uid, "gid": user.gid, **groups}}
     if observed.mounts and (mounts := container.get("volumeMounts")):
         entry["volumeMounts"] = [_mounted(each, observed) for each in mounts]
     return entry
+
+
+def _declared_user(pod: Object, container: Entry, observed: Observed) -> User | None:
+    """A simulated container has no image to take a user from: only ``runAsUser`` gives it one."""
+    if observed.mounts or not (
+        container.get("securityContext") or pod["spec"].get("securityContext")
+    ):
+        return None
+    asked = security_of(pod, container)
+    return None if asked.user is None else User.of(asked.user, asked.group or 0, asked.groups)
+
+
+def finalize(init: list[Entry], apps: list[Entry], *, initialized: bool) -> None:
+    """Mark the containers of a finished pod that were due to start, and never did, as terminated.
+
+    As in the kubelet's ``TerminatePod``, those behind an init container that did not complete
+    stay waiting: that one explains the failure.
+    """
+    begun = [
+        i for i, each in enumerate(init) if "waiting" not in each["state"] or each["lastState"]
+    ]
+    for entry in (*init[: max(begun, default=0) + 1], *(apps if initialized else ())):
+        if "terminated" not in entry["state"]:
+            entry["state"] = {"terminated": dict(NOT_LOCATED)}
 
 
 def _mounted(mount: Entry, observed: Observed) -> Entry:

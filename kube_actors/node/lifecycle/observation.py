@@ -13,10 +13,22 @@ from attrs import field, frozen
 from kube_actors.api import Object, container_statuses, readonly
 from kube_actors.node.backoff import Backoff
 from kube_actors.node.probes import ProbeView
-from kube_actors.node.runtimes import ContainerState, ContainerStatus, ImageStatus, SandboxStatus
+from kube_actors.node.runtimes import (
+    ContainerState,
+    ContainerStatus,
+    ImageStatus,
+    SandboxStatus,
+    User,
+)
 from kube_actors.node.timestamps import parse_timestamp
 
 Runs = Mapping[str, Sequence[ContainerStatus]]
+NOT_LOCATED = {
+    "exitCode": 137,
+    "reason": "ContainerStatusUnknown",
+    "message": "The container could not be located when the pod was terminated",
+}
+"""The ``terminated`` state of a container whose exit nobody saw, or that never started."""
 
 
 @frozen
@@ -49,16 +61,27 @@ class Eviction:
     disruption: bool = True
 
 
+@frozen
+class Resize:
+    """A resize in progress: the generation that asked for it, and why it cannot be applied."""
+
+    generation: int
+    error: str = ""
+
+
 @readonly
 class Observed:
     """``runs`` are by container name, oldest first; ``stale`` names those older than the sandbox.
 
-    ``stopping`` maps container ids told to stop to when they will be killed; ``hooking`` are ids
-    whose postStart hook still runs; ``images`` and ``problems`` are by container name,
+    ``stopping`` maps container ids told to stop to the end of their grace period;
+    ``unsignalled`` maps those that have had no stop signal yet to whether their preStop hook still
+    runs. ``hooking`` are ids of live runs whose postStart hook has not succeeded, ``failed_hooks``
+    the errors of such hooks by id. ``images`` and ``problems`` are by container name,
     mounted images by ``ImageSpec.volume``;
     ``backoffs`` by ``restart/<name>`` and ``image/<name>``. ``sandbox_problem``: its address or
     volumes are missing. ``gone``: no longer in the API. ``unresized``: why it has other resources
     than its spec says. ``ending_since``: when the first container was stopped for good.
+    ``resize``: new resources are allocated and not yet reported as applied.
     ``mounts``: volumes are really mounted on this node.
     """
 
@@ -82,6 +105,9 @@ class Observed:
     unresized: Rejection | None = None
     ending_since: float | None = None
     mounts: bool = False
+    unsignalled: Mapping[str, bool] = field(factory=dict)
+    failed_hooks: Mapping[str, str] = field(factory=dict)
+    resize: Resize | None = None
 
     def newest(self, name: str) -> ContainerStatus | None:
         """Return the container's last run, or None when it never had one."""
@@ -90,16 +116,21 @@ class Observed:
 
 
 def recover_runs(pod: Object, known: Runs, now: float) -> tuple[Runs, frozenset[str]]:
-    """Add the runs that only the pod's status remembers; return them with their names.
+    """Add the runs that only the pod's status remembers; also name the containers with no other.
 
-    A run that was under way counts as ended with 137 and reason ContainerStatusUnknown.
+    A run that was under way counts as ended with 137 and reason ContainerStatusUnknown. It stays
+    the previous run of its successor until the status has moved on to that one.
     """
     recovered: dict[str, Sequence[ContainerStatus]] = dict(known)
     stale: list[str] = []
     for name, entry in container_statuses(pod).items():
-        if name not in known and (run := _recover(pod, entry, now)) is not None:
-            recovered[name] = (run,)
-            stale.append(name)
+        runs = known.get(name, ())
+        if runs and (len(runs) > 1 or runs[0].attempt <= entry.get("restartCount", 0)):
+            continue
+        if (run := _recover(pod, entry, now)) is not None:
+            recovered[name] = (run, *runs)
+            if not runs:
+                stale.append(name)
     return recovered, frozenset(stale)
 
 
@@ -108,15 +139,10 @@ def _recover(pod: Object, entry: dict[str, Any], now: float) -> ContainerStatus 
     running = state.get("running")
     ended = state.get("terminated") or (entry.get("lastState") or {}).get("terminated")
     if running is not None:
-        ended = {
-            "exitCode": 137,
-            "reason": "ContainerStatusUnknown",
-            "message": "The container could not be located when the pod was terminated",
-            "startedAt": running.get("startedAt"),
-            "containerID": entry.get("containerID", ""),
-        }
-    if not ended:
+        ended = {**NOT_LOCATED, "startedAt": running.get("startedAt")}
+    if not ended or ("containerID" not in entry and ended.get("message") == NOT_LOCATED["message"]):
         return None
+    user = (entry.get("user") or {}).get("linux")
     return ContainerStatus(
         id=ended.get("containerID") or entry.get("containerID") or "",
         pod_uid=pod["metadata"]["uid"],
@@ -131,4 +157,7 @@ def _recover(pod: Object, entry: dict[str, Any], now: float) -> ContainerStatus 
         exit_code=int(ended.get("exitCode") or 0),
         reason=ended.get("reason") or "",
         message=ended.get("message") or "",
+        user=User(user["uid"], user["gid"], tuple(user.get("supplementalGroups") or ()))
+        if user
+        else None,
     )

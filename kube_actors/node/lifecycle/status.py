@@ -14,9 +14,16 @@ from kube_actors.api import (
     quality_of_service,
     stacked,
 )
-from kube_actors.node.lifecycle.actions import TERMINAL, deadline_at, init_failed, is_over
+from kube_actors.node.lifecycle.actions import (
+    TERMINAL,
+    deadline_at,
+    init_failed,
+    is_deleted,
+    is_ending,
+    is_over,
+)
 from kube_actors.node.lifecycle.assessment import Assessment, Containers, Patience, assess_all
-from kube_actors.node.lifecycle.container_status import container_status, is_ready
+from kube_actors.node.lifecycle.container_status import container_status, finalize, is_ready
 from kube_actors.node.lifecycle.observation import Observed
 from kube_actors.node.lifecycle.restarts import Role, may_restart_all
 from kube_actors.node.runtimes import SandboxState
@@ -26,6 +33,7 @@ Status = dict[str, Any]
 Verdict = tuple[bool, str, str]
 """Whether a condition holds, its reason and its message."""
 
+RESIZING = "PodResizeInProgress"
 _MESSAGES_BYTES_MAX = 12 * 1024
 """Of the termination messages of one pod; each container has the same part."""
 _LISTS = {
@@ -55,11 +63,11 @@ def compute_status(pod: Object, observed: Observed, patience: Patience, now: flo
         status["message"] = "Pod was active on the node longer than the specified deadline"
     if observed.eviction is not None and phase == "Failed":
         status["reason"], status["message"] = observed.eviction.reason, observed.eviction.message
-    if pod["spec"].get("resources"):
+    if pod["spec"].get("resources") and not (observed.resize and "resources" in old):
         status["resources"] = pod["spec"]["resources"]
     status["phase"] = phase
     _addresses(status, observed)
-    _containers(status, pod, containers, observed)
+    _containers(status, pod, containers, observed, is_ending(pod, containers, observed, now))
     status["conditions"] = _conditions(pod, status, containers, observed, now)
     return status
 
@@ -72,17 +80,35 @@ def _addresses(status: Status, observed: Observed) -> None:
         status["podIPs"] = [{"ip": ip} for ip in stacked(observed.ip, observed.dual_stack)]
 
 
-def _containers(status: Status, pod: Object, containers: Containers, observed: Observed) -> None:
+def _containers(
+    status: Status, pod: Object, containers: Containers, observed: Observed, ending: bool
+) -> None:
     waiting = "PodInitializing" if pod["spec"].get("initContainers") else "ContainerCreating"
     old, lists = container_statuses(pod), defaultdict(list)
     for found in containers.every:
-        entry = container_status(found, observed, waiting, old)
+        entry = container_status(pod, found, observed, waiting, old, ending=ending)
         _shorten(entry, _MESSAGES_BYTES_MAX // len(containers.every))
         lists[_LISTS[found.role]].append(entry)
+    if status["phase"] in TERMINAL and not any(found.alive for found in containers.every):
+        init, apps = lists.get(_LISTS[Role.INIT], []), lists[_LISTS[Role.APP]]
+        finalize(init, apps, initialized=_has_initialized(containers, old))
     # As Kubernetes' kubelet: whoever takes the order for the spec's is wrong there too.
     for key in lists.keys() - {_LISTS[Role.INIT]}:
         lists[key].sort(key=lambda entry: entry["name"])
     status.update(lists)
+
+
+def _has_initialized(containers: Containers, old: dict[str, Status]) -> bool:
+    """Say whether a finished pod had got as far as its app containers."""
+    init, apps = containers.of(Role.INIT, Role.SIDECAR), containers.of(Role.APP)
+    if not init or any(found.run is not None for found in apps):
+        return True
+    if any("terminated" in old.get(found.name, {}).get("state", ()) for found in apps):
+        return True
+    last = init[-1]
+    if last.role is Role.SIDECAR:
+        return bool(old.get(last.name, {}).get("started"))
+    return last.run is not None and last.run.exit_code == 0
 
 
 def _shorten(entry: Status, bytes_max: int) -> None:
@@ -98,12 +124,11 @@ def _phase(pod: Object, containers: Containers, observed: Observed, old: Status,
     if old.get("phase") in TERMINAL:
         return str(old["phase"])
     apps, alive = containers.of(Role.APP), any(found.alive for found in containers.every)
-    ending = observed.gone or bool(pod["metadata"].get("deletionTimestamp"))
     cut_short = observed.eviction is not None or now >= deadline_at(pod, observed)
-    if (ending or cut_short) and not alive:
+    if (is_deleted(pod, observed) or cut_short) and not alive:
         well = all(found.run is not None and found.run.exit_code == 0 for found in apps)
         return "Succeeded" if well and not cut_short else "Failed"
-    if init_failed(containers):
+    if init_failed(containers) and not alive:
         return "Failed"
     if any(found.run is None or _is_fresh(found) for found in apps):
         return "Pending"
@@ -124,7 +149,13 @@ def _conditions(
     phase = status["phase"]
     sandbox = observed.sandbox
     has_place = sandbox is not None and sandbox.state is SandboxState.READY and bool(observed.ip)
-    waiting_init = [found.name for found in containers.of(Role.INIT) if not found.succeeded]
+    waiting_init = [
+        found.name
+        for found, entry in zip(
+            containers.of(Role.INIT, Role.SIDECAR), status.get(_LISTS[Role.INIT], ()), strict=False
+        )
+        if not (found.succeeded if found.role is Role.INIT else entry["started"])
+    ]
     unready = [f.name for f in containers.of(Role.SIDECAR, Role.APP) if not is_ready(f, observed)]
     ready = _readiness(phase, unready)
     wanted: dict[str, Verdict] = {
@@ -133,16 +164,21 @@ def _conditions(
         "Ready": _gates(pod, old, ready),
         "ContainersReady": ready,
         "PodScheduled": (True, "", ""),
-        **_occasional(containers, observed),
+        **_occasional(containers, observed, phase),
     }
     generation = status["observedGeneration"]
     result = [_condition(old.get(t), t, *w, generation, now) for t, w in wanted.items()]
-    return result + [entry for t, entry in old.items() if t not in (*wanted, "PodResizePending")]
+    if observed.resize is not None and phase not in TERMINAL:
+        generation, error = observed.resize.generation, observed.resize.error
+        verdict = True, "Error" if error else "", error
+        result.append(_condition(old.get(RESIZING), RESIZING, *verdict, generation, now))
+    ours = (*wanted, "PodResizePending", RESIZING)
+    return result + [entry for t, entry in old.items() if t not in ours]
 
 
-def _occasional(containers: Containers, observed: Observed) -> dict[str, Verdict]:
+def _occasional(containers: Containers, observed: Observed, phase: str) -> dict[str, Verdict]:
     found: dict[str, Verdict] = {}
-    if observed.unresized is not None:
+    if observed.unresized is not None and phase not in TERMINAL:
         found["PodResizePending"] = True, observed.unresized.reason, observed.unresized.message
     if observed.eviction is not None and observed.eviction.disruption:
         found["DisruptionTarget"] = True, "TerminationByKubelet", observed.eviction.message

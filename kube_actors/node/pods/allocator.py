@@ -25,6 +25,7 @@ from kube_actors.node.lifecycle import (
     Eviction,
     Offer,
     Rejection,
+    Resize,
     Room,
     Share,
     Tenant,
@@ -35,6 +36,7 @@ from kube_actors.node.lifecycle import (
 )
 from kube_actors.node.pods.context import NodeContext
 from kube_actors.node.pods.entry import PodEntry
+from kube_actors.node.pods.resizer import resize_message
 
 _PRESSURE = Taint("node.kubernetes.io/memory-pressure", "", "NoSchedule")
 _PREEMPTED = "Preempted in order to admit critical pod"
@@ -138,7 +140,9 @@ class Allocator:
             entry.unresized = refused = self._room.resize(held, wanted, self.offer)
             if refused is None:
                 entry.share = wanted
-                record(entry, "Normal", "ResizeCompleted", "Pod resize completed")
+                entry.resize = Resize(pod["metadata"].get("generation", 1))
+                text = resize_message("started", pod, entry.resize)
+                record(entry, "Normal", "ResizeStarted", text)
                 self._room_was_made()
                 return pod
             self._deferred[entry.uid] = None

@@ -8,17 +8,22 @@ from typing import Any
 
 from kube_actors.api import Object, containers_of, device_claims_of
 from kube_actors.node.backoff import BackoffPolicy, grow
-from kube_actors.node.env import MissingReference, Reference, Sources, environment, references
+from kube_actors.node.env import (
+    MissingReference,
+    Reference,
+    Sources,
+    environment,
+    references,
+    valid_utf8,
+)
 from kube_actors.node.images import logins_for
 from kube_actors.node.lifecycle import (
-    Observed,
     Patience,
     Problem,
     Pull,
     Role,
     Start,
     definition_of,
-    grace_period_s,
     limits_of,
     roles,
     security_of,
@@ -31,8 +36,6 @@ from kube_actors.node.pods.referenced_objects import ReferencedObjects, Referenc
 from kube_actors.node.probes import ProbeFailed, run_hook
 from kube_actors.node.runtimes import (
     ContainerConfig,
-    ContainerState,
-    Limiting,
     Origin,
     RuntimeRefused,
     runs_to_completion,
@@ -61,7 +64,6 @@ class ContainerStarter:
         self._patience = patience
         self._volumes = volumes
         self._referenced = referenced
-        self._limiting = self._runtime if isinstance(self._runtime, Limiting) else None
 
     async def check_prerequisites(self, entry: PodEntry, pod: Object) -> str:
         """See that the pod is for this runtime, and that its devices are its own to use.
@@ -139,7 +141,7 @@ class ContainerStarter:
             hook = self.hook(pod, action.name, "postStart")
             if hook is not None:
                 entry.hooking = entry.hooking or {}
-                entry.hooking[container_id] = None
+                entry.hooking[container_id] = ""
             await self._runtime.start_container(container_id, self._clock.now())
         except RuntimeRefused as error:
             self._failed(entry, action.name, error.reason, error.message)
@@ -203,17 +205,6 @@ class ContainerStarter:
             **real,
         )
 
-    async def resize(self, entry: PodEntry, pod: Object) -> None:
-        """Give running containers the limits that they have been allocated."""
-        if self._limiting is None:
-            return
-        for run in self._runtime.containers(entry.uid):
-            try:
-                if run.state is ContainerState.RUNNING:
-                    await self._limiting.limit(run.id, limits_of(pod, container_of(pod, run.name)))
-            except RuntimeRefused as error:
-                self._events.record(entry, "Warning", "ResizeError", error.message, run.name)
-
     def hook(self, pod: Object, name: str, which: str) -> dict[str, Any] | None:
         """Return its ``postStart`` or ``preStop``; without a process only one that sleeps."""
         lifecycle = container_of(pod, name).get("lifecycle") or {}
@@ -228,32 +219,31 @@ class ContainerStarter:
         container_id: str,
         hook: dict[str, Any],
         which: str,
-    ) -> bool:
-        """Run it; a failure is an event."""
+    ) -> str:
+        """Run it, and return why it failed or ""; a failure is also an event."""
         container = container_of(pod, name)
         try:
             warning = await run_hook(
                 hook, container, container_id, entry.ip, self._runtime, HOOK_S_MAX
             )
-        except ProbeFailed:
+        except ProbeFailed as failure:
             # As in Kubernetes, the event leaves out the hook's output, which may hold secrets.
             title = "PostStartHook" if which == "postStart" else "PreStopHook"
             self._events.record(entry, "Warning", f"Failed{title}", f"{title} failed", name)
-            return False
+            return f"{title} of container {name} failed: {failure}"
         if warning:
             self._events.record(entry, "Warning", "LifecycleHTTPFallback", warning)
-        return True
+        return ""
 
     async def _post_start(
         self, entry: PodEntry, pod: Object, action: Start, container_id: str, hook: dict[str, Any]
     ) -> None:
-        well = await self.run_hook(entry, pod, action.name, container_id, hook, "postStart")
-        if entry.hooking is not None:
-            entry.hooking.pop(container_id, None)
-        if not well:
-            grace = grace_period_s(pod, Observed(entry.accepted_at, ""))
-            now = self._clock.now()
-            await self._runtime.stop_container(container_id, grace, now)
+        error = await self.run_hook(entry, pod, action.name, container_id, hook, "postStart")
+        if entry.hooking is not None and container_id in entry.hooking:
+            if error:
+                entry.hooking[container_id] = error
+            else:
+                del entry.hooking[container_id]
         self._queue.look(entry.uid)
 
     def _grow(self, entry: PodEntry, key: str, policy: BackoffPolicy) -> None:
@@ -261,7 +251,7 @@ class ContainerStarter:
         entry.backoffs[key] = grow(entry.backoffs.get(key), policy, self._clock.now())
 
     def _failed(self, entry: PodEntry, name: str, reason: str, message: str) -> None:
-        retry_at = self._clock.now() + self._config.retry_s
+        retry_at, message = self._clock.now() + self._config.retry_s, valid_utf8(message)
         entry.problems = entry.problems or {}
         entry.problems[name] = Problem(reason, message, retry_at)
         self._events.record(entry, "Warning", "Failed", f"Error: {message}", name)

@@ -11,7 +11,7 @@ from kube_actors.api import Object, containers_of
 from kube_actors.client import Record
 from kube_actors.node.backoff import Backoff
 from kube_actors.node.env import Reference
-from kube_actors.node.lifecycle import Eviction, Problem, Rejection, Share
+from kube_actors.node.lifecycle import Eviction, Problem, Rejection, Resize, Share
 from kube_actors.node.probes import ProbeSpec, ProbeTrack, ProbeView, view
 from kube_actors.node.runtimes import ProbeKind
 
@@ -44,6 +44,7 @@ class PodEntry:
     version ``acknowledged_on`` of the pod: whoever changes the pod after that may have changed it;
     ``timer_at`` is the earliest wake-up set. ``over``: it has ended, and holds nothing any more.
     ``share`` is what it was given of the node; None until it has been admitted.
+    ``hooking`` has the runs whose postStart hook has not succeeded, with its error once it failed.
     """
 
     uid: str
@@ -53,6 +54,7 @@ class PodEntry:
     accepted_at: float
     share: Share | None = None
     unresized: Rejection | None = None
+    resize: Resize | None = None
     eviction: Eviction | None = None
     ending_since: float | None = None
     ip: str = ""
@@ -74,7 +76,8 @@ class PodEntry:
     problems: dict[str, Problem] | None = None
     backoffs: dict[str, Backoff] | None = None
     stopping: dict[str, float] | None = None
-    hooking: dict[str, None] | None = None
+    unsignalled: dict[str, bool] | None = None
+    hooking: dict[str, str] | None = None
     resolved: dict[Reference, Object] | None = None
 
     def seen(self, record: Record) -> bool:

@@ -16,7 +16,7 @@ from kube_actors.api import Object, parse_quantity
 from kube_actors.boundary import remove_tree
 from kube_actors.node.config import KubeletConfig
 from kube_actors.node.confinement import inside_of, parts_below, read_some, segment
-from kube_actors.node.env import MissingReference, Sources, expand
+from kube_actors.node.env import MissingReference, Sources, expand, valid_utf8
 from kube_actors.node.pods.claims import Unclaimed, claim_of, claimed_place
 from kube_actors.node.pods.entry import PodEntry
 from kube_actors.node.pods.managed_files import managed_mounts
@@ -160,6 +160,9 @@ class VolumeMounter:
             if volume is None:
                 raise VolumeProblem(f'volume "{mount["name"]}" not found in pod')
             part = mount.get("subPath") or expand(mount.get("subPathExpr") or "", env)
+            if "\0" in part or valid_utf8(part) != part:
+                text = f'the subPath of volume "{mount["name"]}" must be UTF-8 without a zero byte'
+                raise VolumeProblem(text)
             if "image" in volume:
                 image = volume["image"]["reference"]
                 mounts.append(Mount(mount["mountPath"], Path(part), True, image=image))

@@ -112,11 +112,15 @@ class StatusWriter:
         entry.acknowledged, entry.acknowledged_on = hash(wanted), version
         if entry.wanted is wanted:
             entry.wanted = None
-            if _runs_on(written) and entry.record.resource_version <= version:
+            if (
+                _runs_on(written)
+                and entry.resize is None
+                and entry.record.resource_version <= version
+            ):
                 return
         self._written(entry.uid)
 
 
 def _runs_on(pod: Object) -> bool:
-    """Only the end of a pod waits for a status to be written."""
+    """Apart from a resize, only the end of a pod waits for a status to be written."""
     return pod["status"].get("phase") == "Running" and "deletionTimestamp" not in pod["metadata"]

@@ -5,12 +5,13 @@ under way, and news that come meanwhile make it go round once more. Nothing here
 after a crash the next decision is made from what the runtime says is so.
 """
 
+from math import inf
 from typing import Any
 
 import anyio
 
 from kube_actors.actor import ActorError
-from kube_actors.api import Object, StatusError, containers_of
+from kube_actors.api import Object, StatusError, container_statuses, containers_of
 from kube_actors.api.manifest import kept_json
 from kube_actors.client import NoAddress
 from kube_actors.node.addresses import Addresses
@@ -18,6 +19,7 @@ from kube_actors.node.backoff import BackoffPolicy
 from kube_actors.node.env import MissingReference
 from kube_actors.node.lifecycle import (
     GRACE_S_MIN,
+    POST_START_FAILED,
     TERMINAL,
     Action,
     Finish,
@@ -28,6 +30,7 @@ from kube_actors.node.lifecycle import (
     Pull,
     Reclaim,
     RunSandbox,
+    Signal,
     Start,
     Stop,
     StopSandbox,
@@ -47,6 +50,7 @@ from kube_actors.node.pods.managed_files import resolver_of
 from kube_actors.node.pods.mounter import VolumeMounter, VolumeProblem
 from kube_actors.node.pods.prober import Prober
 from kube_actors.node.pods.referenced_objects import ReferencedObjects, ReferencesUnavailable
+from kube_actors.node.pods.resizer import Resizer
 from kube_actors.node.pods.status_writer import StatusWriter
 from kube_actors.node.runtimes import (
     ContainerState,
@@ -85,6 +89,7 @@ class PodWorker:
         self._prober = Prober(context)
         self._volumes = VolumeMounter(config, self._referenced)
         self._starter = ContainerStarter(context, self._patience, self._volumes, self._referenced)
+        self._resizer = Resizer(context)
         self._shortcoming = ""
 
     async def step(self, entry: PodEntry) -> None:
@@ -135,12 +140,14 @@ class PodWorker:
             return False
         now = self._clock.now()
         pod = self._allocator.allocated(entry, entry.object())
-        await self._starter.resize(entry, pod)
+        if entry.resize is not None:
+            await self._resizer.apply(entry, pod)
         observed = self._observe(entry, pod, now)
         plan = decide(pod, observed, self._patience, now)
         if not plan.actions or isinstance(plan.actions[0], Finish):
             self._report(entry, pod, observed, now)
-        self._queue.look_at(entry, plan.wake_at)
+        retry_at = now + self._config.retry_s if entry.resize and entry.resize.error else inf
+        self._queue.look_at(entry, min(plan.wake_at, retry_at))
         return await self._act(entry, pod, observed, plan)
 
     def _observe(self, entry: PodEntry, pod: Object, now: float) -> Observed:
@@ -150,11 +157,12 @@ class PodWorker:
         runs, stale = recover_runs(pod, known, now)
         if (sandbox := self._runtime.sandbox(entry.uid)) and sandbox.former:
             stale |= {name for name, several in known.items() if several[-1].id in sandbox.former}
+        hooks = entry.hooking or {}
+        live = [each[-1] for each in known.values() if each[-1].state is not ContainerState.EXITED]
         running = {
-            name: several[-1]
-            for name, several in known.items()
-            if several[-1].state is ContainerState.RUNNING
-            and several[-1].id not in (entry.hooking or ())
+            run.name: run
+            for run in live
+            if run.state is ContainerState.RUNNING and run.id not in hooks
         }
         self._prober.follow(entry, pod, running, now)
         return Observed(
@@ -174,7 +182,10 @@ class PodWorker:
             problems=entry.problems or {},
             backoffs=entry.backoffs or {},
             stopping=entry.stopping or {},
-            hooking=frozenset(entry.hooking or ()),
+            unsignalled=entry.unsignalled or {},
+            hooking=frozenset(run.id for run in live if run.id in hooks),
+            failed_hooks={run_id: error for run_id, error in hooks.items() if error},
+            resize=entry.resize,
             rejection=entry.rejection,
             sandbox_problem=entry.sandbox_problem,
             gone=entry.gone,
@@ -189,7 +200,7 @@ class PodWorker:
         if entry.gone:
             return
         old = pod.get("status") or {}
-        if old.get("phase") in TERMINAL and observed.sandbox is None:
+        if old.get("phase") in TERMINAL and observed.sandbox is None and not _shows_running(pod):
             self._allocator.release(entry)
             return
         status = compute_status(pod, observed, self._patience, now)
@@ -230,6 +241,9 @@ class PodWorker:
                 await self._forget_old_runs(entry, action.name)
             case Stop():
                 await self._stop(entry, pod, action, now)
+            case Signal():
+                del (entry.unsignalled or {})[action.container_id]
+                await self._runtime.stop_container(action.container_id, action.grace_s, now)
             case StopSandbox():
                 await self._runtime.stop_sandbox(entry.uid, now)
                 self._addresses.release(entry.uid)
@@ -313,39 +327,39 @@ class PodWorker:
         runs = [run for run in self._runtime.containers(entry.uid) if run.name == name]
         for run in runs[:-RUNS_KEPT]:
             await self._runtime.remove_container(run.id)
-            if entry.stopping is not None:
-                entry.stopping.pop(run.id, None)
+            for by_id in (entry.stopping, entry.unsignalled, entry.hooking):
+                if by_id is not None:
+                    by_id.pop(run.id, None)
 
     async def _stop(self, entry: PodEntry, pod: Object, action: Stop, now: float) -> None:
-        """Begin to end a run; a preStop hook goes first and uses up the grace."""
+        """Begin to end a run; a preStop hook and the wait for its turn use up the grace period."""
+        name, run_id = action.name, action.container_id
         entry.stopping = entry.stopping or {}
-        again = action.container_id in entry.stopping
-        entry.stopping[action.container_id] = now + action.grace_s
-        name = action.name
-        if action.why:
-            text = f"Container {name} {action.why}, will be restarted"
-        else:
-            entry.ending_since = entry.ending_since or now
-            text = f"Stopping container {name}"
+        again = run_id in entry.stopping
+        entry.stopping[run_id] = now + action.grace_s
         if not again:
-            self._events.record(entry, "Normal", "Killing", text, name)
-        hook = self._starter.hook(pod, name, "preStop")
-        if hook is not None and action.grace_s > 0 and not again:
-            self._tasks.start_soon(self._stop_after_hook, entry, pod, action, hook)
-        else:
-            await self._runtime.stop_container(action.container_id, action.grace_s, now)
+            self._events.record(entry, "Normal", "Killing", _killing_message(action), name)
+            hook = self._starter.hook(pod, name, "preStop") if action.grace_s > 0 else None
+            if hook is not None or action.waits:
+                entry.unsignalled = entry.unsignalled or {}
+                entry.unsignalled[run_id] = hook is not None
+            if hook is not None:
+                self._tasks.start_soon(self._pre_stop, entry, pod, action, hook)
+        if not action.why:
+            entry.ending_since = entry.ending_since or now
+        if run_id not in (entry.unsignalled or ()):
+            await self._runtime.stop_container(run_id, max(action.grace_s, GRACE_S_MIN), now)
 
-    async def _stop_after_hook(
+    async def _pre_stop(
         self, entry: PodEntry, pod: Object, action: Stop, hook: dict[str, Any]
     ) -> None:
-        clock = self._clock
-        began = clock.now()
-        with anyio.move_on_after(action.grace_s):
-            await self._starter.run_hook(entry, pod, action.name, action.container_id, hook,
-                                         "preStop")  # fmt: skip
-        left = max(action.grace_s - (clock.now() - began), GRACE_S_MIN)
-        await self._runtime.stop_container(action.container_id, left, clock.now())
-        self._queue.nudge()
+        run_id = action.container_id
+        # A hook that outlasts the grace period runs on for as long as its container may.
+        with anyio.move_on_after(action.grace_s + GRACE_S_MIN):
+            await self._starter.run_hook(entry, pod, action.name, run_id, hook, "preStop")
+        if entry.unsignalled and run_id in entry.unsignalled:
+            entry.unsignalled[run_id] = False
+            self._queue.look(entry.uid)
 
     async def _finish(self, entry: PodEntry) -> bool:
         """Report the end, clean up, delete the pod. False: waiting for the API."""
@@ -393,3 +407,16 @@ class PodWorker:
         self._referenced.unmount(entry)
         if self._pods.get(entry.uid) is entry:
             del self._pods[entry.uid]
+
+
+def _killing_message(action: Stop) -> str:
+    if action.why == POST_START_FAILED:
+        return action.why
+    if action.why:
+        return f"Container {action.name} {action.why}, will be restarted"
+    return f"Stopping container {action.name}"
+
+
+def _shows_running(pod: Object) -> bool:
+    """The pod garbage collector fails a pod and leaves its container statuses as they are."""
+    return any("running" in (each.get("state") or ()) for each in container_statuses(pod).values())

@@ -22,7 +22,7 @@ from kube_actors.node.runtimes.protocol import (
     SandboxState,
     SandboxStatus,
 )
-from kube_actors.node.runtimes.security import OF_USER_NAMESPACE, Limits, Security
+from kube_actors.node.runtimes.security import OF_USER_NAMESPACE, Limits, Security, User
 from kube_actors.node.runtimes.session import PortForwarder, Session, SessionConfig
 from kube_actors.node.runtimes.simulated import (
     Script,
@@ -65,5 +65,6 @@ __all__ = [
     "Stage",
     "Stocked",
     "runs_to_completion",
+    "User",
     "simulated_usage",
 ]

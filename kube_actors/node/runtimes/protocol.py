@@ -15,7 +15,7 @@ from typing import Protocol
 from attrs import field, frozen
 
 from kube_actors.network import HostPort
-from kube_actors.node.runtimes.security import Limits, Security
+from kube_actors.node.runtimes.security import Limits, Security, User
 from kube_actors.node.runtimes.session import Session, SessionConfig
 
 Listener = Callable[[str], None]
@@ -175,6 +175,8 @@ class Origin:
 class ContainerConfig:
     """``attempt`` counts from 0 and is the restart count; ``env`` is ordered, later wins.
 
+    Values of ``env`` are bytes: those that are not UTF-8 are held as by ``surrogateescape``.
+
     ``managed`` are the kubelet's own files (/etc/hosts …), for runtimes that can put them there.
     ``stdin`` stays open for who attaches, until the first is done with it if ``stdin_once``.
     ``init`` containers and those ``of_job`` are meant to end. With ``message_from_log``
@@ -223,6 +225,7 @@ class ContainerStatus:
     reason: str = ""
     message: str = ""
     origin: Origin = Origin()
+    user: User | None = None
 
 
 @frozen

@@ -1,6 +1,7 @@
 """As whom a container runs, what it may do and how much it may use. Pure."""
 
 import math
+from collections.abc import Iterable
 
 from attrs import frozen
 
@@ -82,6 +83,20 @@ class Security:
         if self.non_root and self.user is None and image_user == 0:
             return "container has runAsNonRoot and image will run as root"
         return ""
+
+
+@frozen
+class User:
+    """The identity of a container's first process; ``groups`` are its supplementary groups."""
+
+    uid: int
+    gid: int
+    groups: tuple[int, ...] = ()
+
+    @classmethod
+    def of(cls, uid: int, gid: int, groups: Iterable[int]) -> "User":
+        """Make one as container engines do: its own group comes first among the others."""
+        return cls(uid, gid, tuple(dict.fromkeys((gid, *groups))))
 
 
 @frozen

@@ -10,6 +10,7 @@ from hypothesis import strategies as st
 from kube_actors.api import Taint
 from kube_actors.node.backoff import Backoff, BackoffPolicy, grow, retry_at
 from kube_actors.node.env import expand
+from kube_actors.node.env.encoding import from_bytes, to_bytes, valid_utf8
 from kube_actors.node.lifecycle import Offer, Rejection, Room, share_of, unsuited
 from kube_actors.node.probes import ProbeTrack, ProbeView, is_settled, probe_of, record, view
 from kube_actors.node.registration import HEARTBEAT_SLOTS, slot_after
@@ -165,3 +166,12 @@ def test_the_next_heartbeat_is_within_one_period(now: float, period: float, name
 def test_nodes_with_numbers_for_names_beat_in_all_slots_alike() -> None:
     slots = Counter(slot_after(0.0, 10.0, f"node-{number}") for number in range(4000))
     assert max(slots.values()) < 1.4 * 4000 / HEARTBEAT_SLOTS
+
+
+@given(st.binary(max_size=8), st.binary(max_size=8))
+def test_any_bytes_survive_expansion(first: bytes, second: bytes) -> None:
+    joined = expand("$(A)$(B)", {"A": from_bytes(first), "B": from_bytes(second)})
+    assert to_bytes(joined) == first + second
+    assert valid_utf8(joined).replace("\ufffd", "") == (
+        (first + second).decode(errors="ignore").replace("\ufffd", "")
+    )

@@ -5,7 +5,13 @@ from attrs import evolve
 
 from kube_actors.api import Object
 from kube_actors.node.backoff import Backoff
-from kube_actors.node.lifecycle.observation import Observed, Problem, Rejection, recover_runs
+from kube_actors.node.lifecycle.observation import (
+    Eviction,
+    Observed,
+    Problem,
+    Rejection,
+    recover_runs,
+)
 from kube_actors.node.lifecycle.status import compute_status
 from kube_actors.node.probes import ProbeView
 from kube_actors.node.runtimes import ContainerState, ImageState, ImageStatus
@@ -200,3 +206,50 @@ def test_the_last_words_of_all_containers_share_twelve_kibibytes(policy: str, st
     status = status_of(a_pod(*names, restartPolicy=policy), seen(*runs, backoffs=waits))
     said = {each[state]["terminated"]["message"] for each in status["containerStatuses"]}
     assert said == {"é" * 1228}
+
+
+def recovered(pod: Object, *runs: Any, **more: Any) -> Observed:
+    """What a kubelet observes whose runtime knows only ``runs``."""
+    known, stale = recover_runs(pod, {run.name: [run] for run in runs}, NOW)
+    return seen(runs=known, stale=stale, **more)
+
+
+def test_a_lost_run_is_the_last_state_of_its_successor() -> None:
+    pod = {**a_pod(), "status": status_of(a_pod(), seen(exited(code=1), a_run(attempt=1)))}
+    for _ in range(2):
+        pod["status"] = status_of(pod, recovered(pod, a_run(attempt=2)))
+        last = pod["status"]["containerStatuses"][0]["lastState"]["terminated"]
+        assert (last["reason"], last["containerID"]) == ("ContainerStatusUnknown", "test://web-1")
+
+
+ENDINGS: dict[str, tuple[Object, dict[str, Any]]] = {
+    "deleted": (deleted(a_pod("a", "b")), {}),
+    "evicted": (a_pod("a", "b"), {"eviction": Eviction("Evicted", "", 0)}),
+    "shut down": (a_pod("a", "b"), {"eviction": Eviction("Terminated", "", 30)}),
+    "failed by another": ({**a_pod("a", "b"), "status": {"phase": "Failed"}}, {}),
+}
+
+
+@pytest.mark.parametrize("how", ENDINGS)
+def test_no_app_container_waits_in_a_finished_pod(how: str) -> None:
+    pod, more = ENDINGS[how]
+    waits = {"restart/a": Backoff(10, NOW)}
+    status = status_of(pod, seen(exited("a", 1), exited("a", 2, attempt=1), backoffs=waits, **more))
+    a, b = status["containerStatuses"]
+    assert [a[key]["terminated"]["exitCode"] for key in ("state", "lastState")] == [2, 1]
+    assert (status["phase"], b["state"]["terminated"]["exitCode"]) == ("Failed", 137)
+    assert not any(each[key] for each in (a, b) for key in ("ready", "started"))
+
+
+def test_a_pod_is_not_initialized_until_its_sidecars_have_started() -> None:
+    pod = a_pod(init=({**FIRST, "restartPolicy": "Always"},))
+    status = status_of(pod, seen(a_run("first"), probes={"first": ProbeView(False, False)}))
+    assert condition(status, "Initialized")["status"] == "False"
+    assert condition(status_of(pod, seen(a_run("first"))), "Initialized")["status"] == "True"
+
+
+def test_a_simulated_container_has_a_user_only_if_the_pod_names_one() -> None:
+    assert "user" not in status_of(a_pod(), seen(a_run()))["containerStatuses"][0]
+    pod = a_pod(securityContext={"runAsUser": 5, "fsGroup": 7, "supplementalGroups": [8, 7]})
+    user = status_of(pod, seen(a_run()))["containerStatuses"][0]["user"]
+    assert user == {"linux": {"uid": 5, "gid": 0, "supplementalGroups": [0, 7, 8]}}

@@ -86,9 +86,13 @@ def real_cluster(mode: str, tmp_path_factory: pytest.TempPathFactory) -> Iterato
 def site(real_cluster: BlockingCluster, mode: str) -> Iterator[Site]:
     yield (site := Site(real_cluster, mode))
     real_cluster.chaos("heal")
-    for kind in ("pods", "networkpolicies", "services"):
-        real_cluster.run(site.client.delete_collection, kind, site.namespace, grace_period_s=0)
-    site.comes(lambda: list(real_cluster.cluster._files.glob("nodes/*/pods/*")), [])
+    with pytest.MonkeyPatch.context() as patch:
+        # An image's first process ignores SIGTERM, which would cost each test two seconds.
+        patch.setattr("kube_actors.node.lifecycle.actions.POD_GRACE_S_MIN", 0.0)
+        patch.setattr("kube_actors.node.pods.worker.GRACE_S_MIN", 0.0)
+        for kind in ("pods", "networkpolicies", "services"):
+            real_cluster.run(site.client.delete_collection, kind, site.namespace, grace_period_s=0)
+        site.comes(lambda: list(real_cluster.cluster._files.glob("nodes/*/pods/*")), [])
 
 
 @contextmanager

@@ -399,3 +399,32 @@ def test_a_probe_whose_program_is_missing_errors_and_one_that_exits_fails(site: 
     assert errored.startswith("Liveness probe errored and resulted in unknown state: ")
     assert "no-such-checker" in errored
     assert (failed, site.events("Killing")) == ("Readiness probe failed: b\n", [])
+
+
+def test_its_environment_holds_bytes_and_its_status_names_its_user(site: Site) -> None:
+    site.make("Secret", "s", "data: {KEY: a//+gHo=}")
+    site.make("ConfigMap", "m", "data: {TEXT: é}, binaryData: {BINARY: AAAA}")
+    sources = "envFrom: [{secretRef: {name: s}}, {configMapRef: {name: m}}]"
+    env = "env: [{name: A, valueFrom: {secretKeyRef: {name: s, key: KEY}}}, {name: B, value: $(A)}]"
+    show = 'printf %s "$KEY$A$B$TEXT$BINARY" | od -v -An -tx1'
+    script = "printf %s '$(A)' | od -v -An -tx1; exec sleep 999"
+    pod = site.running("a", script, f"{sources}, {env}")
+    # An OCI bundle is JSON.
+    key = b"k\xff\xfe\x80z" if site.mode.startswith("process") else "k\ufffd\ufffd\ufffdz".encode()
+    assert bytes.fromhex(site.exec("a", show)) == 3 * key + "é".encode()
+    site.comes(lambda: bytes.fromhex(site.log("a")), key)
+    reported = pod["status"]["containerStatuses"][0].get("user")
+    if reported or not site.mode.startswith("cri"):
+        user = reported["linux"]
+        assert site.exec("a", "id -u; id -g") == f"{user['uid']} {user['gid']}"
+        assert user["supplementalGroups"] == [user["gid"]]
+
+
+def test_a_nul_in_its_environment_is_a_start_error(site: Site) -> None:
+    site.make("Secret", "s", "data: {KEY: aHVzaABodXNo}")
+    site.pod("a", "true", "envFrom: [{secretRef: {name: s}}]")
+    ended = site.ended("a")
+    assert (ended["reason"], ended["exitCode"]) == ("StartError", 128)
+    if not site.mode.startswith("cri"):
+        text = r'invalid environment variable "KEY": value contains nul byte (\x00)'
+        assert ended["message"] == text

@@ -8,6 +8,7 @@ import pytest
 from kube_actors.api import Object
 from kube_actors.node.runtimes.process.cgroups import find_parents
 from tests.node.real.site import Site, box, parsed
+from tests.node.whole import condition
 
 IDLE = "exec sleep 999"
 
@@ -37,8 +38,12 @@ def kernel(status: Object, whose: str = ".") -> tuple[int, int]:
 
 def resized(site: Site, asked: Object) -> list[Object]:
     """Wait for the node, and see that the pod has what it asks for without a restart."""
-    seen = f"jsonpath={{.status.observedGeneration}}={asked['metadata']['generation']}"
-    status, spec = site.wait("pod/a", seen)["status"], asked["spec"]
+
+    def done(pod: Object) -> bool:
+        seen = pod["status"]["observedGeneration"] == asked["metadata"]["generation"]
+        return seen and not condition(pod, "PodResizeInProgress")
+
+    status, spec = site.wait("pod/a", done)["status"], asked["spec"]
     assert status.get("resources") == spec.get("resources")
     assert [(e.get("resources", {}), e["restartCount"]) for e in status["containerStatuses"]] == [
         (each["resources"], 0) for each in spec["containers"]

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from kube_actors.node.env import expand_all
+from kube_actors.node.env import expand_all, to_bytes
 from kube_actors.node.runtimes.cri.messages import pb
 from kube_actors.node.runtimes.protocol import ContainerConfig, Mount, SandboxConfig
 from kube_actors.node.runtimes.security import (
@@ -75,10 +75,10 @@ def container_config(
     return pb.ContainerConfig(
         metadata={"name": config.name, "attempt": config.attempt},
         image={"text": image.id},
-        command=expand_all(config.command, env),
-        args=expand_all(config.args, env),
+        command=map(to_bytes, expand_all(config.command, env)),
+        args=map(to_bytes, expand_all(config.args, env)),
         working_dir=config.working_dir,
-        envs=pairs(env.items()),
+        envs=[pb.Variable(key=name, value=to_bytes(value)) for name, value in env.items()],
         mounts=[
             pb.Mount(
                 container_path=path,

@@ -10,6 +10,7 @@ from kube_actors.node.runtimes.cri.engine import Engine, EngineError
 from kube_actors.node.runtimes.cri.messages import pb
 from kube_actors.node.runtimes.process import FILE_BYTES_MAX, Volumes, last_words
 from kube_actors.node.runtimes.protocol import ContainerConfig, ContainerState, ContainerStatus
+from kube_actors.node.runtimes.security import User
 
 RUNNING, EXITED, UNKNOWN = 1, 2, 3
 _WORDS_MAX = 4096
@@ -35,6 +36,14 @@ class CriContainer:
     async def wait_changed(self) -> None:
         """Wait a moment: nobody tells of new lines."""
         await anyio.sleep(_LOOK_S)
+
+    async def read_user(self, engine: Engine) -> None:
+        """Note as whom it runs, if the engine reports that; containerd does from 2.0 on."""
+        with suppress(EngineError):
+            user = (await engine.call("ContainerStatus", self.id, pb.AboutContainer)).status.user
+            if user.HasField("linux"):
+                found = User(user.linux.uid, user.linux.gid, tuple(user.linux.supplemental_groups))
+                self.status = evolve(self.status, user=found)
 
     async def look(self, engine: Engine, now: float) -> None:
         """Note its end if the engine knows of one, or has lost track of it. Raises EngineError."""

@@ -15,6 +15,9 @@ message Number
 message Pair
   key 1 string
   value 2 string
+message Variable
+  key 1 string
+  value 2 bytes
 message Version
   runtime_name 2 string
   runtime_version 3 string
@@ -100,10 +103,10 @@ message ContainerMetadata
 message ContainerConfig
   metadata 1 ContainerMetadata
   image 2 Word
-  command 3 string repeated
-  args 4 string repeated
+  command 3 bytes repeated
+  args 4 bytes repeated
   working_dir 5 string
-  envs 6 Pair repeated
+  envs 6 Variable repeated
   mounts 7 Mount repeated
   labels 9 Pair repeated
   log_path 11 string
@@ -126,11 +129,18 @@ message ContainerFilter
   label_selector 4 Pair repeated
 message ListContainers
   filter 1 ContainerFilter
+message LinuxUser
+  uid 1 int64
+  gid 2 int64
+  supplemental_groups 3 int64 repeated
+message ContainerUser
+  linux 1 LinuxUser
 message ContainerStatus
   state 3 int32
   exit_code 7 int32
   reason 10 string
   text 11 string
+  user 18 ContainerUser
 message AboutContainer
   status 1 ContainerStatus
 message ExecSync

@@ -293,10 +293,11 @@ class CriRuntime:
         try:
             with anyio.CancelScope(shield=True):
                 await self._engine.call("StartContainer", run.id)
+                run.status = evolve(run.status, state=ContainerState.RUNNING, started_at=now)
         except EngineError as error:
             run.end(128, "StartError", str(error), now)
             raise RuntimeRefused("RunContainerError", str(error)) from None
-        run.status = evolve(run.status, state=ContainerState.RUNNING, started_at=now)
+        await run.read_user(self._engine)
 
     async def limit(self, container_id: str, limits: Limits) -> None:
         """Have its limits changed."""

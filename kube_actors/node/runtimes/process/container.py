@@ -6,7 +6,7 @@ from contextlib import contextmanager
 import anyio
 from attrs import evolve
 
-from kube_actors.node.env import expand_all
+from kube_actors.node.env import expand_all, valid_utf8
 from kube_actors.node.images import Image
 from kube_actors.node.runtimes.process.cgroups import Cgroup
 from kube_actors.node.runtimes.process.group import ProcessGroup, Stdin, family
@@ -45,7 +45,7 @@ class ProcessContainer:
         self.config = config
         self.image = image
         self.place = place
-        self.status = status
+        self.status = evolve(status, user=place.user)
         self.cgroup = cgroup
         self.group: ProcessGroup | None = None
         self.attached: list[AttachedSession] = []
@@ -85,7 +85,8 @@ class ProcessContainer:
         stdin = Stdin.PIPE if self.config.stdin else Stdin.NOTHING
         stdin = Stdin.TERMINAL if self.config.tty else stdin
         self.cgroup.limit(self.config.limits)
-        with self._kept(self.place.start(self.argv(), self._env(stdin), stdin)) as group:
+        _reject_nul(argv := self.argv(), self.env)
+        with self._kept(self.place.start(argv, self._env(stdin), stdin)) as group:
             inode = self.pid_file.parent.stat().st_ino
             self.pid_file.write_text(f"{group.pid} {group.started_ticks} {inode}\n")
         self.group, group.stop_signal = group, self.image.stop_signal
@@ -99,6 +100,7 @@ class ProcessContainer:
         """
         if self.group is None:
             raise RuntimeRefused("ExecError", "container is not running")
+        _reject_nul(argv, {})
         with self._kept(
             self.place.start_beside(argv, self._env(stdin), self.group, stdin)
         ) as group:
@@ -181,7 +183,7 @@ class ProcessContainer:
             finished_at=now,
             exit_code=exit_code,
             reason=reason or ("Completed" if exit_code == 0 else "Error"),
-            message=message,
+            message=valid_utf8(message),
         )
         self.pid_file.unlink(missing_ok=True)
         for session in self.attached:
@@ -194,3 +196,15 @@ class ProcessContainer:
         self.cgroup.remove()
         self.log.path.unlink(missing_ok=True)
         self.log.path.with_suffix(".log.1").unlink(missing_ok=True)
+
+
+def _reject_nul(argv: Sequence[str], env: Mapping[str, str]) -> None:
+    """Raise RuntimeRefused for what ``execve`` cannot pass on, without showing a secret value."""
+    for name, value in env.items():
+        if "\0" in value:
+            text = f'invalid environment variable "{name}": value contains nul byte (\\x00)'
+            raise RuntimeRefused("RunContainerError", text)
+    for index, argument in enumerate(argv):
+        if "\0" in argument:
+            text = f"invalid argument {index} of the command: contains nul byte (\\x00)"
+            raise RuntimeRefused("RunContainerError", text)

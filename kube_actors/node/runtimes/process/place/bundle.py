@@ -18,12 +18,13 @@ from typing import Any
 import orjson
 
 from kube_actors.boundary import remove_tree
+from kube_actors.node.env import valid_utf8
 from kube_actors.node.images import StoredImage
 from kube_actors.node.runtimes.process.group import ProcessGroup, Stdin
 from kube_actors.node.runtimes.process.place.namespaces import PodNamespaces
 from kube_actors.node.runtimes.process.place.volumes import Volumes, clean
 from kube_actors.node.runtimes.protocol import ContainerConfig, Mount, RuntimeRefused
-from kube_actors.node.runtimes.security import CAPABILITIES, MASKED_PATHS, READ_ONLY_PATHS
+from kube_actors.node.runtimes.security import CAPABILITIES, MASKED_PATHS, READ_ONLY_PATHS, User
 
 _WITHOUT_CGROUPS = {"runc": "--rootless=true", "crun": "--cgroup-manager=disabled"}
 _PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
@@ -74,13 +75,14 @@ class BundlePlace:
     ) -> None:
         self._pod, self._directory, self._config, self._image = pod, directory, config, image
         self._command = [program, "--root", "state", _WITHOUT_CGROUPS[Path(program).name]]
-        self._user = image.user(config.security.user, config.security.group)
+        uid, gid, groups = image.user(config.security.user, config.security.group)
         self._rootless = "users" not in pod.launcher.can
-        if self._rootless and self._user[:2] != (0, 0):
+        if self._rootless and (uid, gid) != (0, 0):
             text = (
                 "without root an image runs as its own root only: say runAsUser 0 and runAsGroup 0"
             )
             raise RuntimeRefused("CreateContainerConfigError", text)
+        self.user = User.of(uid, gid, () if self._rootless else (*groups, *config.security.groups))
         self._volumes = Volumes(config, directory / "message", (pod.shared_memory,))
         self.termination_message = self._volumes.termination_message
 
@@ -153,20 +155,21 @@ class BundlePlace:
         return {"argv": argv, "env": {"PATH": _PATH}, "directory": str(self._directory)}
 
     def _process(self, argv: Sequence[str], env: Mapping[str, str], stdin: Stdin) -> dict[str, Any]:
-        asked, (uid, gid, groups) = self._config.security, self._user
+        asked, user = self._config.security, self.user
         ours = int(Path("/proc/self/status").read_text().partition("CapBnd:")[2].split()[0], 16)
         held = [
             f"CAP_{name}" for name in asked.capabilities if ours >> CAPABILITIES.index(name) & 1
         ]
         return {
-            "args": list(argv),
-            "env": [f"{name}={value}" for name, value in env.items()],
+            # JSON cannot hold other bytes; containerd, too, hands runc U+FFFD for each.
+            "args": [valid_utf8(each) for each in argv],
+            "env": [valid_utf8(f"{name}={value}") for name, value in env.items()],
             "cwd": clean(self._config.working_dir or self._image.program.working_dir),
             "terminal": stdin is Stdin.TERMINAL,
             "user": {
-                "uid": uid,
-                "gid": gid,
-                "additionalGids": [] if self._rootless else [gid, *groups, *asked.groups],
+                "uid": user.uid,
+                "gid": user.gid,
+                "additionalGids": [] if self._rootless else user.groups,
             },
             "capabilities": dict.fromkeys(("bounding", "effective", "permitted"), held),
             "noNewPrivileges": asked.no_new_privileges,

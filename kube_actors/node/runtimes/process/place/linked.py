@@ -17,6 +17,7 @@ from kube_actors.node.runtimes.process.group import ProcessGroup, Stdin, behind_
 from kube_actors.node.runtimes.process.place.kubeconfig import write_kubeconfig
 from kube_actors.node.runtimes.process.place.volumes import MESSAGE_BYTES_MAX
 from kube_actors.node.runtimes.protocol import ContainerConfig, Mount, RuntimeRefused
+from kube_actors.node.runtimes.security import User
 
 
 class LinkedPlace:
@@ -35,6 +36,7 @@ class LinkedPlace:
                     f"runAs{field} {value}: without namespaces containers run as the node's {ours}"
                 )
                 raise RuntimeRefused("CreateContainerConfigError", text)
+        self.user = User.of(os.geteuid(), os.getegid(), os.getgroups())
         self._root = root
         self._config = config
         self._directory = build_root(root, config.mounts, working_dir)

@@ -18,7 +18,13 @@ from kube_actors.node.runtimes.process.place.namespaces import PodNamespaces
 from kube_actors.node.runtimes.process.place.seccomp import compiled
 from kube_actors.node.runtimes.process.place.volumes import Volumes, clean
 from kube_actors.node.runtimes.protocol import ContainerConfig, Mount
-from kube_actors.node.runtimes.security import CAPABILITIES, MASKED_PATHS, READ_ONLY_PATHS, Security
+from kube_actors.node.runtimes.security import (
+    CAPABILITIES,
+    MASKED_PATHS,
+    READ_ONLY_PATHS,
+    Security,
+    User,
+)
 
 # Of these a container has its own; everything else of the machine is there, read-only.
 _PRIVATE = ("dev", "proc", "run", "sys", "tmp")
@@ -54,9 +60,13 @@ class MountedPlace:
         volumes = Volumes(config, directory / "message", (*ours, pod.shared_memory))
         self.termination_message = volumes.termination_message
         (directory / "root").mkdir(exist_ok=True)
+        asked, has_users = config.security, "users" in pod.launcher.can
+        uid = os.geteuid() if asked.user is None else asked.user
+        gid = os.getegid() if asked.group is None else asked.group
+        self.user = User.of(uid, gid, asked.groups if has_users else ())
         self._program = {
             "directory": clean(config.working_dir or image.working_dir),
-            **_identity(config.security, has_users="users" in pod.launcher.can),
+            **_identity(asked, self.user, has_users=has_users),
         }
         self._root = {
             "root": str(directory / "root"),
@@ -94,15 +104,11 @@ class MountedPlace:
         remove_tree(self._directory)
 
 
-def _identity(asked: Security, *, has_users: bool) -> dict[str, Any]:
+def _identity(asked: Security, user: User, *, has_users: bool) -> dict[str, Any]:
     """Without root there is one user only; he can have any number, though."""
-    uid = os.geteuid() if asked.user is None else asked.user
-    gid = os.getegid() if asked.group is None else asked.group
-    held = asked.capabilities
+    uid, gid, held = user.uid, user.gid, asked.capabilities
     return {
-        **(
-            {"become": (uid, gid, [gid, *asked.groups])} if has_users else {"appear_as": (uid, gid)}
-        ),
+        **({"become": (uid, gid, list(user.groups))} if has_users else {"appear_as": (uid, gid)}),
         "dropped": [number for number, name in enumerate(CAPABILITIES) if name not in held],
         "no_new_privileges": asked.no_new_privileges,
         "seccomp": compiled(asked.denied_calls),

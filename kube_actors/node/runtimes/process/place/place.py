@@ -4,15 +4,18 @@ from collections.abc import Mapping, Sequence
 from typing import Protocol
 
 from kube_actors.node.runtimes.process.group import ProcessGroup, Stdin
+from kube_actors.node.runtimes.security import User
 
 
 class Place(Protocol):
     """One run of a container: its root on the disk, with its volumes.
 
     ``env`` says where things are in it; it is added to what the container is given anyway.
+    ``user`` is the identity of its processes.
     """
 
     env: Mapping[str, str]
+    user: User
 
     def start(
         self, argv: Sequence[str], env: Mapping[str, str], stdin: Stdin = Stdin.NOTHING

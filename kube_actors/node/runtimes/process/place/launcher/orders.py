@@ -163,7 +163,7 @@ def _become(order: dict[str, Any], received: list[int], heirs: int | None) -> No
     except BaseException as error:
         text = error.strerror if isinstance(error, Refused) else str(error)
         try:
-            os.write(report, str(text).encode())
+            os.write(report, str(text).encode(errors="surrogateescape"))
         except OSError:
             # It had been let in: who reads its log is told.
             os.write(2, f"exec {order['argv'][0]!r}: {text}\n".encode())

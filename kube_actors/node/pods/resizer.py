@@ -1,0 +1,92 @@
+"""Applies the resources that a resize was allocated to the pod's running containers.
+
+Until that is done the pod has the condition ``PodResizeInProgress`` and reports its old resources.
+"""
+
+import math
+
+import orjson
+from attrs import evolve
+
+from kube_actors.api import Object, container_statuses
+from kube_actors.node.lifecycle import RESIZING, Resize, is_outdated, limits_of
+from kube_actors.node.pods.container_starter import container_of
+from kube_actors.node.pods.context import NodeContext
+from kube_actors.node.pods.entry import PodEntry
+from kube_actors.node.runtimes import (
+    ContainerState,
+    ContainerStatus,
+    Limiting,
+    Limits,
+    RuntimeRefused,
+)
+
+
+class Resizer:
+    """One per kubelet."""
+
+    def __init__(self, context: NodeContext) -> None:
+        self._runtime = context.runtime
+        self._events = context.events
+
+    async def apply(self, entry: PodEntry, pod: Object) -> None:
+        """Try the pod's resize, and clear it once it is applied and the API has shown it."""
+        resize = entry.resize
+        if resize is None or entry.over:
+            entry.resize = None
+            return
+        errors, restarting = [], False
+        for run in list(self._runtime.containers(entry.uid)):
+            if run.state is not ContainerState.RUNNING:
+                continue
+            container = container_of(pod, run.name)
+            if is_outdated(container, run):
+                restarting = True
+            elif error := await self._limit(pod, run, limits_of(pod, container)):
+                errors.append(error)
+        entry.resize = tried = evolve(resize, error="; ".join(errors))
+        if errors and tried != resize:
+            self._events.record(
+                entry, "Warning", "ResizeError", resize_message("error", pod, tried)
+            )
+        if not errors and not restarting and _is_shown(pod, resize):
+            entry.resize, text = None, resize_message("completed", pod, tried)
+            self._events.record(entry, "Normal", "ResizeCompleted", text)
+
+    async def _limit(self, pod: Object, run: ContainerStatus, limits: Limits) -> str:
+        """Return why the run cannot have these limits, or ""."""
+        runtime = self._runtime
+        before = limits_of(pod, container_statuses(pod).get(run.name, {})).memory_bytes
+        decreases = 0 < limits.memory_bytes < (before or math.inf)
+        used = runtime.stats((run.id,)).get(run.id) if decreases else None
+        if used is not None and used.memory_bytes > limits.memory_bytes:
+            return (
+                f'cannot decrease memory limits: attempting to set container "{run.name}" '
+                f"memory limit ({limits.memory_bytes}) below current usage"
+            )
+        try:
+            if isinstance(runtime, Limiting):
+                await runtime.limit(run.id, limits)
+        except RuntimeRefused as error:
+            return error.message
+        return ""
+
+
+def resize_message(stage: str, pod: Object, resize: Resize) -> str:
+    """Return the text of a resize event: the stage and, as JSON, what each container asks for."""
+    summary: Object = {
+        key: [{"name": each["name"], "resources": each.get("resources") or {}} for each in listed]
+        for key in ("initContainers", "containers")
+        if (listed := pod["spec"].get(key))
+    }
+    summary["generation"] = resize.generation
+    if resize.error:
+        summary["error"] = resize.error
+    return f"Pod resize {stage}: {orjson.dumps(summary).decode()}"
+
+
+def _is_shown(pod: Object, resize: Resize) -> bool:
+    return any(
+        each["type"] == RESIZING and each.get("observedGeneration") == resize.generation
+        for each in (pod.get("status") or {}).get("conditions") or ()
+    )
