@@ -68,8 +68,9 @@ def resolve(
     if user.fields.get("exec") is not None:
         plugin = parse_exec(user, _cluster_info(cluster, authority))
     impersonation = tuple(_impersonation(user))
-    if url.scheme == "http":
-        # client-go sends no credentials in clear text.
+    if "://" not in cluster.text("server"):
+        # client-go never sends credentials in clear text. Here a file may ask for that by an
+        # explicit http://, which operators under simulation need.
         user, plugin = Section(user.document, user.keys, {}), None
     elif authority and cluster.fields.get("insecure-skip-tls-verify"):
         problem = "insecure-skip-tls-verify and a certificate authority exclude each other"

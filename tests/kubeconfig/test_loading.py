@@ -141,7 +141,8 @@ def test_a_pod_uses_its_account_only_when_nothing_else_is_selected(
         ("https://a", {}, []),
         ("https://a", {"username": "u", "password": "p"}, [("authorization", "Basic dTpw")]),
         ("https://a", {"token": "t", "exec": EXEC}, [("authorization", "Bearer t")]),
-        ("http://a", {"token": "t", "as": "u"}, [("impersonate-user", "u")]),
+        ("http://a", {"token": "t"}, [("authorization", "Bearer t")]),
+        ("a:8080", {"token": "t", "as": "u"}, [("impersonate-user", "u")]),
         ("a:8080", {"exec": EXEC}, []),
         (
             "https://a",

@@ -85,7 +85,9 @@ class _Guest:
 
     async def run(self) -> str:
         config = self._stage.kubeconfig(f"http://{_ADDRESS[0]}")
-        with _as_a_process(self._env | {"KUBECONFIG": config}, self._stage.output):
+        # The address exists in the guest's loop only, so no proxy of the machine leads to it.
+        env = {"KUBECONFIG": config, "NO_PROXY": _ADDRESS[0], "no_proxy": _ADDRESS[0]}
+        with _as_a_process(self._env | env, self._stage.output):
             task = self._loop.create_task(self._live(), context=contextvars.Context())
             task.add_done_callback(lambda _: self._dialled.put_nowait(None))
             try:

@@ -244,3 +244,22 @@ async def test_who_runs_it_is_told_once_when_the_view_is_complete() -> None:
         # Long enough for bookmarks, and for the watch to be opened anew.
         await anyio.sleep(1000)
         assert told == [[Place("a", "n1")]]
+
+
+@pytest.mark.anyio
+async def test_watches_that_end_at_once_are_opened_ever_more_slowly() -> None:
+    async with open_world() as world, world.system.client("client/a") as actor:
+        world.store.watch_max_s = 0.01
+        informer, _ = await _informed(world, actor)
+        await anyio.sleep(60)
+        assert 5 < informer.statistics().watches < 30
+
+
+@pytest.mark.anyio
+async def test_a_forbidden_watch_is_followed_by_a_new_list_at_a_slow_pace() -> None:
+    async with open_world() as world, world.system.client("client/a") as actor:
+        world.store.watch_max_s = 2
+        informer, _ = await _informed(world, actor)
+        world.store.refuse_watch = errors.forbidden(None, "", "list only")
+        await anyio.sleep(20)
+        assert 2 < informer.statistics().relists < 6
