@@ -98,12 +98,24 @@ def parse_documents(
     except InputError as error:
         if json_error and json_error.line >= error.line and text.lstrip("{[ \t\n").startswith('"'):
             raise json_error from None
-        problem = f"not valid YAML: {error.problem}"
+        problem = f"not valid YAML: {error.problem}{_hint(text, error.line)}"
         raise InputError(name, problem, error.line, error.column) from None
     for each in () if allow_duplicates else loaded:
         for path, line in each.duplicates.items():
             raise InputError(name, f"duplicate field {shown(path)}", line)
     return [Document(each.value, name, each.line, text) for each in loaded]
+
+
+def _hint(text: str, line: int) -> str:
+    """Name what pasting has left in a file, since an editor does not show most of it."""
+    lines = text.split("\n", line)[:line]
+    if lines and re.match(r" *\t", lines[-1]):
+        return " (indent with spaces, not tabs)"
+    if any("\xa0" in each for each in lines[-2:]):
+        return " (there is a no-break space, U+00A0, in this line or the one before)"
+    if lines and lines[-1].startswith("```"):
+        return " (remove the Markdown fence)"
+    return ""
 
 
 def _json_documents(text: str, source: str, allow_duplicates: bool) -> Iterator[Document]:

@@ -16,6 +16,10 @@ def parse_json(text: str | bytes, *, parse_int: Callable[[str], Any] | None = No
         return json.loads(
             text, object_pairs_hook=_once, parse_int=parse_int, parse_constant=_no_constant
         )
+    except json.JSONDecodeError as error:
+        # A single line is often one of many in a file, where "line 1" would mislead.
+        line = f"line {error.lineno} " * ("\n" in error.doc)
+        raise Malformed("", f"not JSON: {error.msg}: {line}column {error.colno}") from None
     except (ValueError, RecursionError) as error:
         raise Malformed("", f"not JSON: {error}") from None
 

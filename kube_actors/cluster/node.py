@@ -13,7 +13,7 @@ import attrs
 
 from kube_actors.actor import Actor, ActorError, ActorSystem, Address, Child, Supervisor, log_event
 from kube_actors.api import CNI_LABEL, StatusError
-from kube_actors.client import ShutDown, objects_of
+from kube_actors.client import ShutDown, read_manifest
 from kube_actors.cluster.addresses import Wiring, pods_dns
 from kube_actors.cluster.config import InvalidConfig, NodeSpec, Timings
 from kube_actors.cluster.faults import Machine
@@ -200,9 +200,17 @@ def stage_player(manifest: Any, apiservers: Sequence[Address], timings: Timings)
     except ImportError:
         raise InvalidConfig("stages need an extra: pip install 'kube-actors[kwok]'") from None
     try:
-        stages = kwok.read_stages(objects := objects_of(manifest))
-    except (ValueError, TypeError, OSError, StatusError) as error:
+        found = read_manifest(manifest)
+    except (TypeError, OSError, StatusError) as error:
         raise InvalidConfig(f"stages: {error}") from None
+    objects = [each.value for each in found]
+    stages: dict[str, Any] = {}
+    for one in found:
+        try:
+            stages |= kwok.read_stages([one.value])
+        except (ValueError, TypeError) as error:
+            where = ": ".join(filter(None, ("stages", one.location())))
+            raise InvalidConfig(f"{where}: {error}") from None
     # KWOK's directories have a kustomization, which says nothing to kwok either.
     others = {
         each["kind"]: None for each in objects if each["kind"] not in ("Stage", "Kustomization")

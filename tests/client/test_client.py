@@ -216,6 +216,28 @@ data: {a: "1"}
 
 
 @pytest.mark.anyio
+async def test_apply_reads_a_directory_and_names_the_file_that_fails(tmp_path: Path) -> None:
+    async with open_world() as world, world.system.client("client/a") as actor:
+        client = Client(actor, world.apiservers)
+        (tmp_path / "empty.yml").touch()
+        for nothing in (tmp_path, "", "# a comment\n"):
+            with pytest.raises(StatusError, match="no objects to apply"):
+                await client.apply(nothing)
+        with pytest.raises(FileNotFoundError):
+            await client.apply(tmp_path / "gone.yaml")
+        (tmp_path / "WEB.YAML").write_text(_WEB, encoding="utf-16", newline="\r\n")
+        assert [each["kind"] for each in await client.apply(tmp_path)] == [
+            "Deployment",
+            "ConfigMap",
+        ]
+        (tmp_path / "z.json").write_text(
+            '{"apiVersion": "v1", "kind": "List", "items": [\n{"apiVersion": "v1", "kind": "Cat"}]}'
+        )
+        with pytest.raises(LookupError, match=r"z.json, line 2: .*'Cat.v1'"):
+            await client.apply(tmp_path)
+
+
+@pytest.mark.anyio
 async def test_apply_creates_then_changes_only_what_the_manifest_says(tmp_path: Path) -> None:
     async with open_world() as world, world.system.client("client/a") as actor:
         client = Client(actor, world.apiservers)

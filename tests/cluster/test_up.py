@@ -236,6 +236,7 @@ def test_what_was_asked_wrongly_is_said_and_exits_with_2(
         ("{apiVersion: foo/v1, kind: Bar, metadata: {name: x}}", "resource type 'Bar.foo/v1'"),
         ("{apiVersion: v1, kind: Pod, metadata: {name: [}", "line 1, column 47: not valid YAML"),
         ("# nothing", "no objects"),
+        ("\n{apiVersion: v1, kind: Pod, metadata: {name: x}}", ', line 2: Pod "x" is invalid'),
     ],
 )
 def test_a_manifest_that_cannot_be_applied_is_named_and_exits_with_1(

@@ -27,7 +27,9 @@ def write_pages(
             find_scenario(run.scenario).run(run.seed, schedule=schedule, recording=recording)
             shown = simulation.replay_command(run, str(path), modules)
             href = f"{name}.html"
-            (directory / href).write_text(html.render(recording, title=name, command=shown))
+            (directory / href).write_text(
+                html.render(recording, title=name, command=shown), encoding="utf-8"
+            )
             (directory / f"{name}.trace.json").write_text(perfetto.render(recording))
             echo(f"{directory / href}: {shown}")
         finding = run.findings[0]
@@ -49,7 +51,7 @@ def write_pages(
         )
     results.sort(key=lambda result: (result.scenario, result.seed))
     page = campaign_page.render(results, title="campaign", command=command, events=campaign.events)
-    (directory / "campaign.html").write_text(page)
+    (directory / "campaign.html").write_text(page, encoding="utf-8")
     (directory / "campaign.json").write_text(
         campaign_page.to_json(campaign.runs, results, campaign.events, campaign.digest)
     )

@@ -62,7 +62,9 @@ def replay(
         command = simulation.replay_command(outcome, str(schedule or ""), modules)
         if report:
             title = f"{scenario} seed {seed}"
-            report.write_text(html.render(recording, title=title, command=command))
+            report.write_text(
+                html.render(recording, title=title, command=command), encoding="utf-8"
+            )
         if trace:
             trace.write_text(perfetto.render(recording))
     tell(outcome)
