@@ -105,6 +105,19 @@ async def test_a_directory_that_cannot_be_served_says_why(tmp_path: Path) -> Non
         await StoreServer(**options).start()
 
 
+@pytest.mark.anyio
+async def test_a_damaged_minority_is_reported_and_not_offered(tmp_path: Path) -> None:
+    options: Any = {"data_dir": tmp_path, "listen": "127.0.0.1:0", "insecure": True}
+    async with StoreServer(3, **options) as server:
+        await client_of(server.endpoints[0]).ok("kv/put", key=b64("a"))
+    async for path in anyio.Path(tmp_path, "store", "1").iterdir():
+        await path.write_bytes(b"damaged" * 100)
+    async with StoreServer(**options) as server:
+        assert [problem.split(": ")[0] for problem in server.problems] == ["store/1"]
+        assert len(server.endpoints) == 2
+        assert (await client_of(server.endpoints[0]).ok("kv/range", key=b64("a")))["count"] == "1"
+
+
 def test_plain_tcp_needs_the_opt_in_from_python_too() -> None:
     with pytest.raises(InvalidConfig, match="or say insecure=True"):
         StoreServer(listen="127.0.0.1:2379")

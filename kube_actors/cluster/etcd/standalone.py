@@ -59,7 +59,7 @@ class StoreServer(Life):
         ready_timeout_s: How long starting may take.
 
     Attributes:
-        endpoints: The members' client URLs.
+        endpoints: The client URLs of the members that started.
         certificates: With TLS, holds ``ca.crt``, ``etcd-root.crt`` and ``etcd-root.key``.
         store: A client of the store that bypasses the network and etcd's authentication.
 
@@ -133,11 +133,13 @@ class StoreServer(Life):
             system.client("client/etcd") as actor,
             serve_members(
                 actor, count, listen, tls=tls, cluster_id=cluster_id, name="member"
-            ) as self.endpoints,
+            ) as urls,
         ):
             self._start_members(supervisor)
             self.store = StoreClient(actor, [member_address(n) for n in range(1, count + 1)])
-            await self._wait_ready(actor)
+            await self._wait_ready(actor, urls)
+            members = zip(urls, self._machines, strict=True)
+            self.endpoints = [url for url, machine in members if not machine.trouble]
             yield
 
     def _start_members(self, supervisor: Supervisor) -> None:
@@ -150,22 +152,22 @@ class StoreServer(Life):
             run = partial(run_store_member, config=config, disk=disk, machine=machine)
             supervisor.start(Child(machine.name, run, Restart.TRANSIENT))
 
-    async def _wait_ready(self, actor: Actor) -> None:
+    async def _wait_ready(self, actor: Actor, urls: list[str]) -> None:
         """Wait until every member that runs serves linearizable reads and lists its endpoint."""
         with anyio.move_on_after(self._ready_timeout_s):
             while len(self.problems) <= len(self._machines) // 2:
                 with suppress(ActorError):
-                    if await self._all_listed(actor):
+                    if await self._all_listed(actor, urls):
                         return
                 await anyio.sleep(POLL_S)
         why = "; ".join(self.problems) or f"no quorum within {self._ready_timeout_s:g} s"
         raise NotReady(f"the store did not start: {why}")
 
-    async def _all_listed(self, actor: Actor) -> bool:
+    async def _all_listed(self, actor: Actor, urls: list[str]) -> bool:
         for number, machine in enumerate(self._machines, 1):
             if not machine.trouble:
                 listed = await actor.call(member_address(number), ListMembers())
-                if not any(self.endpoints[number - 1] in one.client_urls for one in listed.members):
+                if not any(urls[number - 1] in one.client_urls for one in listed.members):
                     return False
         return True
 

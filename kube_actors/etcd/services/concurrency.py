@@ -59,16 +59,9 @@ NOT_LEADER = "election: not leader"
 NO_LEADER = "election: no leader"
 MISSING_LEADER = '"leader" field must be provided'
 
+_ELECTING = (NoQuorum, OutcomeUnknown, Overloaded)
 # A new read gets past each of these once the group has a leader again.
-_TRANSIENT = (
-    ActorCrashed,
-    Compacted,
-    DeadlineExceeded,
-    NoQuorum,
-    OutcomeUnknown,
-    Overloaded,
-    Unreachable,
-)
+_TRANSIENT = (*_ELECTING, ActorCrashed, Compacted, DeadlineExceeded, Unreachable)
 
 
 class ConcurrencyService:
@@ -238,9 +231,10 @@ class ConcurrencyService:
 
     async def _leave(self, peer: Peer, name: bytes, own: KeyValue) -> None:
         # Not on behalf of the client: its token may be what failed. If this fails too, the key
-        # goes with its lease.
+        # goes with its lease. When no member is reachable the server is stopping: do not wait.
+        removal = _removal(own.key, own.create_revision)
         with anyio.move_on_after(WRITE_TIMEOUT_S, shield=True), suppress(ActorError):
-            await _retrying(lambda: self._store.txn(_removal(own.key, own.create_revision)))
+            await _retrying(lambda: self._store.txn(removal), _ELECTING)
 
     async def _next_event(self, watch: Watch) -> KeyValue:
         async with self._store.watch(watch) as batches:
@@ -250,12 +244,14 @@ class ConcurrencyService:
         raise Unreachable(self._store.known[0])
 
 
-async def _retrying(attempt: Callable[[], Awaitable[T]]) -> T:
+async def _retrying(
+    attempt: Callable[[], Awaitable[T]], errors: tuple[type[ActorError], ...] = _TRANSIENT
+) -> T:
     """Repeat through elections, member restarts and compactions, until the call is cancelled."""
     while True:
         try:
             return await attempt()
-        except _TRANSIENT:
+        except errors:
             await anyio.sleep(RETRY_S)
 
 

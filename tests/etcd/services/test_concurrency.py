@@ -9,6 +9,7 @@ import pytest
 from anyio.abc import TaskGroup
 
 from kube_actors.etcd.schema import pb
+from kube_actors.etcd.services.concurrency import WRITE_TIMEOUT_S
 from kube_actors.grpc import Code, GrpcError
 from kube_actors.store import StoreClient, member_address
 from tests.etcd.json_client import JsonClient, b64, json_world
@@ -117,6 +118,16 @@ async def test_a_waiter_outlives_the_loss_of_a_member(victim: str) -> None:
         assert list(queue.results) == [1]
         await queue.release(1)
         assert queue.results[2].key == b"n/2"
+
+
+async def test_a_waiter_does_not_delay_a_server_whose_members_have_stopped() -> None:
+    async with contending(3) as queue:
+        await queue.contend(LOCK, 1)
+        await queue.contend(LOCK, 2)
+        for number in (1, 2, 3):
+            queue.world.supervisor.kill(member_address(number))
+        stopped_s = anyio.current_time()
+    assert anyio.current_time() - stopped_s < WRITE_TIMEOUT_S
 
 
 async def test_observe_streams_proclamations_and_successors_once_across_a_failover() -> None:
