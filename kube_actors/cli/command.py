@@ -362,7 +362,7 @@ def node(**options: Any) -> None:
 )
 def serve(**options: Any) -> None:
     """Run the store as an etcd cluster, without Kubernetes, until Ctrl-C."""
-    from kube_actors.cli.etcd import run_store_server
+    from kube_actors.cli.store_server import run_store_server
 
     run_store_server(**options)
 

@@ -140,7 +140,7 @@ def test_bad_options_are_rejected_in_one_line(
     arguments: tuple[str, ...], text: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("kube_actors.cli.etcd.standalone.begin_log", lambda options: None)
+    monkeypatch.setattr("kube_actors.cli.store_server.begin_log", lambda options: None)
     done = CliRunner().invoke(main, ["store", "serve", *arguments])
     assert done.exit_code in (1, 2)
     assert (done.output[:7], done.output.count("\n")) == ("error: ", 1)

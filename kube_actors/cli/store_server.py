@@ -8,8 +8,7 @@ import click
 
 from kube_actors.boundary import make_private_directory
 from kube_actors.cli.default_directory import DEFAULT_DIRECTORY
-from kube_actors.cli.etcd.door import usage_lines
-from kube_actors.cli.etcd.extra import load_etcd
+from kube_actors.cli.etcd import load_etcd, usage_lines
 from kube_actors.cli.foreground import run_until_signal
 from kube_actors.cli.log_lines import begin_log
 from kube_actors.cli.options import quota_of
