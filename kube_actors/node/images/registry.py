@@ -239,7 +239,7 @@ def _redirect(url: SplitResult, response: HTTPResponse) -> SplitResult | None:
     if response.status not in _REDIRECTS or "location" not in response.headers:
         return None
     response.close()
-    return urlsplit(urljoin(url.geturl(), response.headers["location"]))
+    return urlsplit(urljoin(url.geturl(), str(response.headers["location"])))
 
 
 class _Download(io.RawIOBase):
