@@ -10,6 +10,7 @@ the one that metrics-server brings.
 """
 
 import logging
+import math
 from contextlib import suppress
 from typing import Any
 
@@ -112,7 +113,7 @@ async def run_api_services(server: Server) -> None:
     news = News(server.cache.resource(GROUP, PLURAL), server.cache.resource(*DEFINITIONS))
     server.cache.resource("discovery.k8s.io", "endpointslices").follow(_Backends(server, news))
     while True:
-        news.event = anyio.Event()
+        news.event, failed = anyio.Event(), False
         try:
             await _follow_definitions(server)
             for entry in list(server.cache.resource(GROUP, PLURAL).entries()):
@@ -125,8 +126,9 @@ async def run_api_services(server: Server) -> None:
         except (ActorError, errors.StatusError) as error:
             # No majority, or somebody changes them all the time: the next round tries again.
             _log.debug("API services wait: %r", error)
+            failed = True
         await anyio.sleep(_REST_S)
-        with anyio.move_on_after(CHECK_S if server.api_services.registered else float("inf")):
+        with anyio.move_on_after(CHECK_S if failed or server.api_services.registered else math.inf):
             await news.event.wait()
 
 
