@@ -21,7 +21,8 @@ from tests.test_structure import ROOT, module_name
 
 # The packages that are handed paths by users. The others read only what they wrote themselves.
 NEAR_USERS = re.compile(
-    r"kube_actors\.(cli|client|testing|trials|simulation|kwok|scheduler|apiserver|api\.manifest)\b"
+    r"kube_actors\.(cli|client|kubeconfig|testing|trials|simulation|kwok|scheduler|apiserver"
+    r"|api\.manifest)\b"
 )
 NOT_USERS_TEXT = {
     "apiserver.protobuf.generate": "sources of Kubernetes, at development time",
