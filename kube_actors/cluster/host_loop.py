@@ -4,7 +4,6 @@ Every hook here is optional: a loop that does not look as expected is left as it
 """
 
 import asyncio
-import ctypes
 import os
 import threading
 from collections import Counter, deque
@@ -15,7 +14,7 @@ from typing import Any, NoReturn
 import sniffio
 
 from kube_actors.actor.loop import Library, Parking, Slot
-from kube_actors.host import exit_child, on_fork, real_monotonic
+from kube_actors.host import exit_child, keep_on_fork, on_fork, real_monotonic
 
 FORKED = (
     "this cluster runs in the parent process and cannot be used in a forked child: pass the child "
@@ -31,7 +30,7 @@ OTHER_LOOP = (
     "which has a loop of its own"
 )
 
-_running: dict["HostLoop", object] = {}
+_running: dict["HostLoop", None] = {}
 _pinned: Counter[int] = Counter()
 """How many clusters rely on a loop's real clock; the last one calls its entry in ``_undo``."""
 _undo: dict[int, Callable[[], object]] = {}
@@ -75,7 +74,8 @@ class HostLoop:
     @contextmanager
     def hosting(self, cluster: object) -> Iterator[None]:
         """Keep the loop's clock real, and forked children out of it, while ``cluster`` runs."""
-        _running[self] = cluster
+        keep_on_fork(cluster)
+        _running[self] = None
         try:
             with _real_clock(self._loop if self.is_asyncio else None):
                 yield
@@ -133,9 +133,7 @@ def _after_fork_in_parent() -> None:
 
 
 def _after_fork() -> None:
-    for loop, cluster in _running.items():
-        # Never collected: at exit, the `finally` blocks of its tasks would kill the parent's pods.
-        ctypes.pythonapi.Py_IncRef(ctypes.py_object(cluster))
+    for loop in _running:
         loop._close_to_child()
     _running.clear()
 

@@ -16,7 +16,13 @@ from kube_actors.host.files import (
     sync_file,
     write_at,
 )
-from kube_actors.host.forking import close_descriptor, close_on_fork, exit_child, on_fork
+from kube_actors.host.forking import (
+    close_descriptor,
+    close_on_fork,
+    exit_child,
+    keep_on_fork,
+    on_fork,
+)
 from kube_actors.host.listeners import Listener, find_listeners
 from kube_actors.host.locks import lock_file, unlock_file
 from kube_actors.host.resources import (
@@ -35,6 +41,7 @@ __all__ = [
     "exit_child",
     "find_listeners",
     "is_readable",
+    "keep_on_fork",
     "lock_file",
     "on_fork",
     "open_file",

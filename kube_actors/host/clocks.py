@@ -28,5 +28,5 @@ def real_time() -> float:
     time-machine patches every clock function of the interpreter, so this dates a temporary file.
     Raises OSError.
     """
-    with tempfile.TemporaryFile() as file:
+    with tempfile.NamedTemporaryFile() as file:
         return os.fstat(file.fileno()).st_mtime

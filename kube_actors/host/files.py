@@ -2,14 +2,12 @@
 
 import errno
 import os
-import sys
 from collections.abc import Sequence
 from pathlib import Path
 
-try:
-    import fcntl
-except ImportError:
-    fcntl = None  # type: ignore[assignment]
+from kube_actors.host.modules import optional_module
+
+fcntl = optional_module("fcntl")
 
 _UNSUPPORTED = (errno.ENOTSUP, errno.EOPNOTSUPP, errno.EINVAL, errno.ENOTTY)
 _ZEROS_BYTES = 1 << 20
@@ -90,7 +88,7 @@ def read_at(descriptor: int, size: int, offset: int) -> bytes:
 
 def rename_open(descriptor: int, source: Path, target: Path) -> None:
     """Rename a file that is open for reading and writing; ``descriptor`` stays valid."""
-    if sys.platform != "win32":
+    if os.name != "nt":
         os.replace(source, target)
         return
     # Windows renames no open file. The null device keeps the descriptor's number meanwhile.

@@ -4,6 +4,7 @@ A child inherits every descriptor but only the forking thread. A copy that nobod
 a port bound, a connection open or a directory locked after the parent has closed its own.
 """
 
+import ctypes
 import os
 import socket
 import sys
@@ -17,6 +18,7 @@ Resource = TypeVar("Resource", int, socket.socket)
 
 _sockets: WeakSet[socket.socket] = WeakSet()
 _descriptors: set[int] = set()
+_kept: WeakSet[object] = WeakSet()
 
 
 def on_fork(in_child: Callable[[], None], **others: Callable[[], None]) -> None:
@@ -38,6 +40,14 @@ def close_on_fork(resource: Resource) -> Resource:
     else:
         _sockets.add(resource)
     return resource
+
+
+def keep_on_fork(owner: object) -> None:
+    """Never finalize ``owner`` or what it refers to in a forked child, not even at its exit.
+
+    Its ``finally`` blocks would wait for threads that are gone, or kill the parent's processes.
+    """
+    _kept.add(owner)
 
 
 def close_descriptor(descriptor: int) -> None:
@@ -67,6 +77,8 @@ def exit_child(message: str) -> NoReturn:
 
 
 def _release_inherited() -> None:
+    for owner in _kept:
+        ctypes.pythonapi.Py_IncRef(ctypes.py_object(owner))
     inherited = {*_descriptors, *(each.fileno() for each in _sockets)} - {-1}
     _descriptors.clear()
     _sockets.clear()

@@ -2,18 +2,16 @@
 
 import errno
 import os
-import sys
 import threading
 from contextlib import suppress
 from pathlib import Path
 
 from kube_actors.host.files import open_file
 from kube_actors.host.forking import close_descriptor, close_on_fork, on_fork
+from kube_actors.host.modules import optional_module
 
-try:
-    import fcntl
-except ImportError:
-    fcntl = None  # type: ignore[assignment]
+fcntl = optional_module("fcntl")
+msvcrt = optional_module("msvcrt")
 
 _held: dict[int, tuple[int, int]] = {}
 """Device and inode of each file that this process has locked, by descriptor."""
@@ -57,9 +55,7 @@ def unlock_file(descriptor: int) -> None:
 def _lock(descriptor: int) -> None:
     if fcntl is not None:
         fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    elif sys.platform == "win32":
-        import msvcrt
-
+    elif msvcrt is not None:
         msvcrt.locking(descriptor, msvcrt.LK_NBLCK, 1)
     elif hasattr(os, "lockf"):
         os.lockf(descriptor, os.F_TLOCK, 0)

@@ -3,10 +3,9 @@
 import select
 import sys
 
-try:
-    import resource
-except ImportError:
-    resource = None  # type: ignore[assignment]
+from kube_actors.host.modules import optional_module
+
+resource = optional_module("resource")
 
 
 def descriptors_max() -> int | None:
@@ -14,7 +13,7 @@ def descriptors_max() -> int | None:
     if resource is None:
         return None
     most, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
-    return None if most == resource.RLIM_INFINITY else most
+    return None if most == resource.RLIM_INFINITY else int(most)
 
 
 def peak_memory_bytes() -> int:
@@ -22,7 +21,7 @@ def peak_memory_bytes() -> int:
     if resource is None:
         return sys.getallocatedblocks() * 64
     unit = 1 if sys.platform == "darwin" else 1024
-    return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * unit
+    return int(resource.getrusage(resource.RUSAGE_SELF).ru_maxrss) * unit
 
 
 def is_readable(descriptor: int) -> bool:

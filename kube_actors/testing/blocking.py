@@ -16,6 +16,7 @@ from anyio.from_thread import BlockingPortal, start_blocking_portal
 
 from kube_actors.api import Object
 from kube_actors.cluster import FORKED, Cluster, NotRunning, RunsAlready
+from kube_actors.host import keep_on_fork
 from kube_actors.testing.baseline import Baseline
 
 P = ParamSpec("P")
@@ -56,6 +57,7 @@ class BlockingCluster:
             raise RunsAlready("this cluster runs already: use it, or make another one")
         self._process = os.getpid()
         self._thread = start_blocking_portal(self._backend, name="kube-actors")
+        keep_on_fork(self._thread)
         self._portal = self._thread.__enter__()
         try:
             self.run(self.cluster.start)

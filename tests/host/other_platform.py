@@ -14,6 +14,7 @@ import selectors
 import signal
 import socket
 import sys
+from multiprocessing.process import BaseProcess
 from typing import Any
 
 _NOT_ON_MACOS = {
@@ -58,6 +59,7 @@ def _windows() -> None:
         raise TypeError("argument of type 'NoneType' is not iterable")
 
     _remove(_NOT_ON_WINDOWS)
+    BaseProcess.kill = BaseProcess.terminate  # type: ignore[method-assign]
     for name in ("fcntl", "resource", "termios", "pwd", "grp", "tty", "pty"):
         sys.modules[name] = None  # type: ignore[assignment]
     vars(ctypes).update(CDLL=no_library, PyDLL=no_library)

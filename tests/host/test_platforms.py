@@ -70,6 +70,7 @@ def test_up_serves_and_stops_without_the_loops_signal_handlers(tmp_path: Path) -
     assert (up.returncode, rest.splitlines()[-1]) == (0, "stopped")
 
 
+@pytest.mark.soak
 def test_every_module_of_the_commands_and_the_simulations_imports() -> None:
     code = """
 import importlib, pkgutil
@@ -79,6 +80,12 @@ for name in ("cli", "simulation", "testing"):
         print(importlib.import_module(each.name).__name__)
 """
     assert "kube_actors.cli.sim.check" in output_of(on("windows", code))
+
+
+def test_a_campaign_runs_and_writes_its_report(tmp_path: Path) -> None:
+    options = ("--seeds=0..0", "--scenario=raft-3", f"--report={tmp_path}")
+    done = subprocess.run(on("windows", COMMAND, "sim", "run", *options), cwd=ROOT, check=False)
+    assert (done.returncode, (tmp_path / "campaign.html").exists()) == (0, True)
 
 
 @pytest.mark.parametrize(("number", "falls_back"), [(errno.ENOTSUP, True), (errno.EIO, False)])

@@ -13,7 +13,7 @@ from kube_actors.api import StatusError
 from kube_actors.cli.demo.steps import NotObserved, Steps
 from kube_actors.cli.demo.traffic import Tally, get, load
 from kube_actors.cli.output import echo
-from kube_actors.cluster import Cluster, NotReady, Timings
+from kube_actors.cluster import Cluster, InvalidConfig, NotReady, Timings
 
 Object = dict[str, Any]
 APPLICATION = Path(__file__).with_name("web.yaml")
@@ -25,7 +25,7 @@ def run_demo(*, backend: str, manifest: Path | None) -> None:
     """Tell the story; exit with 1 and the step's name when something is not observed."""
     try:
         anyio.run(_tell, manifest or APPLICATION, backend=backend)
-    except* (NotObserved, NotReady) as failed:
+    except* (NotObserved, NotReady, InvalidConfig) as failed:
         echo("", f"FAILED {_first(failed)}", err=True)
         sys.exit(1)
     except* KeyboardInterrupt:

@@ -22,7 +22,7 @@ def write_pages(
         href = ""
         if run.digest:  # else the process died or hung: it would do so here as well
             path = directory / f"{name}.schedule"
-            path.write_text(schedule.to_json_lines())
+            path.write_text(schedule.to_json_lines(), "utf-8")
             recording = simulation.Recording(run.scenario, run.seed)
             find_scenario(run.scenario).run(run.seed, schedule=schedule, recording=recording)
             shown = simulation.replay_command(run, str(path), modules)
@@ -30,7 +30,7 @@ def write_pages(
             (directory / href).write_text(
                 html.render(recording, title=name, command=shown), encoding="utf-8"
             )
-            (directory / f"{name}.trace.json").write_text(perfetto.render(recording))
+            (directory / f"{name}.trace.json").write_text(perfetto.render(recording), "utf-8")
             echo(f"{directory / href}: {shown}")
         finding = run.findings[0]
         results.append(

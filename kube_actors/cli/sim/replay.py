@@ -66,7 +66,7 @@ def replay(
                 html.render(recording, title=title, command=command), encoding="utf-8"
             )
         if trace:
-            trace.write_text(perfetto.render(recording))
+            trace.write_text(perfetto.render(recording), "utf-8")
     tell(outcome)
     if outcome.findings:
         sys.exit(FOUND_EXIT)
