@@ -15,6 +15,7 @@ import anyio
 from anyio.abc import ByteStream, ConnectedUDPSocket
 
 from kube_actors.actor.tcp import BareStream
+from kube_actors.host import close_on_fork
 from kube_actors.network.guard import SimulatedAddress, check_destination
 
 ROUTES: dict[IPv4Network | IPv6Network, Callable[[int], socket.socket]] = {}
@@ -58,8 +59,8 @@ async def connect_within(host: str, port: int) -> ByteStream:
 
 async def _connect(made: socket.socket, host: str, port: int) -> ByteStream:
     try:
-        made.setblocking(False)
-        if (number := made.connect_ex((host, port))) == errno.EINPROGRESS:
+        close_on_fork(made).setblocking(False)
+        if (number := made.connect_ex((host, port))) in (errno.EINPROGRESS, errno.EWOULDBLOCK):
             await anyio.wait_writable(made)
             number = made.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
         if number:

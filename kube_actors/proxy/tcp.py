@@ -15,6 +15,7 @@ import anyio
 from anyio.abc import ByteStream, SocketAttribute, TaskGroup
 
 from kube_actors.actor.tcp import accept_stream, seldom
+from kube_actors.host import close_on_fork
 from kube_actors.network import connect_tcp
 from kube_actors.proxy.balancer import Balancer
 from kube_actors.proxy.limits import Limits
@@ -68,7 +69,7 @@ async def serve_tcp(
             await anyio.aclose_forcefully(client)
 
     async with listener:
-        raw = listener.extra(SocketAttribute.raw_socket)
+        raw = close_on_fork(listener.extra(SocketAttribute.raw_socket))
         while True:
             # Room first: a client that nobody can serve yet costs this process nothing.
             await room.acquire()

@@ -17,6 +17,12 @@ def status_of(pid):
     return os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
 """
 BLOCKING = """
+SMALL["runtime"] = "process"
+
+def listens(address):
+    with socket.socket() as probe:
+        return not probe.connect_ex(address)
+
 with BlockingCluster(**SMALL) as cluster:
     if not (child := os.fork()):
         in_a_loop = lambda *asked: asyncio.run(cluster.cluster.client.get(*asked))
@@ -25,17 +31,21 @@ with BlockingCluster(**SMALL) as cluster:
                 get("namespaces", "default")
             except RuntimeError as error:
                 print("forked child" in str(error) and "write_kubeconfig" in str(error))
-        with BlockingCluster(**SMALL | {"data_dir": None}) as own:
+        with BlockingCluster(**SMALL | {"data_dir": None, "nodes": 0}) as own:
             print(own.get("namespaces", "default")["kind"])
         sys.exit(7)
     print(status_of(child), cluster.get("namespaces", "default")["kind"], flush=True)
     address = cluster.url.removeprefix("https://")
     client = socket.create_connection(("127.0.0.1", int(address.partition(":")[2])))
     cluster.get("namespaces", "default")
+    service = (cluster.cluster.wiring.plan.api_address, 443)
+    while not os.geteuid() and not listens(service):
+        cluster.get("namespaces", "default")
     read, write = os.pipe()
     if not (child := os.fork()):
         os.close(write)
         os._exit(len(os.read(read, 1)))
+assert not listens(service)
 try:
     print(client.recv(1))
 except ConnectionResetError:
