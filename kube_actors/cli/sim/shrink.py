@@ -55,7 +55,7 @@ def shrink(
     echo(f"{smaller.finding.property}: {smaller.finding.text}")
     echo(smaller.describe())
     if out is None:
-        echo_report(smaller.after.to_json_lines(), "utf-8")
+        echo_report(smaller.after.to_json_lines())
     else:
         out.write_text(smaller.after.to_json_lines(), "utf-8")
         echo(f"replay: {simulation.replay_command(outcome, str(out), modules)}")
