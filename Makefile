@@ -5,8 +5,10 @@ PYTHON ?= python3
 VENV := .venv
 BIN := $(VENV)/bin
 STAMP := $(VENV)/.installed
+QUICK := tests/test_structure.py tests/test_house_rules.py tests/test_architecture.py tests/compat/test_surface.py \
+  tests/actor tests/boundary tests/raft tests/store/state tests/controllers/workloads tests/cluster/test_simulated_nodes.py
 
-.PHONY: demo test lint types layers docs bench-smoke bench soak check clean setup
+.PHONY: demo quick wheel lowest test lint types layers docs bench-smoke bench soak check clean setup
 
 $(STAMP): pyproject.toml .ci/constraints.txt
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || \
@@ -28,6 +30,16 @@ test: $(STAMP)
 	@.ci/conda $(VENV)
 	@.ci/cel-spec $(BIN)/python
 	$(BIN)/python -m pytest -n logical --dist worksteal -m "not soak" $(ARGS)
+
+# About two minutes: the structure of the code, the pure cores, and a cluster of simulated pods.
+quick: lint layers
+	$(BIN)/python -m pytest -q -n logical --dist worksteal -m "not soak and not real_time" $(QUICK) $(ARGS)
+
+wheel: $(STAMP)
+	.ci/installed git $(BIN)/python
+
+lowest: $(STAMP)
+	.ci/installed lowest $(BIN)/python
 
 soak: $(STAMP)
 	$(BIN)/python -m pytest -m soak $(ARGS)
