@@ -1,8 +1,8 @@
-"""What may be said: kinds, schemas, defaults, validation, selectors, quantities, patches, errors.
+"""The Kubernetes API model: kinds, schemas, defaults, validation, selectors, patches and errors.
 
-Everything here is pure: data in, data out, no waiting, no clock, no randomness, no disk (the
-schema data, read once when first needed, is the one exception). Objects are plain JSON
-dictionaries and are never changed in place: what comes out shares what did not change.
+Everything here is pure: no waiting, clock, randomness or disk access (except for the schema data,
+which is read once on first use). Objects are plain JSON dictionaries and are never mutated: a
+result shares its unchanged parts with the input.
 """
 
 from kube_actors.api import discovery, errors, names

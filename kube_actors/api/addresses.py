@@ -1,23 +1,24 @@
-"""Families of addresses, and how a cluster comes by its IPv6 ones.
+"""IP families, and the mapping from IPv4 to IPv6 addresses in a dual-stack cluster.
 
-Each address and block of a node or a pod has a twin: the same 32 bits below one unique local prefix
-(RFC 4193). So nothing is allocated, released or recovered twice.
+Each IPv4 address and CIDR of a node or pod has an IPv6 counterpart (``twin``): the same 32 bits
+under one unique local prefix (RFC 4193). So IPv6 addresses need no allocation, release or recovery
+of their own.
 """
 
 from ipaddress import IPv4Address, IPv6Address
 
 CNI_LABEL = "kube-actors.dev/cni"
-"""Of a Node whose pods have their addresses from an engine's network, not from its ``podCIDR``."""
+"""Label of a Node whose pods get addresses from a container engine's network, not ``podCIDR``."""
 _PREFIX = IPv6Address("fd00:6b61::")
 
 
 def ip_family(address: str) -> str:
-    """Return ``IPv4`` or ``IPv6`` for a valid address or block."""
+    """Return ``IPv4`` or ``IPv6`` for a valid address or CIDR."""
     return "IPv6" if ":" in address else "IPv4"
 
 
 def twin(address: str) -> str:
-    """Return the IPv6 address or block of one of IPv4, and any other as it is.
+    """Return the IPv6 counterpart of an IPv4 address or CIDR; IPv6 input is returned unchanged.
 
     Raises ValueError.
     """
@@ -28,7 +29,7 @@ def twin(address: str) -> str:
 
 
 def untwinned(address: str) -> str:
-    """Return the IPv4 address or block that one of IPv6 ends with; raises ValueError."""
+    """Return the IPv4 address or CIDR in the last 32 bits of an IPv6 one. Raises ValueError."""
     if ":" not in address:
         return address
     host, slash, length = address.partition("/")
@@ -36,10 +37,10 @@ def untwinned(address: str) -> str:
 
 
 def with_port(host: str, port: int | str) -> str:
-    """Write both as URLs and nftables do."""
+    """Format ``host:port`` as URLs and nftables do, with an IPv6 host in brackets."""
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
 
 
 def stacked(address: str, dual_stack: bool) -> tuple[str, ...]:
-    """Return an address or block, and behind it its twin if there are both families."""
+    """Return an address or CIDR, followed by its IPv6 counterpart if ``dual_stack``."""
     return (address, twin(address)) if dual_stack and address else (address,)

@@ -1,4 +1,4 @@
-"""Amounts by resource name, as Kubernetes' ``ResourceList`` has them, and a pod's in all."""
+"""Arithmetic on ``ResourceList`` values, a pod's total requests and limits, and its QoS class."""
 
 from collections.abc import Iterable, Mapping
 from typing import Any
@@ -14,32 +14,32 @@ _OF_WHOLE_PODS = ("cpu", "memory")
 
 
 def read_amounts(tree: Mapping[str, Any] | None) -> Amounts:
-    """Read amounts; what is none is left out, for validation to refuse."""
+    """Parse a ``ResourceList``. Invalid quantities are skipped; validation rejects them."""
     found = ((name, amount_of(value)) for name, value in (tree or {}).items())
     return {name: amount for name, amount in found if isinstance(amount, Quantity)}
 
 
 def added(some: Amounts, more: Amounts) -> Amounts:
-    """Return the sums; who is in one only stays as it is."""
+    """Return the sum for each resource; a resource in only one list keeps its amount."""
     return {**some, **{name: some[name] + n if name in some else n for name, n in more.items()}}
 
 
 def greatest(some: Amounts, others: Amounts) -> Amounts:
-    """Return the greater of each."""
+    """Return the maximum for each resource."""
     return {**some, **{name: max(some.get(name, n), n) for name, n in others.items()}}
 
 
 def written(given: Mapping[str, Quantity], names: Iterable[str] | None = None) -> str:
-    """Return ``cpu=1,memory=1Gi`` by name, of ``names`` only if they are given."""
+    """Format amounts as ``cpu=1,memory=1Gi``, sorted by name and limited to ``names`` if given."""
     chosen = sorted(given if names is None else (name for name in names if name in given))
     return ",".join(f"{name}={given[name]}" for name in chosen)
 
 
 def pod_amounts(spec: Object, side: str) -> Amounts:
-    """Return what a pod's containers have at a time as ``requests`` or ``limits``; no overhead.
+    """Return a pod's effective ``requests`` or ``limits`` (``side``), without overhead.
 
-    That is the sum over all that run together, or what one init container and the sidecars before
-    it have, if that is more. What is said of the whole pod counts instead.
+    That is the sum over all containers that run together or, if greater, over one init container
+    and the sidecars before it. Pod-level resources take precedence.
     """
     sidecars: Amounts = {}
     most: Amounts = {}
@@ -58,24 +58,25 @@ def pod_amounts(spec: Object, side: str) -> Amounts:
 
 
 def of_pod(name: str) -> bool:
-    """Say whether a resource may be given to a pod as a whole."""
+    """Check whether a resource may be set in pod-level resources."""
     return name in _OF_WHOLE_PODS or name.startswith("hugepages-")
 
 
 def pod_requests(spec: Object) -> Amounts:
-    """Return what a pod takes of its node (``PodRequests`` in k8s.io/component-helpers)."""
+    """Return a pod's requests plus overhead (``PodRequests`` in k8s.io/component-helpers)."""
     return added(pod_amounts(spec, "requests"), read_amounts(spec.get("overhead")))
 
 
 def in_units(given: Amounts) -> dict[str, int]:
-    """Return the integers that nodes are filled by, rounded up: millicores, bytes, pieces."""
+    """Convert amounts to integers, rounded up: millicores for cpu, otherwise bytes or counts."""
     return {name: n.milli() if name == "cpu" else n.value() for name, n in given.items()}
 
 
 def quality_of_service(pod: Object) -> str:
-    """Return a pod's class, by cpu and memory of the whole pod or else of each container.
+    """Return a pod's QoS class, from pod-level cpu and memory or else from each container's.
 
-    Guaranteed limits both to what it requests, BestEffort asks for nothing, the rest is Burstable.
+    Guaranteed has limits equal to requests for both, BestEffort sets neither, and everything else
+    is Burstable.
     """
     spec = pod.get("spec") or {}
     asked, guaranteed = False, True

@@ -1,7 +1,7 @@
-"""The table of built-in kinds of Kubernetes v1.36, written by hand, in discovery's order.
+"""Table of the built-in kinds of Kubernetes v1.36, in discovery order. It is not generated.
 
-Of what is not served by default, trust bundles and storage migrations are here. The order of
-groups is the one in which a bare name such as ``events`` is looked up.
+Of the APIs that Kubernetes disables by default, it includes ClusterTrustBundle and
+StorageVersionMigration. A bare name such as ``events`` is looked up in the order of the groups.
 """
 
 from collections.abc import Mapping
@@ -23,7 +23,7 @@ _NAMESPACE_VERBS = ("create", "delete", "get", "list", "patch", "update", "watch
 _READ = ("get", "list")
 _PROXY_VERBS = ("create", "delete", "get", "patch", "update")
 
-# name: group, version, kind of what it takes, verbs. Others take the parent's own kind.
+# name: (group, version and kind of the body, verbs). Other subresources use the parent's kind.
 SUBRESOURCES: dict[str, tuple[str, str, str, tuple[str, ...]]] = {
     "scale": ("autoscaling", "v1", "Scale", ("get", "patch", "update")),
     "eviction": ("policy", "v1", "Eviction", _CREATE),
@@ -36,7 +36,7 @@ SUBRESOURCES: dict[str, tuple[str, str, str, tuple[str, ...]]] = {
     "proxy": ("", "v1", "PodProxyOptions", _PROXY_VERBS),
 }
 
-# Kinds whose deletion answers what was deleted, and not a Status.
+# Resources whose DELETE returns the deleted object instead of a Status.
 ANSWERS_DELETED = {
     "": frozenset(
         (
@@ -77,7 +77,7 @@ class Row(NamedTuple):
     verbs: tuple[str, ...] = ALL_VERBS
     storage: str = ""
     schema: Mapping[str, Any] | None = None
-    """Where the published schemas do not have it."""
+    """The schema, for a kind that the published schemas lack."""
 
 
 def _cluster(

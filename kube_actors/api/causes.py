@@ -1,7 +1,7 @@
-"""What is wrong with one field, in the words of apimachinery's ``util/validation/field``.
+"""Field errors (Status causes), worded as in apimachinery's ``util/validation/field``.
 
-A check gives causes and raises nothing; ``errors.invalid`` makes one Status of many. How values are
-shown follows Go, because people compare the texts.
+Validation returns causes and does not raise; ``errors.invalid`` combines them into one Status.
+Values are formatted as in Go, because people compare the messages.
 """
 
 import json
@@ -33,12 +33,12 @@ def quote(text: str) -> str:
 
 
 def shortened(text: str, chars_max: int = 1000) -> str:
-    """Cut a text that its sender made long on purpose, so that a hundred of them stay small."""
+    """Truncate a string that a client may have made huge, so that 100 errors stay small."""
     return text if len(text) <= chars_max else text[:chars_max] + "…"
 
 
 def show(value: Any) -> str:
-    """Show a bad value as a field error does: strings quoted, the rest as compact JSON."""
+    """Format a value for a field error: strings quoted, everything else as compact JSON."""
     if isinstance(value, str):
         return quote(value)
     if isinstance(value, float) and value.is_integer() and abs(value) < 1e21:
@@ -79,7 +79,9 @@ def _plural(count: int, noun: str) -> str:
 
 @frozen
 class Cause:
-    """One field that is wrong: ``type`` is machine-readable, ``message`` has no field in it."""
+    """One field error. ``type`` is machine-readable; ``message`` does not include the field
+    path.
+    """
 
     type: str
     field: str
@@ -89,7 +91,7 @@ class Cause:
         return f"{self.field}: {self.message}"
 
     def to_object(self) -> dict[str, str]:
-        """Give the ``StatusCause``; empty members are left out as Go does."""
+        """Return the ``StatusCause`` object, omitting empty members as Go does."""
         pairs = (("reason", self.type), ("message", self.message), ("field", self.field))
         return {name: value for name, value in pairs if value}
 
@@ -99,32 +101,32 @@ class Cause:
 
     @classmethod
     def invalid(cls, path: str, value: Any, detail: str = "") -> "Cause":
-        """The value is of the right type and wrong; the message shows it."""
+        """Make the error for an invalid value of the right type; the message shows the value."""
         return cls._made("FieldValueInvalid", path, f"Invalid value: {show(value)}", detail)
 
     @classmethod
     def type_invalid(cls, path: str, value: Any, detail: str = "") -> "Cause":
-        """The value is of another type than the schema says."""
+        """Make the error for a value whose type differs from the schema's."""
         return cls._made("FieldValueTypeInvalid", path, f"Invalid value: {show(value)}", detail)
 
     @classmethod
     def required(cls, path: str, detail: str = "") -> "Cause":
-        """The field is missing, or as good as missing."""
+        """Make the error for a required field that is missing or empty."""
         return cls._made("FieldValueRequired", path, "Required value", detail)
 
     @classmethod
     def duplicate(cls, path: str, value: Any, detail: str = "") -> "Cause":
-        """The value occurs twice where it must be unique."""
+        """Make the error for a repeated value that must be unique."""
         return cls._made("FieldValueDuplicate", path, f"Duplicate value: {show(value)}", detail)
 
     @classmethod
     def not_found(cls, path: str, value: Any, detail: str = "") -> "Cause":
-        """The value refers to something that is not there, such as a volume."""
+        """Make the error for a reference to something that does not exist, such as a volume."""
         return cls._made("FieldValueNotFound", path, f"Not found: {show(value)}", detail)
 
     @classmethod
     def not_supported(cls, path: str, value: Any, supported: Sequence[str]) -> "Cause":
-        """The supported values are listed in the order given (Kubernetes sorts sets first)."""
+        """Make the error that lists ``supported`` in the given order (Kubernetes sorts sets)."""
         listed = ", ".join(quote(each) for each in supported)
         detail = f"supported values: {listed}" if listed else ""
         return cls._made(
@@ -133,24 +135,24 @@ class Cause:
 
     @classmethod
     def forbidden(cls, path: str, detail: str) -> "Cause":
-        """The field may not be set, or not be changed, as things are."""
+        """Make the error for a field that may not be set or changed in the current state."""
         return cls._made("FieldValueForbidden", path, "Forbidden", detail)
 
     @classmethod
     def too_long(cls, path: str, max_bytes: int) -> "Cause":
-        """The value has more bytes than ``max_bytes``; it is not shown."""
+        """Make the error for a value longer than ``max_bytes``; the value is not shown."""
         detail = f"may not be more than {_plural(max_bytes, 'byte')}"
         return cls._made("FieldValueTooLong", path, "Too long", detail)
 
     @classmethod
     def too_many(cls, path: str, actual: int, most: int) -> "Cause":
-        """The list has ``actual`` items where ``most`` are allowed."""
+        """Make the error for a list of ``actual`` items where ``most`` are allowed."""
         detail = f"must have at most {_plural(most, 'item')}"
         return cls._made("FieldValueTooMany", path, f"Too many: {actual}", detail)
 
     @classmethod
     def internal(cls, path: str, detail: str) -> "Cause":
-        """The check itself failed; nothing is said of the value."""
+        """Make the error for a failure of the validation itself."""
         return cls._made("InternalError", path, "Internal error", detail)
 
 

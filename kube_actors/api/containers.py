@@ -1,4 +1,4 @@
-"""The containers of a pod's spec, which stand in three lists, and what they take of a node."""
+"""Accessors for a pod's init, regular and ephemeral containers, their resources and host ports."""
 
 from collections.abc import Iterator, Mapping
 
@@ -13,33 +13,33 @@ HostPort = tuple[str, str, int]
 
 
 def containers_of(spec: Tree, *, ephemeral: bool = False) -> list[Tree]:
-    """Return init containers, then the others, then the ``ephemeral`` ones if they are wanted."""
+    """Return the init containers, the regular ones and, if ``ephemeral``, the ephemeral ones."""
     added = spec.get("ephemeralContainers") if ephemeral else None
     return [*(spec.get("initContainers") or ()), *(spec.get("containers") or ()), *(added or ())]
 
 
 def containers_at(spec: Tree, path: str) -> Iterator[tuple[Tree, str]]:
-    """Give every container with its field path; ``path`` is the spec's."""
+    """Yield every container with its field path; ``path`` is that of the pod spec."""
     for name in CONTAINER_LISTS:
         for index, container in enumerate(spec.get(name) or ()):
             yield container, f"{path}.{name}[{index}]"
 
 
 def container_statuses(pod: Tree) -> dict[str, Tree]:
-    """Return what is reported of the containers of all three lists, by name."""
+    """Return the statuses of init, regular and ephemeral containers by name."""
     status = pod.get("status") or {}
     return {each["name"]: each for name in STATUS_LISTS for each in status.get(name) or ()}
 
 
 def resources_by_name(spec: Tree) -> dict[str, Tree]:
-    """Return the ``resources`` of each container by its name, and the whole pod's by ""."""
+    """Return each container's ``resources`` by name, and pod-level resources under the key ""."""
     return {
         each.get("name", ""): each.get("resources") or {} for each in (spec, *containers_of(spec))
     }
 
 
 def with_resources(spec: Tree, resources: Mapping[str, Tree]) -> Tree:
-    """Return the spec with these in place of its own, named as by ``resources_by_name``."""
+    """Return the spec with its resources replaced; the keys are those of ``resources_by_name``."""
 
     def given(each: Tree) -> Tree:
         name = each.get("name", "")
@@ -49,7 +49,7 @@ def with_resources(spec: Tree, resources: Mapping[str, Tree]) -> Tree:
 
 
 def allocated_spec(pod: Tree) -> Tree:
-    """Return a pod's spec with the resources that its node says it has, asked for or not."""
+    """Return a pod's spec with the resources reported in its status instead of the desired ones."""
     reported = {"": pod.get("status") or {}, **container_statuses(pod)}
     return with_resources(
         pod["spec"],
@@ -58,12 +58,12 @@ def allocated_spec(pod: Tree) -> Tree:
 
 
 def is_sidecar(init_container: Tree) -> bool:
-    """Say whether an init container keeps running beside the others."""
+    """Check whether an init container is a sidecar, which keeps running beside the others."""
     return init_container.get("restartPolicy") == "Always"
 
 
 def host_ports_of(spec: Tree) -> tuple[HostPort, ...]:
-    """Return the ports of its node that a pod holds while it runs."""
+    """Return the host ports that a pod occupies while it runs."""
     sidecars = filter(is_sidecar, spec.get("initContainers") or ())
     return tuple(
         (port.get("hostIP") or _ANY_ADDRESS, port.get("protocol") or "TCP", port["hostPort"])
@@ -74,5 +74,5 @@ def host_ports_of(spec: Tree) -> tuple[HostPort, ...]:
 
 
 def ports_collide(one: HostPort, other: HostPort) -> bool:
-    """Say whether two pods cannot have these on one node."""
+    """Check whether two host ports conflict on one node."""
     return one[1:] == other[1:] and (one[0] == other[0] or _ANY_ADDRESS in (one[0], other[0]))

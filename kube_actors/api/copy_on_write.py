@@ -1,10 +1,11 @@
-"""Copy-on-write edits of JSON trees: what does not change is shared, nothing is changed in place.
+"""Copy-on-write edits of JSON trees: unchanged parts are shared and nothing is mutated.
 
-Every function returns its argument itself when there is nothing to do, so a caller can tell by
-identity, and defaulting an object that is already complete allocates nothing.
+Every function returns its argument itself when there is nothing to do, so a caller can detect
+changes by identity, and defaulting an object that is already complete allocates nothing.
 
-``readonly`` is ``attrs.frozen`` for the type checker alone, for what is made with every request or
-change and stays within one actor: frozen at run time too it takes three times as long to make.
+``readonly`` is ``attrs.frozen`` for the type checker only. It is for objects that are created on
+every request or change and stay within one actor: freezing them at run time too makes construction
+three times slower.
 """
 
 from collections.abc import Callable, Iterable, Mapping
@@ -43,33 +44,33 @@ def filled(tree: Tree, defaults: Mapping[str, Any]) -> Tree:
 
 
 def nonzero(tree: Tree, defaults: Mapping[str, Any]) -> Tree:
-    """Set the fields that are unset or zero: where Go has no pointer, these are the same."""
+    """Default the fields that are unset or zero, which Go cannot tell apart without a pointer."""
     missing = {key: value for key, value in defaults.items() if not tree.get(key)}
     return {**tree, **missing} if missing else tree
 
 
 def replaced(tree: Tree, key: str, value: Any) -> Tree:
-    """Set one field, unless it already is this very value."""
+    """Set one field, unless it already holds this same object."""
     if key in tree and tree[key] is value:
         return tree
     return {**tree, key: value}
 
 
 def dropped(tree: Tree, *keys: str) -> Tree:
-    """Leave out some fields."""
+    """Return the tree without the given fields."""
     if tree.keys().isdisjoint(keys):
         return tree
     return {key: value for key, value in tree.items() if key not in keys}
 
 
 def edited(tree: Tree, key: str, edit: Edit) -> Tree:
-    """Edit a nested object where there is one."""
+    """Edit a nested object if it exists."""
     child = tree.get(key)
     return replaced(tree, key, edit(child)) if isinstance(child, dict) else tree
 
 
 def edited_each(tree: Tree, key: str, edit: Edit) -> Tree:
-    """Edit every object of a nested list where there is one."""
+    """Edit every object of a nested list if it exists."""
     children = tree.get(key)
     if not isinstance(children, list) or not children:
         return tree
@@ -80,7 +81,7 @@ def edited_each(tree: Tree, key: str, edit: Edit) -> Tree:
 
 
 def edited_at(tree: Tree, path: Iterable[str], edit: Edit) -> Tree:
-    """Edit the object at a path of fields where all of them exist."""
+    """Edit the object at a field path if the whole path exists."""
     first, *rest = path
     if not rest:
         return edited(tree, first, edit)
@@ -88,5 +89,5 @@ def edited_at(tree: Tree, path: Iterable[str], edit: Edit) -> Tree:
 
 
 def only(tree: Tree, *keys: str) -> Tree:
-    """Leave out all but some fields."""
+    """Return only the given fields."""
     return {key: tree[key] for key in keys if key in tree}

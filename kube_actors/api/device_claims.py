@@ -1,18 +1,20 @@
-"""Which ResourceClaims a pod uses."""
+"""Lookup of the ResourceClaims that a pod uses (dynamic resource allocation)."""
 
 from kube_actors.api.kinds import Object
 
 DEVICE_FINALIZER = "resource.kubernetes.io/delete-protection"
-"""Keeps a claim for as long as it has devices from the scheduler."""
+"""Finalizer that protects a claim while the scheduler has devices allocated to it."""
 
 
 def device_claims_of(pod: Object) -> tuple[tuple[str, bool], ...]:
-    """Return the name of each, and whether it is made for this pod; "" until it has been made."""
+    """Return each claim's name ("" until it is created) and whether it is generated for this
+    pod.
+    """
     wanted = (pod.get("spec") or {}).get("resourceClaims")
     if not wanted:
         return ()
     told = (pod.get("status") or {}).get("resourceClaimStatuses") or ()
-    # An entry without a claim's name says that none is needed.
+    # A status entry without a claim name means that no claim is needed.
     made = {each["name"]: each.get("resourceClaimName") for each in told}
     names = {
         each.get("resourceClaimName") or made.get(each["name"], ""): "resourceClaimName" not in each

@@ -1,7 +1,7 @@
-"""The documents by which a client learns what is served: groups, versions, resources.
+"""API discovery documents: the served groups, versions and resources.
 
-Both shapes are here: the old one of a document per group version, and the aggregated one that
-kubectl asks for first (``apidiscovery.k8s.io/v2``). See
+Both formats are here: the legacy one with a document per group version, and aggregated discovery
+(``apidiscovery.k8s.io/v2``), which kubectl requests first. See
 https://kubernetes.io/docs/concepts/overview/kubernetes-api/#discovery-api.
 """
 
@@ -92,7 +92,7 @@ def _resource(kind: Kind) -> Document:
 
 
 def _stored_as(kind: Kind) -> Document:
-    """Say by a hash at which version objects are stored, if they are: migrators watch it."""
+    """Return the ``storageVersionHash`` field of a stored kind; storage migrators watch it."""
     if "watch" not in kind.verbs or (kind.definition is not None and kind.custom is None):
         return {}
     group, _, version = (kind.storage or kind.api_version).rpartition("/")
@@ -116,10 +116,10 @@ def _subresource(kind: Kind, sub: Subresource) -> Document:
 def aggregated(
     kinds: Kinds, *, core: bool, stale: Collection[tuple[str, str]] = frozenset()
 ) -> Document:
-    """Return the aggregated body of ``/api`` (``core``) or of ``/apis``.
+    """Return the aggregated discovery document of ``/api`` (``core``) or of ``/apis``.
 
-    ``stale`` are groups and versions of servers that are away: what is known of them may be old,
-    or nothing.
+    ``stale`` holds the group versions of unavailable API servers, whose resources may be outdated
+    or missing.
     """
     found = {group.name: list(group.versions) for group in kinds.groups()}
     for name, version in stale:

@@ -1,9 +1,9 @@
-"""The one error an API request can end with: Kubernetes' ``Status``, raised as an exception.
+"""API errors: Kubernetes' ``Status`` raised as an exception, and a constructor for each reason.
 
-Every constructor gives the code, reason, message and details that kube-apiserver gives for the same
-fault (apimachinery's ``api/errors`` and ``util/validation/field``), because clients switch on them
-and people read them. A ``kind`` argument is anything with ``group``, ``plural`` and ``kind``.
-Nothing here decides *whether* something is wrong, only how it is said.
+Every constructor produces the code, reason, message and details that kube-apiserver produces for
+the same failure (apimachinery's ``api/errors`` and ``util/validation/field``), because clients
+switch on them and people read them. A ``kind`` argument is anything with ``group``, ``plural`` and
+``kind``. This module only formats errors; it does not detect them.
 """
 
 from collections.abc import Mapping, Sequence
@@ -17,12 +17,12 @@ MODIFIED = (
     "the object has been modified; please apply your changes to the latest version and try again"
 )
 CAUSES_MAX = 100
-# So many duplicate and unknown fields does Kubernetes' strict decoder tell of, and no more.
+# Kubernetes' strict decoder reports at most this many duplicate and unknown fields.
 STRICT_ERRORS_MAX = 100
 
 
 class Named(Protocol):
-    """What a message needs of a kind; ``kinds.Kind`` has it."""
+    """The names of a kind that error messages need; ``kinds.Kind`` implements it."""
 
     @property
     def group(self) -> str:
@@ -39,7 +39,7 @@ class Named(Protocol):
 
 @frozen
 class Resource:
-    """A group and resource (or kind) that has no ``Kind``: enough to name it in an error."""
+    """A group and resource (or kind) to name in an error when there is no ``Kind``."""
 
     group: str
     plural: str
@@ -48,9 +48,14 @@ class Resource:
 
 @frozen(slots=False)
 class StatusError(Exception):
-    """An API failure. ``details`` is the Status' ``details`` object, None when it has none.
+    """A failed API request: Kubernetes' ``Status`` as an exception.
 
-    ``token`` is with what an expired list may go on all the same.
+    Attributes:
+        code: The HTTP status code.
+        reason: The machine-readable reason, such as ``NotFound``.
+        message: The human-readable description.
+        details: The Status' ``details`` object, or None.
+        token: The continue token with which an expired list can still be resumed.
     """
 
     code: int
@@ -63,7 +68,7 @@ class StatusError(Exception):
         return self.message
 
     def status(self) -> dict[str, Any]:
-        """Give the ``Status`` body."""
+        """Return the ``Status`` body."""
         metadata = {"continue": self.token} if self.token else {}
         body: dict[str, Any] = {"kind": "Status", "apiVersion": "v1", "metadata": metadata}
         body["status"] = "Failure"
@@ -78,12 +83,12 @@ class StatusError(Exception):
 
     @property
     def retry_after_s(self) -> int:
-        """How long the server asks to wait, 0 if it does not ask."""
+        """Seconds that the server asks the client to wait before retrying, or 0."""
         return int((self.details or {}).get("retryAfterSeconds", 0))
 
     @property
     def causes(self) -> list[Cause]:
-        """The causes of an Invalid, in the order given."""
+        """The field errors of an Invalid error, in the server's order."""
         found = (self.details or {}).get("causes") or ()
         return [
             Cause(each.get("reason", ""), each.get("field", ""), each.get("message", ""))
@@ -92,7 +97,7 @@ class StatusError(Exception):
 
 
 def from_status(body: Any, code: int = 500) -> StatusError:
-    """Read a ``Status``; what is none becomes what client-go makes of a bare ``code``."""
+    """Parse a ``Status`` body; any other body gives client-go's generic error for ``code``."""
     if not isinstance(body, dict) or body.get("kind") != "Status":
         return generic(code, body if isinstance(body, str) else "")
     number = body.get("code") or code
@@ -128,7 +133,7 @@ _GENERIC: dict[int, tuple[str, str]] = {
 
 
 def generic(code: int, server_message: str = "") -> StatusError:
-    """What a client says of an answer that carries no ``Status``."""
+    """Make the error that a client reports for a response without a ``Status``."""
     if code in _GENERIC:
         reason, message = _GENERIC[code]
         return StatusError(code, reason, message or server_message, {})
@@ -157,13 +162,13 @@ def _details(kind: Named | None, name: str = "", **more: Any) -> dict[str, Any]:
 
 
 def not_found(kind: Named, name: str) -> StatusError:
-    """Make the 404 for an object that is not there."""
+    """Make the 404 for an object that does not exist."""
     message = f"{_resource(kind)} {quote(name)} not found"
     return StatusError(404, "NotFound", message, _details(kind, name))
 
 
 def no_such_path() -> StatusError:
-    """What a request for a path or resource that is not served ends with."""
+    """Make the 404 for a path or resource that is not served."""
     return generic(404)
 
 
@@ -174,7 +179,7 @@ def already_exists(kind: Named, name: str) -> StatusError:
 
 
 def no_name_left(kind: Named, name: str) -> StatusError:
-    """No generated name was free; the client may try again at once."""
+    """Make the 409 for a ``generateName`` that found no free name; the client may retry."""
     message = (
         f"{_resource(kind)} {quote(name)} already exists, "
         "the server was not able to generate a unique name for the object"
@@ -183,7 +188,7 @@ def no_name_left(kind: Named, name: str) -> StatusError:
 
 
 def conflict(kind: Named, name: str, detail: str = MODIFIED) -> StatusError:
-    """Make the 409 for an update whose guard (resourceVersion, uid) does not hold."""
+    """Make the 409 for an update whose precondition (resourceVersion, uid) fails."""
     message = f"Operation cannot be fulfilled on {_resource(kind)} {quote(name)}: {detail}"
     return StatusError(409, "Conflict", message, _details(kind, name))
 
@@ -191,7 +196,7 @@ def conflict(kind: Named, name: str, detail: str = MODIFIED) -> StatusError:
 def invalid(kind: Named, name: str, causes: Sequence[Cause]) -> StatusError:
     """Make the 422 that lists ``causes``; its details name the kind, not the resource.
 
-    Of very many causes a hundred are told: no one reads more, and to write each twice takes long.
+    At most 100 causes are reported: no one reads more, and formatting each twice is slow.
     """
     if len(causes) > CAUSES_MAX:
         more = f"{len(causes) - CAUSES_MAX} more errors are not shown"
@@ -208,36 +213,36 @@ def invalid(kind: Named, name: str, causes: Sequence[Cause]) -> StatusError:
 
 
 def unprocessable(why: str) -> StatusError:
-    """A patch that cannot be applied to this object.
+    """Make the 422 for a patch that cannot be applied to the object.
 
-    Kubernetes does not say why; we do so in a cause, which kubectl shows.
+    Kubernetes gives no reason; this adds it as a cause, which kubectl shows.
     """
     cause = {"reason": "FieldValueInvalid", "message": why, "field": "patch"}
     return StatusError(422, "Invalid", _GENERIC[422][1], {"causes": [cause]})
 
 
 def unexpected(message: str) -> StatusError:
-    """Make the 500 for faults of a client that Kubernetes has no status for."""
+    """Make the 500 for client errors that Kubernetes has no specific status for."""
     return StatusError(500, "", message)
 
 
 def bad_request(message: str) -> StatusError:
-    """Make the 400 for what cannot be understood."""
+    """Make the 400 for a malformed request."""
     return StatusError(400, "BadRequest", message)
 
 
 def unauthorized(message: str = "Unauthorized") -> StatusError:
-    """Make the 401 for a request whose sender is not known."""
+    """Make the 401 for an unauthenticated request."""
     return StatusError(401, "Unauthorized", message)
 
 
 def name_of(obj: Mapping[str, Any]) -> str:
-    """Say what admission calls an object: its name, or how the one that it will get begins."""
+    """Return an object's name for admission errors: ``name``, or else ``generateName``."""
     return str(obj["metadata"].get("name") or obj["metadata"].get("generateName", ""))
 
 
 def forbidden(kind: Named | None, name: str, detail: str) -> StatusError:
-    """``kind`` is None for a path that is no resource."""
+    """Make the 403; ``kind`` is None for a non-resource path."""
     subject = "forbidden"
     if kind is not None:
         subject = f"{_resource(kind)} {quote(name)} is" if name else f"{_resource(kind)} is"
@@ -246,14 +251,14 @@ def forbidden(kind: Named | None, name: str, detail: str) -> StatusError:
 
 
 def gone(message: str) -> StatusError:
-    """Make the 410 for what was there once; a watch gets ``expired`` instead."""
+    """Make the 410 for something that no longer exists; a watch gets ``expired`` instead."""
     return StatusError(410, "Gone", message)
 
 
 def expired(message: str, token: str = "") -> StatusError:
-    """A resourceVersion or continue token older than what is kept; the client must list again.
+    """Make the 410 for a compacted resourceVersion or continue token; the client must relist.
 
-    With ``token`` it may go on, to a list that is not of one moment.
+    With ``token`` the client may continue instead, but the list is then not a consistent snapshot.
     """
     return StatusError(410, "Expired", message, token=token)
 
@@ -264,7 +269,7 @@ def too_old(requested: int, oldest: int) -> StatusError:
 
 
 def too_new(requested: int, current: int) -> StatusError:
-    """The resourceVersion asked for was not reached in time."""
+    """Make the 504 for a requested resourceVersion that was not reached in time."""
     message = f"Timeout: Too large resource version: {requested}, current: {current}"
     cause = {"reason": "ResourceVersionTooLarge", "message": "Too large resource version"}
     return StatusError(504, "Timeout", message, {"causes": [cause], "retryAfterSeconds": 1})
@@ -277,7 +282,7 @@ def too_large(message: str) -> StatusError:
 
 
 def unsupported_media_type(accepted: Sequence[str]) -> StatusError:
-    """Make the 415 for a body that none of ``accepted`` describes."""
+    """Make the 415 for a body whose media type is not in ``accepted``."""
     message = (
         "the body of the request was in an unknown format - accepted media types include: "
         + ", ".join(accepted)
@@ -286,13 +291,13 @@ def unsupported_media_type(accepted: Sequence[str]) -> StatusError:
 
 
 def not_acceptable(accepted: Sequence[str]) -> StatusError:
-    """Make the 406 for a client that takes none of ``accepted``."""
+    """Make the 406 for a client that accepts none of the media types in ``accepted``."""
     message = "only the following media types are accepted: " + ", ".join(accepted)
     return StatusError(406, "NotAcceptable", message)
 
 
 def method_not_allowed(kind: Named | None = None, action: str = "") -> StatusError:
-    """Make the 405; ``action`` is the verb that the kind lacks, None a path."""
+    """Make the 405 for a verb (``action``) that ``kind`` lacks; None is a non-resource path."""
     if kind is None:
         return generic(405)
     message = f"{action} is not supported on resources of kind {quote(_resource(kind))}"
@@ -300,13 +305,13 @@ def method_not_allowed(kind: Named | None = None, action: str = "") -> StatusErr
 
 
 def internal(message: str) -> StatusError:
-    """Make the 500 for a fault of ours."""
+    """Make the 500 for an internal error."""
     details = {"causes": [{"message": message}]}
     return StatusError(500, "InternalError", f"Internal error occurred: {message}", details)
 
 
 def timeout(message: str, retry_after_s: int = 0) -> StatusError:
-    """The outcome is unknown: the request may still complete."""
+    """Make the 504. The outcome is unknown: the request may still complete."""
     details = _details(None, retryAfterSeconds=retry_after_s)
     return StatusError(504, "Timeout", f"Timeout: {message}", details)
 
@@ -322,7 +327,7 @@ def server_timeout(kind: Named, operation: str, retry_after_s: int = 1) -> Statu
 
 
 def service_unavailable(message: str, retry_after_s: int = 0) -> StatusError:
-    """Make the 503: nothing was done, e.g. because there is no majority."""
+    """Make the 503 for a request that had no effect, for example because there is no quorum."""
     details = _details(None, retryAfterSeconds=retry_after_s) or None
     return StatusError(503, "ServiceUnavailable", message, details)
 
@@ -330,7 +335,7 @@ def service_unavailable(message: str, retry_after_s: int = 0) -> StatusError:
 def too_many_requests(
     message: str, retry_after_s: int = 1, causes: Sequence[Cause] = ()
 ) -> StatusError:
-    """Also what an eviction that a disruption budget forbids ends with."""
+    """Make the 429, which is also the response to an eviction that a disruption budget forbids."""
     found = [each.to_object() for each in causes]
     details = _details(None, causes=found, retryAfterSeconds=retry_after_s)
     return StatusError(429, "TooManyRequests", message, details)

@@ -1,8 +1,7 @@
-"""Every kind the API knows: its names, where it lives, what may be done with it.
+"""Registry of API kinds (the REST mapper): their names, scope, verbs and subresources.
 
-A ``Kinds`` is an immutable registry. It answers the three questions that the rest asks: which
-kind does this path name, which kind does this object say it is, and which kind does a person
-mean by this text. Adding a custom kind gives a new registry; nothing is ever changed in place.
+``Kinds`` is immutable. It resolves a kind from a request path, from an object's ``apiVersion`` and
+``kind``, or from a name that a user typed. Adding a custom kind returns a new registry.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -15,8 +14,8 @@ from kube_actors.api import builtin_kinds as kinds_builtin
 
 Object = dict[str, Any]
 
-# Which package of the published schemas a group's types come from, where it is not the first
-# label of the group's name.
+# The package of a group's types in the published schemas, if it is not the first label of the group
+# name.
 _PACKAGES = {
     "": "io.k8s.api.core",
     "apiextensions.k8s.io": "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions",
@@ -25,7 +24,7 @@ _PACKAGES = {
 
 
 class UnknownKind(LookupError):
-    """No kind has this name; ``text`` is what was asked for."""
+    """No kind has the requested name, which is kept in ``text``."""
 
     def __init__(self, text: str) -> None:
         super().__init__(f"the server doesn't have a resource type {text!r}")
@@ -34,7 +33,7 @@ class UnknownKind(LookupError):
 
 @attrs.frozen(kw_only=True)
 class Subresource:
-    """What a subresource takes and answers: ``group``/``version``/``kind`` and its verbs."""
+    """A subresource: the ``group``, ``version`` and ``kind`` of its body, and its verbs."""
 
     name: str
     group: str
@@ -44,14 +43,14 @@ class Subresource:
 
     @property
     def api_version(self) -> str:
-        """``group/version`` of what it takes, which may be another group's."""
+        """``group/version`` of the body, which may differ from the parent resource's."""
         return f"{self.group}/{self.version}" if self.group else self.version
 
 
 class Definition(Mapping[str, Any]):
-    """A custom kind's schema at one version, read when somebody first looks into it.
+    """A custom kind's schema at one version, loaded on first access.
 
-    ``derived`` is for what is compiled from it, by whoever compiles: it lives as long as this.
+    ``derived`` is a cache for anything compiled from the schema, and lives as long as this object.
     """
 
     def __init__(self, load: Callable[[], Mapping[str, Any]]) -> None:
@@ -81,7 +80,7 @@ def _definition(schema: Mapping[str, Any] | None) -> Definition | None:
 
 @attrs.frozen(kw_only=True)
 class ScalePaths:
-    """Where a custom kind keeps its replicas: field names from the top; ``selector`` may be ()."""
+    """Field paths of a custom kind's scale subresource, from the root; ``selector`` may be ()."""
 
     spec: tuple[str, ...]
     status: tuple[str, ...]
@@ -90,12 +89,12 @@ class ScalePaths:
 
 @attrs.frozen(kw_only=True, eq=False)
 class Custom:
-    """What a CustomResourceDefinition says of a kind at one version, beside its names and schema.
+    """A CustomResourceDefinition's settings for one version of a kind, other than names and schema.
 
-    ``name`` is the definition's own. ``schemas`` has every version's, by api version, those that
-    are not served too. ``conversion`` is its ``clientConfig`` and ``conversionReviewVersions``,
-    empty where versions differ by their name only. ``selectable`` are field paths without their
-    leading dot. While it is ``terminating`` no object is created.
+    ``name`` is the CRD's name. ``schemas`` holds the schema of every version, served or not, by API
+    version. ``conversion`` holds the webhook's ``clientConfig`` and ``conversionReviewVersions``,
+    and is empty if versions differ only in name. ``selectable`` holds field paths without their
+    leading dot. No object can be created while the CRD is ``terminating``.
     """
 
     name: str
@@ -111,11 +110,11 @@ class Custom:
 
 @attrs.frozen(kw_only=True, cache_hash=True)
 class Kind:
-    """One kind at one version.
+    """One kind at one API version.
 
-    ``schema`` names its definition in the schema data. A custom kind carries its schema itself
-    in ``definition`` and a ``schema`` name that is different for every different definition.
-    ``storage`` is the api version its objects are stored as, if that is another kind's.
+    ``schema`` names its definition in the schema data. A custom kind carries its own schema in
+    ``definition``, and its ``schema`` name is unique to that definition. ``storage`` is the API
+    version in which its objects are stored, if that is another one.
     """
 
     group: str
@@ -142,12 +141,12 @@ class Kind:
 
     @property
     def list_kind(self) -> str:
-        """The kind of a list of these."""
+        """The name of the list kind, such as ``PodList``."""
         return self.custom.list_kind if self.custom else self.kind + "List"
 
     @property
     def offered_verbs(self) -> tuple[str, ...]:
-        """The verbs that discovery tells: what is about to go is neither made nor changed."""
+        """The verbs that discovery lists; a terminating CRD allows no create, update or patch."""
         if self.custom is not None and self.custom.terminating:
             return kinds_builtin.TERMINATING_VERBS
         return self.verbs
@@ -159,21 +158,21 @@ class Kind:
 
     @cached_property
     def storage_api_version(self) -> str:
-        """The api version that objects are stored as, if not this one."""
+        """The API version in which objects are stored."""
         return self.storage or self.api_version
 
     @cached_property
     def has_status(self) -> bool:
-        """Whether the status is written through a subresource of its own."""
+        """True if the kind has a status subresource."""
         return "status" in self.subresources
 
     @property
     def answers_deleted(self) -> bool:
-        """Whether a deletion that is done answers the object, and not a Status."""
+        """True if a completed deletion returns the object instead of a Status."""
         return self.plural in kinds_builtin.ANSWERS_DELETED.get(self.group, ())
 
     def subresource(self, name: str) -> Subresource | None:
-        """Return what ``name`` takes and answers, None if this kind has no such subresource."""
+        """Return the subresource ``name``, or None if this kind has none of that name."""
         return self._subresources.get(name)
 
     @cached_property
@@ -205,7 +204,7 @@ class Group:
 
     @property
     def preferred(self) -> str:
-        """The version that a client uses when it has no wish."""
+        """The version that a client uses by default."""
         return self.versions[0]
 
     def api_version(self, version: str) -> str:
@@ -216,8 +215,8 @@ class Group:
 class Kinds:
     """An immutable registry of kinds, in order of preference.
 
-    ``served`` are groups and versions that discovery lists even if they have no kind.
-    ``stale`` are the API versions whose discovery failed: their kinds may be missing.
+    ``served`` holds group versions that discovery lists even if they have no kind. ``stale`` holds
+    the API versions whose discovery failed, so their kinds may be missing.
     """
 
     def __init__(
@@ -265,7 +264,7 @@ class Kinds:
         return self._names.get((api_version, kind))
 
     def find(self, text: str) -> Kind:
-        """Return the kind a person means by ``text``; raises UnknownKind.
+        """Resolve a kind from a name that a user typed. Raises UnknownKind.
 
         Accepts what kubectl does: plural, singular, short name or kind in any case, with or
         without ``.group`` or ``.version.group``; also ``apps/v1/Deployment``.
@@ -283,7 +282,9 @@ class Kinds:
         return found
 
     def of(self, obj: Mapping[str, Any]) -> Kind:
-        """Return the kind that ``obj`` says it is; raises UnknownKind."""
+        """Return the kind named by the ``apiVersion`` and ``kind`` of ``obj``. Raises
+        UnknownKind.
+        """
         api_version, kind = obj.get("apiVersion"), obj.get("kind")
         found = self._names.get((str(api_version), str(kind)))
         if found is None:
@@ -309,7 +310,7 @@ class Kinds:
         return kind
 
     def storage(self, kind: Kind) -> Kind:
-        """Return the kind that this kind's objects are stored as; itself unless shared.
+        """Return the kind in which this kind's objects are stored, which may be itself.
 
         A custom kind may be stored at a version that is not served.
         """
@@ -323,7 +324,7 @@ class Kinds:
         )
 
     def equivalents(self, kind: Kind) -> tuple[Kind, ...]:
-        """Return the other kinds, in other versions or groups, by which the same objects go."""
+        """Return the kinds in other versions or groups that serve the same stored objects."""
         return tuple(each for each in self._equals.get(_stored_as(kind), ()) if each != kind)
 
     @cached_property
@@ -345,11 +346,13 @@ class Kinds:
         return self._groups
 
     def with_kind(self, kind: Kind) -> "Kinds":
-        """Return a registry that has ``kind``, in place of the same group, version, plural."""
+        """Return a registry with ``kind``, replacing one of the same group, version and plural."""
         return self.with_kinds((kind,))
 
     def with_kinds(self, kinds: Iterable[Kind]) -> "Kinds":
-        """Return a registry with all of ``kinds``, each in place of its like, at the end."""
+        """Return a registry with ``kinds`` appended, replacing existing ones as ``with_kind``
+        does.
+        """
         new = tuple(kinds)
         taken = {(kind.group, kind.version, kind.plural) for kind in new}
         old = (k for k in self._kinds if (k.group, k.version, k.plural) not in taken)

@@ -1,7 +1,7 @@
-"""What may be used as a name: of objects, labels, ports, keys, environment variables.
+"""Name validation: object names, labels, ports, keys, environment variables and IP addresses.
 
-Each function answers with the list of what is wrong, in the words of apimachinery's validation;
-an empty list means that the text is fine. ``is_…`` are the same as booleans. The formats are in
+Each check returns a list of error messages, worded as in apimachinery's validation; an empty list
+means that the string is valid. ``is_…`` functions return a boolean instead. The formats are in
 https://kubernetes.io/docs/concepts/overview/working-with-objects/names.
 """
 
@@ -56,12 +56,12 @@ SUBDOMAIN_MAX = 253
 
 
 def too_long(most: int) -> str:
-    """Say that a text has more than ``most`` characters."""
+    """Return the message for a string longer than ``most`` characters."""
     return f"must be no more than {most} characters"
 
 
 def out_of_range(low: int, high: int) -> str:
-    """Say that a number is not from ``low`` to ``high``."""
+    """Return the message for a number outside ``low`` to ``high``."""
     return f"must be between {low} and {high}, inclusive"
 
 
@@ -107,7 +107,7 @@ _QUALIFIED_SAID = _pattern_fault(_QUALIFIED_FAULT, _QUALIFIED, "MyName", "my.nam
 
 
 def dns1123_label(text: str) -> list[str]:
-    """Check a name that is one part of a domain's."""
+    """Check an RFC 1123 DNS label."""
     faults = _label(text)
     if faults and "." in text and not dns1123_subdomain(text):
         return [*faults[:-1], "must not contain dots"]
@@ -157,14 +157,14 @@ def environment_name(text: str) -> list[str]:
 
 
 def path_segment(text: str) -> list[str]:
-    """Check a name that only has to survive in a URL, as RBAC's do."""
+    """Check a name that only has to be a valid URL path segment, such as an RBAC name."""
     if text in {".", ".."}:
         return [f"may not be '{text}'"]
     return path_segment_prefix(text)
 
 
 def path_segment_prefix(text: str) -> list[str]:
-    """Check the beginning of a name that only has to survive in a URL."""
+    """Check the prefix of a name that only has to be a valid URL path segment."""
     return [f"may not contain '{char}'" for char in ("/", "%") if char in text]
 
 
@@ -178,7 +178,7 @@ _IMAGE = re.compile(
 
 
 def is_image(text: str) -> bool:
-    """Say whether a text can name an image: registry, path, tag and digest, as OCI has them."""
+    """Check whether a string is an OCI image reference: registry, path, tag and digest."""
     return _IMAGE.fullmatch(text) is not None
 
 
@@ -207,20 +207,21 @@ _PADDED = re.compile(r"\.".join(["0{0,2}(25[0-5]|2[0-4][0-9]|1?[0-9]?[0-9])"] * 
 
 
 def decimal_of(text: str) -> int | None:
-    """Return the number that up to 19 digits spell, None for any other text.
+    """Parse up to 19 ASCII digits; return None for any other string.
 
-    ``int`` takes more, and raises for thousands of digits and for some that ``isdigit`` takes.
+    ``int`` accepts more, and raises for thousands of digits and for some characters that
+    ``isdigit`` accepts.
     """
     return int(text) if len(text) <= 19 and text.isascii() and text.isdigit() else None
 
 
 def _zoneless(text: str) -> str:
-    """Python takes any text behind a % for the zone of an IPv6 address; Kubernetes takes none."""
+    """Return "" for an address with a ``%zone``, which Python accepts and Kubernetes does not."""
     return "" if "%" in text else text
 
 
 def ip_address(text: str) -> list[str]:
-    """Check an address of either family; IPv4 mapped into IPv6 is refused."""
+    """Check an IPv4 or IPv6 address; IPv4-mapped IPv6 addresses are rejected."""
     try:
         found = ipaddress.ip_address(_zoneless(text))
     except ValueError:
@@ -233,7 +234,7 @@ def ip_address(text: str) -> list[str]:
 
 
 def cidr(text: str) -> list[str]:
-    """Check an address block: its prefix length, and no bit beyond it."""
+    """Check a CIDR: it needs a prefix length, and no bits set beyond it."""
     try:
         ipaddress.ip_interface(_zoneless(text))
     except ValueError:

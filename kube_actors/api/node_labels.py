@@ -1,6 +1,6 @@
-"""Which labels a node may give itself. Pure.
+"""NodeRestriction rules for the labels that a node may set on itself. Pure.
 
-A node that chose any label could draw to itself workloads that are meant for others. Source: the
+A node that could set any label could attract workloads that are meant for other nodes. Source: the
 reference page "Admission controllers", NodeRestriction, and "Well-known labels".
 """
 
@@ -27,7 +27,7 @@ _KUBELETS = frozenset(
 
 
 def restricted_labels(keys: Iterable[str]) -> list[str]:
-    """Return those of ``keys`` that a node may not set, change or take off itself, sorted."""
+    """Return the ``keys`` that a node may not set, change or remove on itself, sorted."""
     return sorted(key for key in keys if _is_restricted(key))
 
 

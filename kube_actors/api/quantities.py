@@ -1,7 +1,7 @@
-"""Amounts of resources: ``100m``, ``1.5Gi``, ``2e3``, exact, in Kubernetes' canonical form.
+"""Resource quantities (``100m``, ``1.5Gi``, ``2e3``): exact arithmetic and canonical form.
 
-An amount is an integer number of nano-units, the finest that a quantity can say (finer ones are
-rounded up, away from zero), so nothing is ever a float. A quantity remembers which of the three
+An amount is an integer number of nano-units, the finest precision of a quantity (finer values are
+rounded away from zero), so nothing is ever a float. A quantity remembers which of the three
 notations it was written in and keeps it through arithmetic, as apimachinery's ``resource`` does.
 """
 
@@ -20,7 +20,7 @@ _DIGITS_MAX = 256
 
 
 class Format(StrEnum):
-    """How an amount is written: ``1e3``, ``1Ki`` or ``1k``; it stays as it came."""
+    """The notation of a quantity: ``1e3``, ``1Ki`` or ``1k``. Parsing preserves it."""
 
     DECIMAL_EXPONENT = "DecimalExponent"
     BINARY_SI = "BinarySI"
@@ -28,7 +28,7 @@ class Format(StrEnum):
 
 
 class MalformedQuantity(ValueError):
-    """The text is no quantity; the message is Kubernetes'."""
+    """The string is not a valid quantity; the message is Kubernetes'."""
 
 
 _FORMAT_WRONG = (
@@ -59,15 +59,15 @@ class Quantity:
 
     @classmethod
     def of(cls, value: int, format: Format = Format.DECIMAL_SI) -> "Quantity":
-        """``value`` whole units."""
+        """Make a quantity of ``value`` whole units."""
         return cls(value * _NANO, format)
 
     def value(self) -> int:
-        """Whole units, rounded away from zero."""
+        """Return the amount in whole units, rounded away from zero."""
         return _divide_away(self.nano, _NANO)
 
     def milli(self) -> int:
-        """Thousandths, rounded away from zero."""
+        """Return the amount in thousandths, rounded away from zero."""
         return _divide_away(self.nano, 10**6)
 
     def _other_format(self, other: "Quantity") -> Format:
@@ -89,7 +89,7 @@ class Quantity:
         return self.written or self.canonical()
 
     def canonical(self) -> str:
-        """The largest suffix that leaves a whole number, in the quantity's own notation."""
+        """Format with the largest suffix that leaves an integer, in the quantity's own notation."""
         if self.nano == 0:
             return "0"
         if self.format is Format.BINARY_SI and abs(self.nano) >= 1024 * _NANO:
@@ -115,7 +115,7 @@ def _with_binary_suffix(number: int) -> str:
 
 
 def _interpret(suffix: str) -> tuple[int, int, Format]:
-    """Base, exponent and notation of a suffix."""
+    """Return the base, exponent and notation of a suffix."""
     if suffix in _DECIMAL:
         return 10, _DECIMAL[suffix], Format.DECIMAL_SI
     if suffix in _BINARY:
@@ -123,7 +123,7 @@ def _interpret(suffix: str) -> tuple[int, int, Format]:
     match = _EXPONENT.match(suffix)
     if match is None:
         raise MalformedQuantity(_SUFFIX_WRONG)
-    # A bound, or one short text would make an integer that fills the memory.
+    # Without a bound, a short string could produce an integer that fills the memory.
     exponent = int(match[1][:12])
     if exponent > _EXPONENT_MAX:
         raise MalformedQuantity(_SUFFIX_WRONG)
@@ -131,7 +131,7 @@ def _interpret(suffix: str) -> tuple[int, int, Format]:
 
 
 def _keeps_its_text(number: int, places: int, exponent: int, format: Format, digits: str) -> bool:
-    """Whether Kubernetes gives the text back as written, though it may not be canonical."""
+    """Check whether Kubernetes returns the string as written, even if it is not canonical."""
     if len(digits) > 18 or number == 0:
         return False
     if format is Format.BINARY_SI:
@@ -141,7 +141,7 @@ def _keeps_its_text(number: int, places: int, exponent: int, format: Format, dig
 
 
 def parse_quantity(text: str | int | float) -> Quantity:
-    """Parse; raises ``MalformedQuantity``. A JSON number counts as its text."""
+    """Parse a quantity from a string or JSON number. Raises ``MalformedQuantity``."""
     if isinstance(text, bool) or not isinstance(text, str | int | float):
         raise MalformedQuantity(_FORMAT_WRONG)
     written = str(text).strip()
@@ -170,12 +170,12 @@ def parse_quantity(text: str | int | float) -> Quantity:
 
 
 def canonicalize(text: str | int | float) -> str:
-    """The text the API gives back for ``text``; raises ``MalformedQuantity``."""
+    """Return a quantity as the API would return it. Raises ``MalformedQuantity``."""
     return str(parse_quantity(text))
 
 
 def is_quantity(value: Any) -> bool:
-    """Whether the text or number can be read as an amount."""
+    """Check whether a string or number is a valid quantity."""
     try:
         parse_quantity(value)
     except MalformedQuantity:
@@ -183,12 +183,12 @@ def is_quantity(value: Any) -> bool:
     return True
 
 
-# The same few amounts are written in every pod, and parsing is what costs.
+# Every pod repeats the same few quantities, and parsing is expensive.
 @remembered(8192)
 def amount_of(value: str | int | float) -> Quantity | MalformedQuantity:
-    """Return the amount, or why it is none."""
+    """Parse a quantity, with caching; return the error instead of raising it."""
     try:
         return parse_quantity(value)
     except MalformedQuantity as error:
-        # Its frames hold the whole request.
+        # The traceback's frames would keep the whole request alive.
         return error.with_traceback(None)

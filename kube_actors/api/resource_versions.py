@@ -1,4 +1,4 @@
-"""What a resourceVersion says about restores of the store.
+"""Detection of store restores from resourceVersions.
 
 After a restore revisions continue above the next multiple of ``RESTORE_STEP``, which is also the
 bump that Kubernetes' documentation recommends for ``etcdutl snapshot restore --bump-revision``.
@@ -8,7 +8,7 @@ RESTORE_STEP = 1_000_000_000
 
 
 def restored_between(before: int, after: int) -> bool:
-    """Report whether the store may have been restored between two revisions.
+    """Check whether the store may have been restored between two revisions.
 
     Deleted objects may then be back with their UIDs, and others gone without a deletion.
     """

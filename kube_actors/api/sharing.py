@@ -1,11 +1,11 @@
-"""Equal things as one object, worked out once: thousands of pods say what a few templates do.
+"""Interning and size-bounded memoization: thousands of pods repeat the data of a few templates.
 
-Every view and every cache of a process keeps the labels of what it holds; sharing them makes that
-cost one reference. The same goes for conditions, which a hundred healthy nodes have in common.
-What comes out is shared by everybody and must not be changed.
+Every view and cache in a process keeps the labels of its objects; interning reduces that to one
+reference. The same goes for conditions, which healthy nodes have in common. Results are shared and
+must not be mutated.
 
-What is remembered by what a client has written is bounded by size: a bound on the number alone, as
-``lru_cache`` has it, lets requests that were refused hold thousands of times their megabytes.
+Caches keyed by client input are bounded by size. With a bound on the count alone, as in
+``lru_cache``, rejected requests could retain thousands of keys of megabytes each.
 """
 
 import sys
@@ -20,7 +20,7 @@ _NONE: dict[str, str] = {}
 
 
 class _Memory(dict[Any, Any]):
-    """Forgets all when it is full; a long key takes the room of several."""
+    """Memoization cache that is cleared when full; a long key counts as several entries."""
 
     __slots__ = ("_count_max", "_taken", "_work")
 
@@ -33,7 +33,7 @@ class _Memory(dict[Any, Any]):
         return found
 
     def keep(self, key: Hashable, value: Any) -> None:
-        # As keys 1, 1.0 and True are one, and to work on they are not.
+        # 1, 1.0 and True are the same key, but can give different results.
         if isinstance(key, int | float):
             return
         shares = 1 + len(key if isinstance(key, str | bytes) else repr(key)) // _SHARE_CHARS
@@ -46,7 +46,7 @@ class _Memory(dict[Any, Any]):
 
 
 def remembered(count_max: int) -> Callable[[Callable[[K], V]], Callable[[K], V]]:
-    """Have a function of one argument remember so many answers, or fewer to long arguments."""
+    """Memoize a one-argument function for ``count_max`` results, or fewer if arguments are long."""
     return lambda work: _Memory(count_max, work).__getitem__
 
 
@@ -72,6 +72,7 @@ def _shared(given: Mapping[str, Any]) -> dict[str, Any]:
             sys.intern(key): sys.intern(value) if type(value) is str else value
             for key, value in given.items()
         }
-        # Not by what it was asked with, which would cost three times what it answers.
+        # Key by the interned strings: keeping the caller's would cost three times the result's
+        # size.
         _sets.keep((*found, *found.values()), found)
     return found

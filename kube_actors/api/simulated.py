@@ -1,4 +1,4 @@
-"""Which addresses of pods, nodes and load balancers are made up, and how simulation is scripted.
+"""Detection of simulated pod, node and load balancer addresses; annotations for simulation.
 
 A made-up address exists only in API objects. The user's office, VPN or VPC may use the same number,
 so what counts is the object that an address comes from, not the range that it lies in. Pure.

@@ -1,7 +1,7 @@
-"""Taints and what tolerates them, by core/v1's rules (``Toleration.ToleratesTaint``).
+"""Taints and tolerations, by core/v1's rules (``Toleration.ToleratesTaint``).
 
-The scheduler, the DaemonSet controller and taint eviction all ask the same question of the same
-few tolerations, so they are read once: equal ones, of thousands of pods, are one tuple.
+The scheduler, the DaemonSet controller and taint eviction all check the same few tolerations, so
+these are parsed once: equal tolerations of thousands of pods share one tuple.
 """
 
 from collections.abc import Collection, Iterable, Mapping
@@ -25,12 +25,12 @@ HEALTHY_CONDITIONS = (
     ("PIDPressure", "False", "KubeletHasSufficientPID", "kubelet has sufficient PID available"),
     ("Ready", "True", "KubeletReady", "kubelet is posting ready status"),
 )
-"""Type, status, reason and message of a kubelet's conditions when none of them brings a taint."""
+"""Type, status, reason and message of a healthy node's conditions, none of which causes a taint."""
 
 
 @frozen
 class Taint:
-    """What keeps pods from a node; ``effect`` is NoSchedule, PreferNoSchedule or NoExecute."""
+    """A node taint; ``effect`` is NoSchedule, PreferNoSchedule or NoExecute."""
 
     key: str
     value: str
@@ -39,7 +39,7 @@ class Taint:
 
 @frozen
 class Toleration:
-    """``key`` or ``effect`` "" mean any; ``for_s`` None tolerates for ever."""
+    """A pod's toleration. An empty ``key`` or ``effect`` matches any; ``for_s`` None is forever."""
 
     key: str = ""
     operator: str = "Equal"
@@ -48,7 +48,7 @@ class Toleration:
     for_s: int | None = None
 
     def tolerates(self, taint: Taint) -> bool:
-        """Whether it outweighs the taint; for how long is ``for_s``."""
+        """Check whether this toleration matches the taint, regardless of ``for_s``."""
         if self.effect and self.effect != taint.effect:
             return False
         if self.key and self.key != taint.key:
@@ -88,7 +88,7 @@ def taints_of(node: Mapping[str, Any]) -> tuple[Taint, ...]:
 
 
 def repelled(tolerations: Collection[Toleration], taints: Iterable[Taint]) -> bool:
-    """Tell whether a NoSchedule or NoExecute taint keeps a pod with these tolerations away."""
+    """Check whether there is a NoSchedule or NoExecute taint that is not tolerated."""
     return any(
         taint.effect != "PreferNoSchedule"
         and not any(each.tolerates(taint) for each in tolerations)

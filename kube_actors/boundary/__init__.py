@@ -1,11 +1,11 @@
-"""Data at rest and at a boundary: frozen attrs classes in, plain JSON data out, and back.
+"""Serialization and strict decoding: conversion between frozen attrs classes and plain JSON data.
 
-One ``Boundary`` per place where data enters: a file, a request, an answer. It is strict: a field
-that nobody knows, one that is missing and a value of another type are refused in one line that
-names the path in the person's words; nothing is coerced. What crosses between actors is not its
-business: that is the wire's (``kube_actors.actor``), and Kubernetes' objects stay plain data. What
-is kept on a disk is made for its owner alone (``private_files``). Every file that users write is
-read here (``user_files``, ``documents``), and an error in one names the file and the line.
+Each entry point for data (a file, a request, a response) has one ``Boundary``. Decoding is strict:
+an unknown field, a missing field or a value of the wrong type is rejected with a one-line message
+that names the path as the user wrote it; nothing is coerced. Messages between actors are encoded by
+``kube_actors.actor`` instead, and Kubernetes objects stay plain data. Files kept on disk are
+readable only by their owner (``private_files``). Every file that users write is read here
+(``user_files``, ``documents``), and an error in one names the file and the line.
 """
 
 from kube_actors.boundary.boundary import Boundary

@@ -1,7 +1,7 @@
-"""The strict converter of one boundary.
+"""Strict converter between attrs classes and plain data.
 
-Two cattrs converters with the same hooks: the quick one reads, and only what it refuses is read
-again by the one that knows where in the data it is.
+It uses two cattrs converters with the same hooks. The fast one decodes; only data that it rejects
+is decoded again by the one that tracks the path of the error.
 """
 
 from collections.abc import Mapping
@@ -21,15 +21,18 @@ T = TypeVar("T")
 
 
 class Boundary:
-    """Reads plain data into frozen attrs classes and writes them as plain data.
+    """Decodes plain data into frozen attrs classes and encodes them as plain data.
 
     Fields may be int, float, str, bool, unions of these and None, literals, attrs classes, and
-    tuples and mappings by name of any of them. An integer may stand for a float and stays one.
+    tuples and string-keyed mappings of any of them. An integer is accepted for a float and stays an
+    integer.
 
-    ``camel``: the data says ``sizeBytes`` for ``size_bytes``; ``spelled`` gives the names of fields
-    that it spells in another way. ``omit_defaults``: a field that has its default is not written.
-    ``complete``: every field must be there, those with a default too.
-    ``foreign``: others write the data as well, and what they add is passed over.
+    Args:
+        camel: The data uses ``sizeBytes`` for ``size_bytes``.
+        spelled: Names in the data for fields that are spelled in another way.
+        omit_defaults: Do not write a field that has its default value.
+        complete: Require every field, even those with a default.
+        foreign: Ignore unknown fields, because other programs write the data too.
     """
 
     def __init__(
@@ -51,7 +54,7 @@ class Boundary:
         self._telling = self._converter(detailed=True)
 
     def read(self, kind: type[T], value: object) -> T:
-        """Make a ``kind`` of plain data; raises Malformed naming the first thing wrong in it."""
+        """Decode plain data into a ``kind``. Raises Malformed for the first error."""
         try:
             return self._quick.structure(value, kind)
         except (ValueError, KeyError, ForbiddenExtraKeysError):
@@ -62,7 +65,7 @@ class Boundary:
             raise refusal(error, self._rename) from None
 
     def read_json(self, kind: type[T], text: str | bytes) -> T:
-        """Make a ``kind`` of a JSON text; raises Malformed."""
+        """Decode a JSON string into a ``kind``. Raises Malformed."""
         return self.read(kind, parse_json(text))
 
     def write(self, value: object) -> Any:

@@ -1,6 +1,7 @@
-"""What a value must be for each type of a field: nothing is turned into another type.
+"""Strict type checks for cattrs: no value is coerced to another type.
 
-cattrs by itself calls the type, so that ``"7"`` would be 7, 1 True, and a text a tuple of letters.
+By default cattrs calls the type, so ``"7"`` would become 7, 1 True, and a string a tuple of
+characters.
 """
 
 import math
@@ -16,7 +17,7 @@ from kube_actors.boundary.refusal import unexpected
 
 
 def register_checks(converter: Converter) -> None:
-    """Teach a converter every type that ``Boundary`` names, attrs classes aside."""
+    """Register hooks for every field type that ``Boundary`` supports, except attrs classes."""
     for kind, check in ((int, _integer), (float, _number), (str, _text), (bool, _truth)):
         converter.register_structure_hook(kind, check)
     converter.register_structure_hook_factory(_is_scalar_union, _scalar_hook)
@@ -46,7 +47,7 @@ def _text(value: Any, _: Any) -> str:
         try:
             value.encode()
         except UnicodeEncodeError:
-            # A lone surrogate, which JSON can spell: nobody could pass it on as UTF-8.
+            # A lone surrogate is valid in JSON but cannot be encoded as UTF-8.
             raise unexpected("a text that UTF-8 can spell", value) from None
     return value
 

@@ -90,7 +90,7 @@ def parse_documents(
         except json.JSONDecodeError as error:
             json_error = InputError(name, f"not valid JSON: {error.msg}", error.lineno, error.colno)
         except (ValueError, RecursionError):
-            pass  # The YAML parser finds the same fault, and knows its line.
+            pass  # The YAML parser finds the same error and knows its line.
     try:
         loaded = list(load_yaml(text, FILE_VALUES_MAX))
     except TooManyValues as error:
@@ -107,7 +107,7 @@ def parse_documents(
 
 
 def _hint(text: str, line: int) -> str:
-    """Name what pasting has left in a file, since an editor does not show most of it."""
+    """Return a hint about copy-and-paste leftovers, most of which editors do not show."""
     lines = text.split("\n", line)[:line]
     if lines and re.match(r" *\t", lines[-1]):
         return " (indent with spaces, not tabs)"
@@ -171,7 +171,7 @@ def _check_json(value: Any, depth: int) -> None:
 def parse_document(
     content: bytes | str, source: str | Path = "", *, allow_duplicates: bool = False
 ) -> Document:
-    """Parse a text of at most one document; an empty text has the value None. Raises InputError."""
+    """Parse at most one document; empty input has the value None. Raises InputError."""
     first, *others = parse_documents(content, source, allow_duplicates=allow_duplicates) or [
         Document(None, str(source), 0, "")
     ]

@@ -1,4 +1,4 @@
-"""JSON as it comes from outside: one value, no name twice in an object, no endless number words."""
+"""Strict JSON parsing of external input: one value, no duplicate keys, no NaN or Infinity."""
 
 import json
 from collections.abc import Callable
@@ -8,9 +8,9 @@ from kube_actors.boundary.refusal import Malformed, shown
 
 
 def parse_json(text: str | bytes, *, parse_int: Callable[[str], Any] | None = None) -> Any:
-    """Read one value; raises Malformed, in one line, for what is no JSON.
+    """Parse one JSON value. Raises Malformed, with a one-line message, for invalid JSON.
 
-    A name that stands twice in one object is refused: which of the two was meant?
+    A duplicate key in an object is rejected because it is ambiguous.
     """
     try:
         return json.loads(

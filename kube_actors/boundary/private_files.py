@@ -1,7 +1,7 @@
 """Files and directories that only their owner may read, from the moment they exist.
 
-A mode that is mended after the file is there has a race, and what the umask takes away depends on
-who starts the process: here the mode is an argument of the call that creates.
+A chmod after creation leaves a race, and the umask depends on who starts the process, so the mode
+is passed to the call that creates the file.
 """
 
 import errno
@@ -21,9 +21,9 @@ _ESCAPE = re.compile(rb"\\([0-7]{3})")
 
 
 def make_private_directory(path: Path) -> None:
-    """Make a directory and what is missing above it; one that is there keeps its mode.
+    """Create a private directory and its missing parents; an existing one keeps its mode.
 
-    Raises OSError, NotADirectoryError when something else has the name.
+    Raises OSError, or NotADirectoryError if the path exists and is not a directory.
     """
     try:
         path.mkdir(DIRECTORY_MODE)
@@ -37,10 +37,10 @@ def make_private_directory(path: Path) -> None:
 
 
 def write_private(path: Path, data: bytes) -> None:
-    """Put a file in the place of ``path``, whole and synced, or leave what was; raises OSError.
+    """Atomically replace ``path`` with a synced private file. Raises OSError.
 
-    What was there before may have had any mode, and a leftover of an attempt that was cut short
-    any owner: neither is written into.
+    The old file may have any mode, and the leftover of an interrupted attempt any owner, so neither
+    is written into.
     """
     temporary = path.with_name(f"{path.name}.new")
     temporary.unlink(missing_ok=True)
@@ -58,14 +58,14 @@ def write_private(path: Path, data: bytes) -> None:
 
 
 def private_opener(path: "str | os.PathLike[str]", flags: int) -> int:
-    """Open a file, for its owner alone if it is made by that: an ``opener`` for ``open``."""
+    """Open a file, with owner-only permissions if this creates it: an ``opener`` for ``open``."""
     return open_file(path, flags, FILE_MODE)
 
 
 def remove_tree(path: str | Path) -> None:
-    """Remove it, however deep it is and whatever its owner has closed to himself.
+    """Remove a directory tree of any depth, even where its owner lacks permissions.
 
-    What is mounted in there is somebody else's: it stays, with the way to it.
+    Mount points inside it belong to someone else: they and their parent directories stay.
     """
     with suppress(OSError):
         mounted = _mount_points()
@@ -83,7 +83,7 @@ def remove_tree(path: str | Path) -> None:
 
 
 def _mount_points() -> set[str]:
-    """A directory of the same file system may be mounted too, and only this list tells."""
+    """Return all mount points. Only this list reveals a bind mount within one file system."""
     try:
         lines = Path("/proc/self/mounts").read_bytes().split(b"\n")[:-1]
     except FileNotFoundError:

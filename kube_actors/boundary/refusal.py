@@ -1,7 +1,7 @@
-"""What is wrong with data that came from outside, in one line that names where.
+"""One-line decoding errors that name the path of the invalid value.
 
-cattrs gathers everything that is wrong into nested groups; a person mends one thing at a time, so
-the first is told: unknown fields before others, because a misspelt field is also a missing one.
+cattrs collects all errors in nested groups. People fix one thing at a time, so only the first is
+reported: unknown fields before others, because a misspelt field is also a missing one.
 """
 
 import json
@@ -18,9 +18,9 @@ Rename = Callable[[str], str]
 
 
 class Malformed(ValueError):
-    """Data that is not what was expected; ``path`` says where, such as ``faults[3].until_s``.
+    """Data failed to decode. ``path`` locates the error, such as ``faults[3].until_s``.
 
-    The path is empty when the whole value is meant.
+    The path is empty if the error concerns the whole value.
     """
 
     def __init__(self, path: str, text: str) -> None:
@@ -33,12 +33,12 @@ class Malformed(ValueError):
 
 
 def unexpected(expected: str, value: object) -> Malformed:
-    """Say what should have been in the place of a value."""
+    """Make an "expected ..., got ..." error for a value."""
     return Malformed("", f"expected {expected}, got {shown(value)}")
 
 
 def shown(value: object) -> str:
-    """Write a value as JSON for a message: one printable line of at most ``SHOWN_MAX``."""
+    """Format a value as JSON for a message: one printable line of at most ``SHOWN_MAX``."""
     try:
         text = json.dumps(value, ensure_ascii=False)
         if not text.isprintable():
@@ -49,7 +49,7 @@ def shown(value: object) -> str:
 
 
 def refusal(error: Exception, rename: Rename, path: str = "") -> Malformed:
-    """Find the first thing that is wrong in what cattrs raised."""
+    """Convert the first error in a cattrs exception to ``Malformed``."""
     if isinstance(error, ForbiddenExtraKeysError):
         unknown = shown(min(error.extra_fields, key=str))
         known = ", ".join(rename(field.name) for field in attrs.fields(error.cl))
@@ -81,6 +81,6 @@ def refusal(error: Exception, rename: Rename, path: str = "") -> Malformed:
 
 
 def _below(path: str, name: str) -> str:
-    # A name from outside may hold anything; the message stays one line.
+    # An external name may contain any character; the message must stay one line.
     plain = name if name.isprintable() and len(name) <= SHOWN_MAX else shown(name)
     return f"{path}.{plain}" if path and plain else path or plain

@@ -1,4 +1,4 @@
-"""Escaping of text that others chose, so that a terminal shows it instead of obeying it."""
+"""Escaping of control characters in untrusted text before it is printed to a terminal."""
 
 import re
 

@@ -4,11 +4,11 @@ import ssl
 
 
 def trusting(bundle: bytes) -> ssl.SSLContext:
-    """Return a client's TLS that believes as Go's does; without a ``bundle``, the machine's roots.
+    """Return a TLS client context that verifies as Go does; an empty ``bundle`` means system roots.
 
-    Every certificate in the PEM is a root, whoever signed it, and what lies between them is
-    nothing. A server is known by its alternative names alone. Raises ValueError for a bundle
-    without a certificate.
+    Every certificate in the PEM bundle is a root, whoever signed it, and text between certificates
+    is ignored. Host names are matched against subject alternative names only. Raises ValueError for
+    a bundle without a certificate.
     """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN

@@ -132,7 +132,7 @@ def has_suffix(name: str | Path, suffixes: Collection[str]) -> bool:
 
 
 def list_files(path: Path, suffixes: Collection[str]) -> list[Path]:
-    """List a directory's files that have one of the suffixes, by name; any other path is itself.
+    """List a directory's files with one of the suffixes, sorted; return any other path alone.
 
     Subdirectories and hidden files (editors' locks, macOS's ``._*``) are skipped. Raises InputError
     for a directory that cannot be read or has no such file.

@@ -41,7 +41,7 @@ _INTEGERS = range(-(1 << 63), 1 << 64)
 
 
 class TooManyValues(InputError):
-    """The text holds more values than the caller allows."""
+    """The input holds more values than the caller allows."""
 
 
 class YamlDocument(NamedTuple):
@@ -136,7 +136,7 @@ class _Sequence:
 
 
 class _Mapping:
-    """An object being filled: a key, then its value, and what is merged in at the end."""
+    """A mapping being filled: keys and values alternate, and merge keys are applied at the end."""
 
     def __init__(self, anchor: str | None) -> None:
         self.anchor = anchor
@@ -155,7 +155,7 @@ class _Mapping:
         return f".{self._key}"
 
     def add(self, value: Any, event: Any) -> bool:
-        """Take the next key or value; True if the key was there already."""
+        """Add the next key or value; return True for a duplicate key."""
         if self._merges:
             self._merges = False
             for each in value if isinstance(value, list) else [value]:
@@ -180,10 +180,10 @@ _UNFINISHED = object()
 
 
 class _Builder:
-    """Builds documents from parser events, without recursion: nesting is the writer's choice.
+    """Builds documents from parser events, without recursion because the input controls the depth.
 
     Aliases are copied, so that nothing in the result is shared. The copies are counted over all
-    documents, so that a short text cannot expand into the whole memory.
+    documents, so that a short input cannot expand to fill the memory.
     """
 
     def __init__(self, values_max: int) -> None:
@@ -260,7 +260,7 @@ class _Builder:
 
 
 class _Chunks:
-    """A text read chunk by chunk: the reader, being Python, lets other threads run in between."""
+    """File-like view of bytes. ``read`` is Python code, so other threads can run between chunks."""
 
     def __init__(self, data: bytes) -> None:
         self._data = data
@@ -291,7 +291,7 @@ def _events(text: bytes | str) -> "Iterator[yaml.Event]":
 def load_yaml(text: bytes | str, values_max: int) -> Iterator[YamlDocument]:
     """Yield every document that is not empty.
 
-    Raises InputError, without a source, at the first fault, and TooManyValues beyond ``values_max``
+    Raises InputError, without a source, at the first error, and TooManyValues beyond ``values_max``
     in all documents together. The end of a list or an object counts as a value too.
     """
     import yaml

@@ -1,9 +1,10 @@
-"""Who holds which field of an object, and server-side apply, for any ``Kind``.
+"""Server-side apply and field ownership (``managedFields``), for any ``Kind``.
 
-Every write leaves ``metadata.managedFields`` true: ``created`` and ``updated`` say who set what,
-``applied`` merges a configuration into the stored object, refuses what others hold and takes out
-what its manager gave up. The semantics are structured-merge-diff's, the texts apimachinery's.
-Built-in and custom kinds go one way: their schema says how they merge.
+Every write keeps ``metadata.managedFields`` current. ``created`` and ``updated`` record which
+manager set which field. ``applied`` merges a configuration into the stored object, rejects changes
+to fields that other managers own, and removes fields that its manager no longer specifies. The
+semantics are structured-merge-diff's and the messages apimachinery's. Built-in and custom kinds
+share one implementation, driven by their schemas.
 """
 
 from kube_actors.api.apply.migration import LAST_APPLIED

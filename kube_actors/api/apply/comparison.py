@@ -1,7 +1,7 @@
-"""Which fields an object has, and which differ between two: what ownership is made of. Pure.
+"""Field sets of objects, and the diff between two objects, for field ownership. Pure.
 
-Both are structured-merge-diff's ``ToFieldSet`` and ``Compare``. What is compared is found by the
-kind's shape; where both sides are equal nothing is walked.
+These are structured-merge-diff's ``ToFieldSet`` and ``Compare``. The kind's ``Shape`` directs the
+walk, and equal subtrees are skipped.
 """
 
 from typing import Any, NamedTuple
@@ -13,29 +13,29 @@ from kube_actors.api.patches import same
 
 
 class Comparison(NamedTuple):
-    """``changed`` are the fields that are new or have another value, ``removed`` are gone."""
+    """A diff: ``changed`` holds the added and modified fields, ``removed`` the deleted ones."""
 
     removed: Fields
     changed: Fields
 
 
 class _Absent:
-    """No value at all, which is not null."""
+    """Sentinel for a missing value, as distinct from null."""
 
 
 _ABSENT = _Absent()
 
 
 def fields_of(shape: Shape, value: Any, *, whole: bool = False) -> Fields:
-    """Return the fields that ``value`` states: atoms, elements of lists, undeclared fields.
+    """Return the fields that ``value`` specifies: atomic values, list elements, undeclared fields.
 
-    The ``whole`` of them has every map and list as well. Raises ``Nameless``.
+    With ``whole``, every map and list is included too. Raises ``Nameless``.
     """
     return _below(shape, value, whole, whole)
 
 
 def _below(shape: Shape, value: Any, whole: bool, member: bool) -> Fields:
-    """Return what a value's step leads to; ``member`` says that it is in the set itself."""
+    """Return the field set below a value; ``member`` includes the value itself."""
     if type(value) is not dict:
         return _below_list(shape, value, whole, member)
     names = tuple(value)
@@ -51,7 +51,7 @@ def _below(shape: Shape, value: Any, whole: bool, member: bool) -> Fields:
             if below:
                 made[step] = below
         elif child != [] or whole or not declared or inner.form is Form.ANY:
-            # An empty list states nothing; an empty map, null and an atom state themselves.
+            # An empty list specifies no field; an empty map, null and an atomic value do.
             made[step] = LEAF
     return made
 
@@ -63,7 +63,7 @@ def _below_list(shape: Shape, elements: list[Any], whole: bool, member: bool) ->
         atom = item.form is Form.LEAF or type(element) is not dict
         made[step] = LEAF if atom else _below(item, element, whole, True)
     if len(made) < size:
-        # Duplicates are one atom together.
+        # Elements with the same key count as one atomic value.
         twice = (step for step, found in steps(shape, elements).items() if len(found) > 1)
         made.update(dict.fromkeys(twice, LEAF))
     return made
@@ -102,7 +102,7 @@ def _elements(shape: Shape, old: list[Any], new: list[Any], found: Comparison) -
             one, other = left[0] if left else _ABSENT, right[0] if right else _ABSENT
             _step(shape.item, step, one, other, found)
         elif len(left) > 1 and len(right) > 1:
-            # Duplicates are one atom together.
+            # Elements with the same key count as one atomic value.
             if not same(left, right):
                 found.changed[step] = LEAF
         elif len(left) > 1:
@@ -116,7 +116,7 @@ def _elements(shape: Shape, old: list[Any], new: list[Any], found: Comparison) -
 
 
 def _step(shape: Shape | None, step: str, old: Any, new: Any, found: Comparison) -> None:
-    """Compare what one step leads to, on either side or on both."""
+    """Compare the values at one path element; either may be absent."""
     if old == new and (shape is None or not shape.loose or same(old, new)):
         return
     if shape is None or shape.form is Form.ANY:
@@ -143,5 +143,5 @@ def _step(shape: Shape | None, step: str, old: Any, new: Any, found: Comparison)
 
 
 def _holds(shape: Shape, value: Any) -> bool:
-    """Whether a map or list is there and has something in it."""
+    """Check whether the value is a non-empty map or list, as the shape expects."""
     return bool(value) and isinstance(value, dict if shape.type == "map" else list)

@@ -1,9 +1,9 @@
-"""What an applied configuration states, and what is wrong with it.
+"""Validation of an apply configuration, and extraction of its field set.
 
-An apply states fields, so each must be declared and of its type, and no list that merges may name
-an element twice; the words are structured-merge-diff's (``typed/validate.go``). Nearly every
-configuration is as it should be, which one walk shows that finds its fields as well; what is
-unusual, be it right or wrong, is looked at anew.
+Each field must be declared and of the right type, and an associative list may not have duplicate
+keys; the messages are structured-merge-diff's (``typed/validate.go``). Nearly every configuration
+is valid, so a fast path checks it and collects its fields in one walk. Anything unusual, valid or
+not, falls back to the full check.
 """
 
 from collections.abc import Iterable, Iterator
@@ -20,11 +20,11 @@ _MISTAKES_MAX = 100
 
 
 class _Unusual(Exception):
-    """Something that is not seen to be right at a glance."""
+    """The fast path cannot confirm that the configuration is valid."""
 
 
 def plainly_stated(shape: Shape, applied: Any) -> Fields | None:
-    """Return the ``fields_of`` a configuration that has no ``mistakes``; None: that is not sure."""
+    """Return ``fields_of`` a valid configuration, or None if the fast path cannot validate it."""
     try:
         return _map(shape, applied, member=False)
     except (_Unusual, Nameless):
@@ -50,7 +50,7 @@ def _map(shape: Shape, value: dict[str, Any], *, member: bool) -> Fields:
     for name, step, inner, declared in outline.deeper:
         child = value[name]
         if not child:
-            # An empty list states nothing, an empty map itself.
+            # An empty list specifies no field; an empty map does.
             if inner.form is Form.MAP or not declared:
                 made[step] = LEAF
             continue
@@ -77,9 +77,10 @@ def _list(shape: Shape, elements: list[Any], *, member: bool) -> Fields:
 
 
 def _alike(shape: Shape, elements: list[dict[str, Any]]) -> list[Fields]:
-    """Return what elements state that are flat and have the same fields; none if they do not.
+    """Return the field sets of flat elements that all have the same fields, otherwise [].
 
-    Variables and ports are such, and many: they are looked at field by field, not one by one.
+    Long lists of environment variables and ports are like this. They are checked one field at a
+    time across all elements.
     """
     names = tuple(elements[0])
     outline = shape.outlines.get(names) or shape.outline(names)
@@ -99,7 +100,7 @@ def _item(shape: Shape, elements: list[Any]) -> Shape:
 
 
 def _look_into(shape: Shape, value: Any) -> None:
-    """Check what lies in an atom, which states no fields of its own."""
+    """Check the contents of an atomic value, which contribute no fields."""
     if shape.form is Form.LIST:
         _list(shape, value, member=False)
     elif type(value) is list:
@@ -112,7 +113,7 @@ def _look_into(shape: Shape, value: Any) -> None:
 
 
 def mistakes(shape: Shape, applied: Any) -> str:
-    """Return all that is wrong, as one text; "" if nothing is."""
+    """Return the configuration's errors as one string, or "" if it is valid."""
     found: list[str] = []
     for path, what in _mistakes(shape, applied):
         found.append(shortened(f"{path}: {what}" if path else what))

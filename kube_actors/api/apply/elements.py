@@ -1,4 +1,4 @@
-"""The elements of lists that merge: each has a step of its own, by its keys or by its value."""
+"""Path elements ("steps") that identify the items of associative lists, by key or by value."""
 
 from contextlib import suppress
 from functools import partial
@@ -11,11 +11,11 @@ from kube_actors.api.apply.shapes import Shape
 
 
 class Nameless(ValueError):
-    """An element has no step; the text is structured-merge-diff's."""
+    """A list item has no usable key or value; the message is structured-merge-diff's."""
 
 
 def steps(shape: Shape, elements: list[Any]) -> dict[str, list[Any]]:
-    """Return the elements of a list by their steps: more than one where they are duplicates.
+    """Group a list's items by path element; duplicates share a group.
 
     Raises ``Nameless``.
     """
@@ -38,7 +38,7 @@ def steps_of(shape: Shape, elements: list[Any]) -> list[str]:
 
 
 def step_of(shape: Shape, element: Any) -> str:
-    """Return the step that leads to an element of a list of this shape; raises ``Nameless``."""
+    """Return the path element that identifies a list item. Raises ``Nameless``."""
     names = shape.keys
     if not names:
         return _by_value(element)
@@ -46,7 +46,7 @@ def step_of(shape: Shape, element: Any) -> str:
         if len(names) == 1:
             return _by_keys(names, element[names[0]])
         return _by_keys(names, *[element[name] for name in names])
-    except (KeyError, TypeError):  # One is left out, or is no scalar.
+    except (KeyError, TypeError):  # A key is missing or is not a scalar.
         return _spelled(shape, element)
 
 

@@ -1,10 +1,10 @@
-"""Sets of fields, as ``fieldsV1`` writes them, and what is done with them. Pure.
+"""Field sets in the ``fieldsV1`` format, and set operations on them. Pure.
 
-A set is the very JSON tree of a managed-fields entry: each key is one step (``f:`` a field, ``k:``
-an element by its keys, ``v:`` one by its value), and what lies below it is the set there. A step
-that leads to ``{}`` is in the set itself; one that is in it and has more below says so by ``.``. So
-nothing is converted on the way to the store or back. No set is ever changed: results share with
-their operands.
+A set is the JSON tree of a managed-fields entry itself, so nothing is converted on the way to or
+from the store. Each key is a path element, or "step" (``f:`` a field, ``k:`` a list item by its
+keys, ``v:`` one by its value), and its value is the set below it. A step with the value ``{}`` is a
+member of the set; a member that also has children is marked by ``.``. Sets are never mutated:
+results share structure with their operands.
 """
 
 from collections.abc import Iterator
@@ -22,18 +22,18 @@ _ITSELF: Fields = {SELF: LEAF}
 
 
 class MalformedFields(ValueError):
-    """What claims to be a set of fields is none."""
+    """A ``fieldsV1`` value is not a valid field set."""
 
 
 def node(below: Fields, *, member: bool) -> Fields:
-    """Return what a step that is a ``member`` of the set, or not, leads to."""
+    """Return the subtree for a step with the children ``below``, marked if it is a ``member``."""
     if not member:
         return below
     return {SELF: LEAF, **below} if below else LEAF
 
 
 def union(left: Fields, right: Fields) -> Fields:
-    """Return what is in either."""
+    """Return the fields that are in either set."""
     if not left or not right:
         return left or right
     made = dict(left)
@@ -47,7 +47,7 @@ def union(left: Fields, right: Fields) -> Fields:
 
 
 def intersection(left: Fields, right: Fields) -> Fields:
-    """Return what is in both."""
+    """Return the fields that are in both sets."""
     made: Fields = {}
     for step, ours in left.items():
         theirs = right.get(step)
@@ -61,7 +61,7 @@ def intersection(left: Fields, right: Fields) -> Fields:
 
 
 def difference(left: Fields, right: Fields) -> Fields:
-    """Return what is in ``left`` alone; a field stays where only its parent or child is taken."""
+    """Return the fields only in ``left``; one stays if ``right`` has just its parent or child."""
     if not right:
         return left
     made: Fields = {}
@@ -93,7 +93,7 @@ def _closed(below: Fields) -> Fields:
 
 
 def has(fields: Fields, path: Path) -> bool:
-    """Say whether the field at ``path`` is itself in the set."""
+    """Check whether the field at ``path`` is itself a member of the set."""
     for step in path:
         found = fields.get(step)
         if found is None:
@@ -121,12 +121,12 @@ def paths(fields: Fields, above: Path = ()) -> Iterator[Path]:
 
 
 def shown(path: Path) -> str:
-    """Write a path as people read it: ``.spec.ports[port=80,protocol="TCP"].name``."""
+    """Format a path for messages: ``.spec.ports[port=80,protocol="TCP"].name``."""
     return "".join(map(shown_step, path))
 
 
 def shown_step(step: str) -> str:
-    """Write one step of a path."""
+    """Format one path element."""
     sort, text = step[:2], step[2:]
     if sort == "f:":
         return f".{text}"
@@ -141,9 +141,9 @@ def _shown_value(value: object) -> str:
 
 
 def read(given: object) -> Fields:
-    """Return the set that a client wrote, each step in the one form in which we write it.
+    """Parse a client's ``fieldsV1`` and normalize each path element.
 
-    Steps of a kind that nobody knows yet are left out. Raises ``MalformedFields``.
+    Path elements with an unknown prefix are dropped. Raises ``MalformedFields``.
     """
     if not isinstance(given, dict):
         raise MalformedFields("a set of fields is an object")

@@ -1,7 +1,8 @@
-"""Who holds which fields of an object: the entries of ``metadata.managedFields``. Pure.
+"""Field managers: the entries of ``metadata.managedFields``. Pure.
 
-An applier has one entry per subresource; an updater one per subresource and version, of which the
-ten youngest are kept and older ones are joined (apimachinery's ``capmanagers.go``).
+An Apply manager has one entry per subresource, an Update manager one per subresource and version.
+The ten newest Update entries are kept and older ones are merged (apimachinery's
+``capmanagers.go``).
 """
 
 from collections.abc import Iterable, Sequence
@@ -30,7 +31,7 @@ class Entry:
 
     @property
     def key(self) -> tuple[str, str, str, str]:
-        """What makes it this manager's entry and nobody else's."""
+        """The entry's identity: manager, operation, version (for Update only) and subresource."""
         version = "" if self.operation == APPLY else self.api_version
         return (self.manager, self.operation, version, self.subresource)
 
@@ -46,7 +47,7 @@ class Entry:
         )
 
     def to_object(self) -> dict[str, Any]:
-        """Return the entry as objects hold it."""
+        """Return the entry in its ``managedFields`` form."""
         made: dict[str, Any] = {"manager": self.manager, "operation": self.operation}
         made["apiVersion"] = self.api_version
         if self.time:
@@ -59,7 +60,7 @@ class Entry:
 
 
 def stored_entries(managed: Iterable[dict[str, Any]]) -> tuple[Entry, ...]:
-    """Return what we wrote ourselves, unchecked."""
+    """Parse stored entries without validating them."""
     return tuple(
         Entry(
             manager=each.get("manager", ""),
@@ -74,7 +75,7 @@ def stored_entries(managed: Iterable[dict[str, Any]]) -> tuple[Entry, ...]:
 
 
 def given_entries(managed: Iterable[dict[str, Any]]) -> tuple[Entry, ...]:
-    """Return what a client wrote; raises ``MalformedFields``."""
+    """Parse and validate entries that a client sent. Raises ``MalformedFields``."""
     found: dict[tuple[str, str, str, str], Entry] = {}
     for index, each in enumerate(managed):
         if each.get("operation") not in (APPLY, UPDATE):
@@ -92,14 +93,14 @@ def given_entries(managed: Iterable[dict[str, Any]]) -> tuple[Entry, ...]:
 
 
 def to_objects(entries: Iterable[Entry]) -> list[dict[str, Any]]:
-    """Return ``managedFields``: appliers first, then by time and name; without empty entries."""
+    """Return ``managedFields``: Apply entries first, then by time and name; no empty entries."""
     kept = [entry for entry in entries if entry.fields]
     kept.sort(key=lambda e: (e.operation, e.time, e.manager, e.api_version, e.subresource))
     return [entry.to_object() for entry in kept]
 
 
 def capped(entries: Sequence[Entry]) -> Sequence[Entry]:
-    """Join the oldest updaters of each version until there are no more than ``UPDATERS_MAX``."""
+    """Merge the oldest Update entries of each version until at most ``UPDATERS_MAX`` remain."""
     updaters = [entry for entry in entries if entry.operation == UPDATE]
     surplus = len(updaters) - UPDATERS_MAX
     if surplus <= 0:

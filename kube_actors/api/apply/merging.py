@@ -1,8 +1,8 @@
-"""Merging what is applied into what is there, and taking out what nobody holds any more. Pure.
+"""Merging of an apply configuration into a live object, and removal of fields. Pure.
 
-Both follow structured-merge-diff (``Merge``, ``RemoveItems``). A merged list keeps the order of
-what is applied; what only the live list has stays where it stood between them. Nothing is changed
-in place.
+Both follow structured-merge-diff (``Merge``, ``RemoveItems``). A merged list keeps the order of the
+applied items; items that only the live list has keep their positions between them. Nothing is
+mutated.
 """
 
 from typing import Any
@@ -13,15 +13,15 @@ from kube_actors.api.apply.shapes import ANY, Form, Shape, turned_out
 
 
 def merge(shape: Shape | None, live: Any, applied: Any) -> Any:
-    """Return ``live`` with ``applied`` merged in, itself if it has it all; raises ``Nameless``.
+    """Merge ``applied`` into ``live``, returning ``live`` itself if nothing changes.
 
-    ``applied`` has no duplicates: ``mistakes`` was asked first.
+    ``applied`` must have passed ``mistakes``, so it has no duplicates. Raises ``Nameless``.
     """
     shape = turned_out(ANY if shape is None else shape, applied)
     if shape.form is Form.LEAF or not live:
         return applied
     if not applied:
-        # An empty map or list states no field: all that is there stays.
+        # An empty map or list specifies no field, so the live value stays.
         return live
     if shape.type == "map" and isinstance(live, dict) and isinstance(applied, dict):
         changed = {}
@@ -66,7 +66,7 @@ def _elements(shape: Shape, live: list[Any], applied: list[Any]) -> list[Any]:
                 left += 1
                 continue
             if right < len(after) and step != after[right] and shared and step != shared[0]:
-                # It stands where the applied order wants it, which is elsewhere.
+                # The applied order puts this item elsewhere.
                 left += 1
                 continue
             if step in done or (right < len(after) and step == after[right]):
@@ -82,7 +82,9 @@ def _elements(shape: Shape, live: list[Any], applied: list[Any]) -> list[Any]:
 
 
 def remove(shape: Shape | None, value: Any, doomed: Fields) -> Any:
-    """Return ``value`` without the fields and elements in ``doomed``; None for no list or atom."""
+    """Return ``value`` without the fields in ``doomed``; None for an emptied or atomic
+    container.
+    """
     shape = turned_out(ANY if shape is None else shape, value)
     if shape.form is Form.LEAF:
         return None if isinstance(value, dict | list) else value
@@ -96,7 +98,7 @@ def remove(shape: Shape | None, value: Any, doomed: Fields) -> Any:
                 rest = remove(shape.fields.get(name) or shape.item, child, below)
                 if rest is not None:
                     made[name] = rest
-        # Upstream leaves null here, and forgets an empty map that somebody states.
+        # Upstream leaves null here, which loses an empty map that a manager specified.
         return made
     if shape.type == "list" and isinstance(value, list):
         kept = []

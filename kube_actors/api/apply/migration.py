@@ -1,8 +1,9 @@
-"""Moving from client-side to server-side apply without a conflict with oneself. Pure.
+"""Migration from client-side to server-side apply without conflicts. Pure.
 
-``kubectl apply`` once kept its manifest in an annotation. When kubectl applies on the server, what
-that annotation states and still holds true is its own already, whoever is written down for it; and
-the annotation goes on being kept, for whoever still applies on the client.
+Client-side ``kubectl apply`` keeps its manifest in the last-applied-configuration annotation. When
+kubectl applies server-side, fields in that annotation that still match the live object count as its
+own, whichever manager is recorded for them. The annotation is kept up to date for clients that
+still apply client-side.
 """
 
 from collections.abc import Sequence
@@ -29,7 +30,7 @@ def _annotation(obj: Object) -> str:
 
 
 def foreign(kind: Kind, live: Object, conflicts: Sequence[Conflict]) -> list[Conflict]:
-    """Return the conflicts that are none with kubectl's own last manifest."""
+    """Return the conflicts on fields that kubectl's last applied configuration does not cover."""
     own = _still_true(kind, live)
     return [conflict for conflict in conflicts if not has(own, conflict.path)]
 
@@ -47,7 +48,7 @@ def _still_true(kind: Kind, live: Object) -> Fields:
 
 
 def kept_in_step(obj: Object, applied: Object) -> Object:
-    """Return ``obj`` whose annotation, if it has one, says what was ``applied``."""
+    """Return ``obj`` with its last-applied annotation, if it has one, updated to ``applied``."""
     if not _annotation(obj):
         return obj
     stated = edited(applied, "metadata", lambda meta: edited(meta, "annotations", _without))

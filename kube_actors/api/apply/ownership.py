@@ -1,9 +1,9 @@
-"""Who holds what after a write. Pure.
+"""Field ownership after an update or an apply, and conflict detection. Pure.
 
-An update takes the fields that it changes from everybody else. An apply states what its manager
-wants: fields of others are a conflict unless it is forced, and what the manager stated last time
-and nobody holds any more goes. Source: structured-merge-diff's ``Updater`` and apimachinery's
-``managedfields``.
+An update takes the fields that it changes from all other managers. An apply that changes other
+managers' fields is a conflict unless it is forced. Fields that its manager applied last time and
+that no manager owns any more are removed. Source: structured-merge-diff's ``Updater`` and
+apimachinery's ``managedfields``.
 """
 
 from collections.abc import Sequence
@@ -37,7 +37,7 @@ from kube_actors.api.manifest import kept_json
 
 Entries = Sequence[Entry]
 
-# What the server itself writes belongs to nobody.
+# Fields that the server sets have no owner.
 _SERVERS: Fields = {
     ".": LEAF,
     "f:name": LEAF,
@@ -60,7 +60,7 @@ _TEMPLATE_BYTES_MAX = 16 * 1024
 
 @readonly(kw_only=True)
 class Writer:
-    """Who writes, through which subresource ("" is the object itself), at what time."""
+    """The field manager, subresource ("" is the main resource) and time of a write."""
 
     manager: str
     subresource: str = ""
@@ -80,14 +80,14 @@ class Writer:
 
 @attrs.frozen
 class Conflict:
-    """One field, and who holds it."""
+    """A conflicting field and the entry that owns it."""
 
     holder: Entry
     path: Path
 
 
 class Conflicts(Exception):
-    """Others hold fields that an apply would change."""
+    """An apply would change fields that other managers own."""
 
     def __init__(self, conflicts: Sequence[Conflict]) -> None:
         super().__init__(f"{len(conflicts)} conflicts")
@@ -95,10 +95,10 @@ class Conflicts(Exception):
 
 
 def at_birth(kind: Kind, obj: Object) -> Fields:
-    """Return what the writer of a new object holds; raises ``Nameless``.
+    """Return the fields that the creator of an object owns. Raises ``Nameless``.
 
-    It is what ``after_update`` finds against ``newborn``, at a fraction of the cost: every pod is
-    created once.
+    The result equals that of ``after_update`` against ``newborn``, at a fraction of the cost, which
+    every pod creation pays.
     """
     metadata = {
         name: value for name, value in obj["metadata"].items() if name not in _SERVERS_NAMES
@@ -108,7 +108,7 @@ def at_birth(kind: Kind, obj: Object) -> Fields:
     if kind.has_status:
         own.pop("status", None)
     if any(owner.get("controller") for owner in metadata.get("ownerReferences") or ()):
-        # What a controller makes, it makes again and again from one template.
+        # A controller creates many objects from one template, so cache the result.
         template = kept_json(own)
         if len(template) <= _TEMPLATE_BYTES_MAX:
             return _of_template(kind, template)
@@ -123,7 +123,7 @@ def _of_template(kind: Kind, own: bytes) -> Fields:
 def after_update(
     kind: Kind, old: Object, new: Object, entries: Entries, writer: Writer, convert: Convert
 ) -> Entries:
-    """Return who holds what after ``writer`` changed ``old`` to ``new``."""
+    """Return the managed-fields entries after ``writer`` changed ``old`` to ``new``."""
     changes = Changes(kind, old, new, writer.subresource, convert)
     if not changes.here.changed and not changes.here.removed:
         return entries
@@ -142,7 +142,7 @@ def after_update(
 
 
 def _taken(entries: Entries, changes: Changes) -> tuple[list[Entry], list[tuple[Entry, Fields]]]:
-    """Return what is left to each, and which fields were taken from whom by changing them."""
+    """Return the entries with their remaining fields, and the fields each lost to the change."""
     if not changes.here.changed and not changes.here.removed:
         return list(entries), []
     held, taken = [], []
@@ -160,7 +160,7 @@ def _taken(entries: Entries, changes: Changes) -> tuple[list[Entry], list[tuple[
 
 
 def before_first_apply(kind: Kind, live: Object, writer: Writer, convert: Convert) -> Entries:
-    """Return who holds the fields of an object that nobody tracked: one manager, all of them."""
+    """Return the entries for an untracked object: ``before-first-apply`` owns all its fields."""
     unknown = attrs.evolve(writer, manager=_BEFORE)
     return after_update(kind, newborn(kind), live, (), unknown, convert)
 
@@ -176,9 +176,9 @@ def after_apply(
     *,
     force: bool = False,
 ) -> tuple[Object, Entries]:
-    """Return ``live`` with ``applied`` merged in, and who holds what then.
+    """Return ``live`` with ``applied`` merged in, and the new managed-fields entries.
 
-    ``stated`` are the fields of ``applied``. ``live`` itself comes back where nothing changes.
+    ``stated`` is the field set of ``applied``. ``live`` itself is returned if nothing changes.
     Raises ``Conflicts`` and ``Nameless``.
     """
     merged = merge(shape_of(kind), live, applied)

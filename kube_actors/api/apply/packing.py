@@ -1,10 +1,10 @@
-"""``managedFields`` as short as they are stored.
+"""Compression of ``managedFields`` for storage.
 
-They are as long as a small object, and said again by each of its versions. But sets of fields
-resemble each other: each is compressed against typical ones (``fields.txt``, which must never
-change, or nothing that was stored can be read), and what was packed or unpacked lately is known,
-for controllers make many objects of one template. A value with packed entries is JSON still, and
-ends with a newline to say so. A set that is large is left as it is.
+They are as large as a small object and are repeated in each of its revisions. Field sets resemble
+each other, so each is compressed with a preset dictionary (``fields.txt``, which must never change,
+or stored data becomes unreadable). Recent results are cached, because controllers create many
+objects from one template. A value with packed entries is still JSON and is marked by a trailing
+newline. Large sets are left uncompressed.
 """
 
 import base64
@@ -20,7 +20,7 @@ from kube_actors.api.manifest import kept_json
 
 SET_BYTES_MAX = 4096
 _OPEN = b'"managedFields":[['
-# No other text of metadata can have this: within a string the quote would be escaped.
+# This cannot occur elsewhere in the metadata: inside a string the quote would be escaped.
 _CLOSE = b'."]]'
 _KNOWN_MAX = 1024
 _USUAL_BYTES = 1024
@@ -29,7 +29,7 @@ _DIGITS = bytes.maketrans(_ALPHABET + b"!#$%&()*+-;<=>?@^_`{|}~", bytes(range(85
 
 
 def packed(managed: list[Any]) -> list[list[str]] | None:
-    """Return the entries of an object as they are stored, None if one is too large for it.
+    """Return an object's entries in packed form, or None if one is too large to pack.
 
     Entries that are packed already stay as they are.
     """
@@ -46,12 +46,12 @@ def packed(managed: list[Any]) -> list[list[str]] | None:
 
 
 def restamped(entry: Any, time: str) -> Any:
-    """Return an entry, packed or not, as if it had been written at another time."""
+    """Return an entry, packed or not, with its time replaced."""
     return {**entry, "time": time} if type(entry) is dict else [*entry[:4], time, *entry[5:]]
 
 
 def unpacked(value: bytes) -> bytes:
-    """Return the stored JSON of an object with its entries as they are served."""
+    """Return an object's stored JSON with its entries unpacked for serving."""
     if not value.endswith(b"\n"):
         return value
     start = value.index(_OPEN) + len(_OPEN) - 2
@@ -64,7 +64,7 @@ def _entries(stored: bytes) -> bytes:
     return b",".join(map(_entry, orjson.loads(stored)))
 
 
-# What was just written is read by everybody who watches.
+# Every watcher reads the value that was just written.
 _usual_entries = lru_cache(128)(_entries)
 
 
@@ -86,7 +86,7 @@ def _around_time(
     return orjson.dumps(before)[:-1] + b",", orjson.dumps(after)[1:]
 
 
-# For templates. A running pod has a set of its own, by its address, of a kilobyte.
+# The cache helps for templates. A running pod has a unique set of a kilobyte, because of its IP.
 @lru_cache(128)
 def _compressed(tree: bytes) -> str:
     making = zlib.compressobj(9, zlib.DEFLATED, -15, zdict=_typical())
@@ -99,9 +99,10 @@ def _tree(fields: str) -> bytes:
 
 
 def _from_base85(text: str) -> bytes:
-    """Do what ``base64.b85decode`` does, for all groups at once: each is 32 bits of one number.
+    """Decode like ``base64.b85decode``, but all groups at once, each as 32 bits of one integer.
 
-    That one goes digit by digit, and no two nodes have the same sets for a cache to keep.
+    The standard function goes digit by digit, and a cache does not help because no two Nodes have
+    the same sets.
     """
     missing = -len(text) % 5
     digits = (text + "~" * missing).encode().translate(_DIGITS)

@@ -1,7 +1,7 @@
-"""What goes when an applier no longer states it: what it held, and nobody holds now. Pure.
+"""Pruning of fields that an Apply manager no longer specifies and no other manager owns. Pure.
 
-Source: structured-merge-diff's ``prune``. An element of a list goes whole, with what was filled in
-for it, unless somebody else holds it or a part of it.
+Source: structured-merge-diff's ``prune``. A list item is removed whole, with its defaulted fields,
+unless another manager owns it or a part of it.
 """
 
 from collections.abc import Sequence
@@ -18,9 +18,9 @@ from kube_actors.api.kinds import Kind, Object
 def pruned(
     kind: Kind, merged: Object, last: Entry, entries: Sequence[Entry], convert: Convert
 ) -> Object:
-    """Return ``merged`` without what ``last`` held and none of ``entries`` does.
+    """Return ``merged`` without the fields that ``last`` owned and none of ``entries`` owns.
 
-    The last of these is what its manager holds now.
+    The final item of ``entries`` is the applying manager's new entry.
     """
     if not difference(last.fields, entries[-1].fields):
         return merged
@@ -47,7 +47,7 @@ def pruned(
 def _added_back(
     there: tuple[Kind, Object], kept: Object, version: str, held: Fields, convert: Convert
 ) -> Object:
-    """Return ``kept`` with what somebody holds in ``version``."""
+    """Return ``kept`` with the fields restored that managers own in ``version``."""
     kind, whole = there
     all_then, kept_then = _at(kind, whole, version, convert), _at(kind, kept, version, convert)
     if all_then is None or kept_then is None:
@@ -65,7 +65,7 @@ def _at(kind: Kind, obj: Object, version: str, convert: Convert) -> tuple[Kind, 
 
 
 def _with_parents(shape: Shape | None, fields: Fields) -> Fields:
-    """Return the set with every declared field in it that leads to a member."""
+    """Return the set with every declared parent field of a member added as a member."""
     made: Fields = {}
     for step, below in fields.items():
         if not below:

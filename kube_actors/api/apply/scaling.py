@@ -1,7 +1,7 @@
-"""Who holds the replicas, told of a workload and of its Scale. Pure.
+"""Translation of ``managedFields`` between a workload and its scale subresource. Pure.
 
-A Scale is applied as an object of its own: its entries are those of the workload that hold the
-replicas, and what becomes of them goes back. Source: apimachinery's ``scalehandler.go``.
+A Scale is applied as an object of its own. Its entries are those of the workload that own the
+replicas field, and changes to them are written back. Source: apimachinery's ``scalehandler.go``.
 """
 
 from collections.abc import Sequence
@@ -21,11 +21,13 @@ SCALE = Kind(
     schema="io.k8s.api.autoscaling.v1.Scale",
 )
 REPLICAS = ("spec", "replicas")
-"""Where a Scale, and every built-in workload, has its replicas."""
+"""Path of the replicas field in a Scale and in every built-in workload."""
 
 
 def of_scale(managed: Sequence[Entry], replicas: Sequence[str] = REPLICAS) -> list[Entry]:
-    """Return the entries of a workload's Scale; ``replicas`` is where the workload has them."""
+    """Return the entries of a workload's Scale; ``replicas`` is the field's path in the
+    workload.
+    """
     path, held = _path(replicas), only(_path(REPLICAS))
     return [
         {**entry, "apiVersion": SCALE.api_version, "fieldsV1": held}

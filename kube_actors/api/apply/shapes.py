@@ -1,8 +1,8 @@
-"""How the values of a kind merge: which lists have keys, which are sets, what is one atom.
+"""Merge schemas for server-side apply: which lists have keys, which are sets, what is atomic.
 
-Read from the kind's schema, built-in and custom alike, as kube-apiserver's ``schemaconv`` does: a
-list is an atom unless its type or its patch strategy says otherwise, a map merges field by field
-unless it is an atom. What lies below is read when it is first asked for.
+They are derived from the kind's schema, built-in or custom, as kube-apiserver's ``schemaconv``
+does: a list is atomic unless its list type or patch strategy says otherwise, and a map merges field
+by field unless it is marked atomic. Nested shapes are derived on first use.
 """
 
 from collections.abc import Mapping
@@ -32,7 +32,7 @@ _SCALARS = {"string": "string", "boolean": "boolean", "integer": "numeric", "num
 
 
 class Form(Enum):
-    """How a value merges: as one atom, field by field, element by element, or as it turns out."""
+    """How a value merges: atomically, by field, by list item, or according to its actual type."""
 
     LEAF = "leaf"
     MAP = "map"
@@ -41,11 +41,12 @@ class Form(Enum):
 
 
 class Outline(NamedTuple):
-    """The fields of a map that are atoms, without and with the map itself, and the others.
+    """Precomputed data for a map with a given tuple of field names.
 
-    Of each other field: its name, its step, its shape, and whether it is declared. ``within`` are
-    the atoms that are maps or lists, ``sorts`` what each field may be, ``fitting`` what fields were
-    and may be.
+    ``atoms`` is the set of its atomic fields, and ``whole`` adds the map itself. ``deeper`` has the
+    name, path element and shape of each other field, and whether it is declared. ``within`` holds
+    the atomic fields that are maps or lists, ``sorts`` the Python types allowed for each field, and
+    ``fitting`` the type tuples that have already passed ``fits``.
     """
 
     atoms: Fields
@@ -56,7 +57,7 @@ class Outline(NamedTuple):
     fitting: set[tuple[type, ...]]
 
     def fits(self, given: tuple[type, ...]) -> bool:
-        """Say whether fields of these types may all stand here."""
+        """Check whether the fields may have these Python types."""
         if given in self.fitting:
             return True
         if not all(one in sorts for one, sorts in zip(given, self.sorts, strict=True)):
@@ -66,11 +67,11 @@ class Outline(NamedTuple):
 
 
 class Shape:
-    """One place of a kind. ``type`` is what may stand there: map, list, a scalar's name, or "".
+    """The merge schema of one position in a kind.
 
-    ``sorts`` are what that is in Python, none where anything is.
-
-    ``keys`` name an element of a list; a list in ``Form.LIST`` without keys is a set of scalars.
+    ``type`` is "map", "list", the name of a scalar type, or "" for any. ``sorts`` holds the
+    matching Python types, and is empty for any. ``keys`` identify a list item; a ``Form.LIST`` list
+    without keys is a set of scalars.
     """
 
     def __init__(self, schema: Schema, name: str = "") -> None:
@@ -89,9 +90,9 @@ class Shape:
         return made
 
     def outline(self, names: tuple[str, ...]) -> Outline:
-        """Return what the names of a map's fields alone say, and keep it in ``outlines``."""
+        """Compute the ``Outline`` of a map with these field names, and cache it in ``outlines``."""
         found = self._outline(names)
-        # Names that nobody declared are their writer's: they may be many and long.
+        # Undeclared names are chosen by the client, so they may be many and long.
         if len(self.outlines) < _OUTLINES_MAX and (
             sum(map(len, names)) + len(names) < _SHORT or self.fields.keys() >= set(names)
         ):
@@ -101,7 +102,7 @@ class Shape:
     def _outline(self, names: tuple[str, ...]) -> Outline:
         item = self.item
         if not self.fields and item is not None and item.form is Form.LEAF:
-            # A map of texts, such as a ConfigMap's data, may have many.
+            # A map of strings, such as a ConfigMap's data, may have many keys.
             atoms: Fields = dict.fromkeys(map("f:".__add__, names), LEAF)
             within = [(name, item) for name in names] if item.type in _CONTAINERS else []
             sorts = (item.sorts,) * len(names)
@@ -121,7 +122,7 @@ class Shape:
 
     @cached_property
     def item(self) -> "Shape | None":
-        """The elements of a list, or the fields of a map that are not declared; None if none is."""
+        """The shape of list items or of a map's undeclared fields; None if there can be none."""
         if self.type == "list":
             return _shape(self._schema.get("items") or {})
         if self.type != "map":
@@ -134,14 +135,14 @@ class Shape:
 
     @cached_property
     def holds_scalars(self) -> tuple[type, ...]:
-        """What the fields of a map are that has no declared ones, as labels; () for all others."""
+        """The Python types of the values in a free-form map of scalars, such as labels; else ()."""
         item = self.item
         free = self.type == "map" and not self.fields and item is not None
         return item.sorts if free and item is not None and item.type not in _CONTAINERS else ()
 
     @cached_property
     def key_defaults(self) -> dict[str, Any]:
-        """What stands for a key that an element leaves out."""
+        """The defaults for key fields that a list item omits."""
         item = self.item
         found = {key: item._default(key) for key in self.keys} if item is not None else {}
         return {key: value for key, value in found.items() if value is not None}
@@ -152,20 +153,20 @@ class Shape:
             return schema.get("default")
         if field == "protocol":
             return "TCP"
-        # Go has no missing value for what it always writes, only an empty one.
+        # A field that Go always serializes cannot be missing, only zero.
         if field in self._schema.get("required", ()) or self._name == _REFERENCE:
             return 0 if schema.get("type") == "integer" else ""
         return None
 
     @cached_property
     def loose(self) -> bool:
-        """Whether a value of any type may lie here or below: then ``1`` may turn into ``true``."""
+        """True if an untyped value may occur here or below, so ``1`` may change to ``true``."""
         self.__dict__["loose"] = False  # A schema may contain itself.
         below = [shape for name, shape in self.fields.items() if name != "managedFields"]
         return self.form is Form.ANY or any(each.loose for each in (*below, self.item) if each)
 
     def born(self) -> Object:
-        """Return what Go has here before anything is set."""
+        """Return the zero value of the Go struct, as JSON."""
         made: Object = {}
         required = self._schema.get("required", ())
         always = zeros().get(self._name, Zeros()).always
@@ -212,14 +213,14 @@ def _named(definition: str) -> Shape:
 
 
 ANY = Shape({})
-"""A value of which no schema tells: maps merge, lists are atoms."""
+"""The shape of a value without a schema: maps merge and lists are atomic."""
 ANY_MAP = Shape({"type": "object"})
 ATOM = Shape({"type": "array"})
 TEXT = Shape({"type": "string"})
 
 
 def turned_out(shape: Shape, value: Any) -> Shape:
-    """Return the shape that a value of any type has."""
+    """Resolve a ``Form.ANY`` shape by the value's actual type."""
     if shape.form is not Form.ANY:
         return shape
     return ANY_MAP if isinstance(value, dict) else ATOM
@@ -229,7 +230,7 @@ def turned_out(shape: Shape, value: Any) -> Shape:
 def shape_of(kind: Kind) -> Shape:
     """Return the shape of a kind's objects."""
     if kind.definition is None:
-        # Of a kind that only discovery told of, nothing is known below.
+        # A kind known only from discovery has no schema.
         return _named(kind.schema) if kind.schema in definitions() else ANY_MAP
     schema = {
         **kind.definition,
@@ -241,8 +242,8 @@ def shape_of(kind: Kind) -> Shape:
 
 @lru_cache(maxsize=1024)
 def newborn(kind: Kind) -> Object:
-    """Return a new object of ``kind`` before anything is set; it must not be changed.
+    """Return the zero-valued object of ``kind``, which must not be mutated.
 
-    Ownership begins with what differs from it. Custom kinds are no Go types: theirs is empty.
+    A creator owns the fields that differ from it. Custom kinds have no Go type, so theirs is empty.
     """
     return {"metadata": {}} if kind.definition is not None else shape_of(kind).born()

@@ -1,6 +1,6 @@
-"""Merging a configuration for which nobody keeps account, as admission policies do. Pure.
+"""Merging of an apply configuration without field ownership, for admission policies. Pure.
 
-Atoms are refused: whoever names some of one's fields would take out all others.
+Atomic lists, maps and structs are rejected: setting some of their fields would remove all others.
 """
 
 from collections.abc import Iterator
@@ -14,7 +14,7 @@ from kube_actors.api.kinds import Kind, Object
 
 
 class Unmergeable(Exception):
-    """A configuration that cannot be merged; the text, apiserver's, says why."""
+    """A configuration cannot be merged; the message is kube-apiserver's."""
 
 
 def merged(kind: Kind, obj: Object, configuration: Object) -> Object:

@@ -1,4 +1,4 @@
-"""What changed between two objects, told in the version in which each manager wrote. Pure."""
+"""Diffs between two objects in the API version of each field manager. Pure."""
 
 from collections.abc import Callable, Iterable
 
@@ -9,11 +9,11 @@ from kube_actors.api.apply.shapes import Form, Shape, shape_of
 from kube_actors.api.kinds import Kind, Object
 
 Convert = Callable[[Object, str], tuple[Kind, Object] | None]
-"""Gives an object at another ``apiVersion`` with its kind there; None if that is not served."""
+"""Converts an object to another ``apiVersion``: its kind and value there, or None if not served."""
 
 
 def unconverted(obj: Object, api_version: str) -> None:
-    """Be the ``Convert`` of a kind that has one version."""
+    """Return None: the ``Convert`` function of a kind with a single version."""
 
 
 _METADATA = only(("f:metadata",))
@@ -25,9 +25,9 @@ _STATUS_KEEPS: dict[tuple[str, str], Fields] = {
 
 
 def reset_fields(kind: Kind, subresource: str) -> Fields:
-    """Return what a write through ``subresource`` ("" is the object itself) never changes.
+    """Return the fields that a write to ``subresource`` ("" is the main resource) never changes.
 
-    Nobody comes to hold these by such a write. Source: ``GetResetFields`` of the registry's
+    Such a write does not take ownership of them. Source: ``GetResetFields`` of the registry's
     strategies.
     """
     if subresource in ("status", "approval"):
@@ -39,7 +39,7 @@ def reset_fields(kind: Kind, subresource: str) -> Fields:
 
 
 class Changes:
-    """What a write through ``subresource`` changed from ``old`` to ``new``, both of ``kind``."""
+    """The diff from ``old`` to ``new``, both of ``kind``, for a write to ``subresource``."""
 
     def __init__(
         self, kind: Kind, old: Object, new: Object, subresource: str, convert: Convert
@@ -68,9 +68,9 @@ class Changes:
 def up_to_date(
     kind: Kind, obj: Object, entries: Iterable[Entry], convert: Convert
 ) -> tuple[Entry, ...]:
-    """Return entries as the schemas of their versions are now.
+    """Adapt entries to the current schemas of their versions.
 
-    Of a map or list that has become one atom since, who held a part holds the whole.
+    If a map or list has since become atomic, the owner of a part owns the whole.
     """
     made = []
     for entry in entries:

@@ -1,4 +1,4 @@
-"""What writes do to ``metadata.managedFields``, and what an apply makes of an object. Pure."""
+"""Maintenance of ``metadata.managedFields`` on create, update and server-side apply. Pure."""
 
 from contextlib import suppress
 from functools import partial
@@ -30,7 +30,9 @@ MANAGED = "managedFields"
 
 
 def created(kind: Kind, obj: Object, writer: Writer) -> Object:
-    """Return a new object in which ``writer`` holds all that it set, beside whom it names."""
+    """Return a new object in which ``writer`` owns the fields it set, beside entries it
+    supplied.
+    """
     try:
         held = at_birth(kind, obj)
     except Nameless:
@@ -47,17 +49,17 @@ def created(kind: Kind, obj: Object, writer: Writer) -> Object:
 def updated(
     kind: Kind, old: Object, new: Object, writer: Writer, convert: Convert = unconverted
 ) -> Object:
-    """Return ``new`` in which ``writer`` holds what it changed of the stored ``old``.
+    """Return ``new`` with ``writer`` owning the fields that differ from the stored ``old``.
 
-    A client may write the entries themselves, through the object itself: what it gives is taken for
-    what was there, and an empty list ends the tracking.
+    A client may set the entries itself through the main resource: they then replace the stored
+    ones, and an empty list ends the tracking.
     """
     before = old["metadata"].get(MANAGED) or []
     entries = _entries(new["metadata"].get(MANAGED), before, writer)
     if kind.definition is not None:
         entries = up_to_date(kind, old, entries, convert)
     if not entries:
-        # Nobody tracks an object that exists until it is applied for the first time.
+        # An existing object without entries is not tracked until its first apply.
         return _managed(new, [])
     try:
         after = after_update(kind, _bare(old), _bare(new), entries, writer, convert)
@@ -78,9 +80,9 @@ def _entries(given: Any, before: list[dict[str, Any]], writer: Writer) -> Entrie
 
 
 def rechecked(changed: Object, before: Object) -> tuple[Object, str]:
-    """Return what admission made of an object with entries that can be stored.
+    """Validate ``managedFields`` after mutating admission; return the object and an error or "".
 
-    If it made others they are as ``before``, and the text says what was wrong.
+    Invalid entries are replaced by those of ``before``.
     """
     given, held = (each["metadata"].get(MANAGED) or [] for each in (changed, before))
     if given == held:
@@ -100,10 +102,10 @@ def applied(
     *,
     force: bool = False,
 ) -> Object:
-    """Return what the stored ``live`` becomes when ``writer`` applies ``wanted``; None: it is new.
+    """Return the result of ``writer`` applying ``wanted`` to ``live``, which is None on create.
 
-    Raises ``StatusError``: 400 for entries of its own, 409 for conflicts, 500 for a configuration
-    that the kind's schema does not know, as upstream.
+    Raises ``StatusError``: 400 if ``wanted`` has ``managedFields``, 409 for conflicts, and, as
+    upstream, 500 for a configuration that does not match the kind's schema.
     """
     metadata = wanted.get("metadata")
     if isinstance(metadata, dict) and metadata.get(MANAGED) is not None:
@@ -159,7 +161,7 @@ def _unusable(kind: Kind, obj: Object, what: str, why: str) -> StatusError:
 
 
 def is_same(kind: Kind, old: Object, new: Object) -> bool:
-    """Say whether a write changes nothing but when entries were written: then it is none."""
+    """Check whether a write is a no-op: it changes at most the timestamps of entries."""
     before, after = old["metadata"].get(MANAGED) or [], new["metadata"].get(MANAGED) or []
     if len(before) != len(after):
         return False
@@ -173,7 +175,7 @@ def is_same(kind: Kind, old: Object, new: Object) -> bool:
 
 
 def _bare(obj: Object) -> Object:
-    """Return the object without its entries and its revision."""
+    """Return the object without ``managedFields`` and ``resourceVersion``."""
     metadata = dict(obj.get("metadata") or ())
     metadata.pop(MANAGED, None)
     metadata.pop("resourceVersion", None)

@@ -1,9 +1,11 @@
-"""The Common Expression Language, as Kubernetes 1.36 speaks it.
+"""The Common Expression Language (CEL), as used by Kubernetes 1.36.
 
-An ``Environment`` says what expressions may name and call, and compiles them to closures; their
-types are checked and their cost is estimated before they run, and bounded while they do. JSON
-is worked on as it is. ``Validations`` are the rules in the schemas of custom resources.
-Everything here is pure and raises ``CelError`` alone, whatever the expression.
+An ``Environment`` declares the variables and functions that expressions may use, and compiles
+expressions to closures. They are type-checked and their cost is estimated before they run, and the
+cost is limited while they run. They operate directly on JSON data. ``Validations`` holds the
+validation rules in the schemas of custom resources.
+
+Everything here is pure and raises only ``CelError``, whatever the expression.
 """
 
 from kube_actors.api.cel.checking import Variable

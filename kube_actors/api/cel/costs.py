@@ -1,8 +1,8 @@
-"""What a call costs: for sure, when its arguments are known, and at worst, when their sizes are.
+"""CEL cost model: a call's actual cost from its arguments, and its worst case from their sizes.
 
-The unit and every factor are Kubernetes' (``k8s.io/apiserver/pkg/cel/library/cost.go`` and
-cel-go's ``checker/cost.go``), for they decide which custom resources' rules are taken and which
-are too much. A cost is known before the call is made, so that no call does more than it may.
+The unit and every factor are Kubernetes' (``k8s.io/apiserver/pkg/cel/library/cost.go`` and cel-go's
+``checker/cost.go``), because they decide which CRD validation rules are accepted. The cost is
+computed before the call is made, so that no call exceeds the budget.
 """
 
 import math
@@ -25,7 +25,7 @@ def _scaled(number: int, factor: float) -> int:
 
 
 class Span(NamedTuple):
-    """A cost or size that is not known yet; a ``most`` of ``MOST`` is as good as endless."""
+    """The range of an estimated cost or size; a ``most`` of ``MOST`` means unbounded."""
 
     least: int
     most: int
@@ -43,7 +43,7 @@ class Span(NamedTuple):
         return Span(_scaled(self.least, factor), _scaled(self.most, factor))
 
     def joined(self, other: "Span") -> "Span":
-        """Return the span that holds both."""
+        """Return the smallest range that contains both."""
         return Span(min(self.least, other.least), max(self.most, other.most))
 
 
@@ -56,7 +56,7 @@ NOTHING, ONE, ANY_SIZE = exactly(0), exactly(1), Span(0, MOST)
 
 
 class Argument(NamedTuple):
-    """What is known of an argument before it is: its size, that of its items, its literal value."""
+    """Static knowledge of an argument: its size, the size of its items, and its literal value."""
 
     size: Span
     item_size: Span | None = None
@@ -64,7 +64,7 @@ class Argument(NamedTuple):
 
 
 class Estimate(NamedTuple):
-    """What a call may cost, and how large its result may be, if that is known."""
+    """A call's estimated cost, and the size of its result if that is known."""
 
     cost: Span
     result_size: Span | None = None
@@ -72,7 +72,7 @@ class Estimate(NamedTuple):
 
 @frozen
 class Cost:
-    """``actual`` takes the arguments, ``estimate`` what is known of them."""
+    """A function's cost: ``actual`` takes the argument values, ``estimate`` their ``Argument``s."""
 
     actual: Callable[..., int]
     estimate: Callable[[Sequence[Argument]], Estimate]
@@ -86,7 +86,7 @@ UNIT = Cost(_unit, lambda _: Estimate(ONE))
 
 
 def traversal(index: int = 0, factor: float = CHARACTER, *, keeps_size: bool = False) -> Cost:
-    """Going through the argument at ``index``; ``keeps_size`` if the result is as large."""
+    """Make the cost of traversing argument ``index``; ``keeps_size`` if the result is as large."""
 
     def actual(*arguments: Any) -> int:
         return math.ceil(size_of(arguments[index]) * factor)
@@ -154,7 +154,7 @@ def _estimate_of_lists(arguments: Sequence[Argument]) -> Estimate:
 
 
 def _of_copy(left: Any, right: Any) -> int:
-    """Count one as upstream, which makes no copy; for long lists the copy that is made here."""
+    """Charge 1 as upstream, which makes no copy; for long lists, charge for the copy made here."""
     size = len(left) + len(right)
     return 1 if size < _LONG else 1 + size // 10
 
@@ -164,7 +164,7 @@ LIST_CONCATENATION = Cost(_of_copy, _estimate_of_lists)
 
 
 def _all_of(value: Any) -> int:
-    """Count what going through a whole tree costs; a very large one is as good as endless."""
+    """Return the cost of traversing a whole tree, capped at ``_ENDLESS`` for a very large one."""
     if isinstance(value, list | dict) and weight(value, _ENDLESS) > _ENDLESS:
         return _ENDLESS
     return _counted(value)
@@ -190,9 +190,9 @@ TEXT_SEARCH = Cost(ITEMS.actual, traversal().estimate)
 
 
 def new_list(factor: float, *, squared: bool = False, orders: bool = False) -> Cost:
-    """Making a list out of one, by going through it ``factor`` times, or through its pairs.
+    """Make the cost of building a list by traversing one ``factor`` times, or all its pairs.
 
-    ``orders`` says that upstream expects texts to take longer, and not only charges for it.
+    With ``orders``, the surcharge for strings applies to the estimate too, as upstream.
     """
 
     def actual(target: Any, *_: Any) -> int:
@@ -211,7 +211,7 @@ def new_list(factor: float, *, squared: bool = False, orders: bool = False) -> C
 
 
 def pairs(factor: int) -> Cost:
-    """Comparing every item of one list with every item of another."""
+    """Make the cost of comparing every item of one list with every item of another."""
 
     def estimate(arguments: Sequence[Argument]) -> Estimate:
         size = arguments[0].size.times(arguments[1].size)
