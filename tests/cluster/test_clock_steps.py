@@ -45,6 +45,9 @@ async def roll_out(cluster: Cluster, name: str) -> dict[str, Any]:
 
 async def assert_undisturbed(cluster: Cluster, before: list[dict[str, Any]]) -> None:
     await anyio.sleep(70)
+    lease = await cluster.client.get("leases", "node-1", "kube-node-lease")
+    renewed_s = datetime.fromisoformat(lease["spec"]["renewTime"]).timestamp()
+    assert 0 <= cluster.system.clock.now() - renewed_s < 15
     events = (await cluster.client.list("events"))["items"]
     assert [each["message"] for each in events if "NotReady" in each["reason"]] == []
     after = (await cluster.client.list("pods", "default", label_selector="app=old"))["items"]
