@@ -275,7 +275,7 @@ class Connection:
         )
 
     def _leave_with(self, leaving: Leaving) -> None:
-        self.leaving = True
+        self.retire()
         self.fault = f"the peer is leaving (HTTP/2 code {leaving.code})"
         error = GrpcError(Code.UNAVAILABLE, self.fault, received=False)
         for stream, call in list(self._calls.items()):

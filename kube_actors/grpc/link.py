@@ -16,6 +16,7 @@ from h2.errors import ErrorCodes
 from h2.events import (
     ConnectionTerminated,
     DataReceived,
+    Event,
     PingAckReceived,
     RemoteSettingsChanged,
     RequestReceived,
@@ -30,6 +31,7 @@ from h2.settings import SettingCodes, Settings
 from hpack import Decoder, HeaderTuple
 from hpack.exceptions import HPACKError
 from hyperframe.exceptions import HyperframeError
+from hyperframe.frame import Frame, GoAwayFrame
 
 from kube_actors.grpc.status import Headers
 
@@ -124,6 +126,17 @@ class _Trimming(Decoder):
         ]
 
 
+class _Draining(H2Connection):
+    """Lets open streams finish after a graceful GOAWAY (RFC 9113, 6.8); ``h2`` would end them."""
+
+    def _receive_goaway_frame(self, frame: GoAwayFrame) -> tuple[list[Frame], list[Event]]:
+        if frame.error_code != ErrorCodes.NO_ERROR:
+            return super()._receive_goaway_frame(frame)
+        event = ConnectionTerminated()
+        event.error_code, event.last_stream_id = ErrorCodes.NO_ERROR, frame.last_stream_id
+        return [], [event]
+
+
 class Link:
     """One side of a connection; ``window`` is how many bytes of a stream may come unasked."""
 
@@ -136,7 +149,7 @@ class Link:
             validate_outbound_headers=False,
             normalize_outbound_headers=False,
         )
-        self._h2 = H2Connection(config)
+        self._h2 = _Draining(config) if client else H2Connection(config)
         self._h2.decoder = _Trimming(self._h2.decoder.max_header_list_size)
         self._outboxes: dict[int, _Outbox] = {}
         self._kept_settings = 0

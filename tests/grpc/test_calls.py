@@ -2,6 +2,7 @@
 
 import anyio
 import pytest
+from hyperframe.frame import GoAwayFrame
 
 from kube_actors.grpc import Channel, Code, Endpoint, GrpcError
 from tests.etcd.wires import HERE, PipeEnd, wired
@@ -237,6 +238,23 @@ async def test_a_server_that_ends_says_goodbye() -> None:
             tasks.start_soon(_expect_unavailable, channel)
             await anyio.sleep(1)
         assert len(ends) == 1
+
+
+async def test_a_call_outlives_a_graceful_goaway_and_the_next_uses_a_new_connection() -> None:
+    async with wired(Echo().server()) as wires:
+        channel = wires.channel()
+        async with channel.stream("/t.Echo/Each") as call:
+            await call.send(b"before")
+            assert await call.receive() == b"before"
+            await wires.ends[0].other.send(GoAwayFrame(last_stream_id=call.stream).serialize())
+            await anyio.sleep(1)
+            await call.send(b"after")
+            assert await call.receive() == b"after"
+            assert await channel.unary("/t.Echo/Say", b"next", 5) == b"next"
+        assert len(wires.ends) == 2
+        await anyio.sleep(1)
+        with pytest.raises(anyio.ClosedResourceError):
+            await wires.ends[0].send(b"closed once it is drained")
 
 
 async def _expect_unavailable(channel: Channel) -> None:
