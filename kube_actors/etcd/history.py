@@ -39,6 +39,7 @@ class _Witness:
     revision: int = 0
     key: bytes = b""
     value: bytes | None = attrs.field(default=None, repr=False)
+    deleted_since: bool = False
 
 
 @attrs.define
@@ -87,6 +88,12 @@ class History:
                 seen.deletion = change
             elif change.value is not None and change.revision > seen.put.revision:
                 seen.put = change
+        if isinstance(response, pb.WatchResponse) and any(
+            event.kv.mod_revision > seen.put.revision and event.kv.key == seen.put.key
+            for event in response.events
+            if event.type == _DELETE
+        ):
+            seen.put = attrs.evolve(seen.put, deleted_since=True)
         return True
 
     async def verify(self, call: Unary, endpoint: str, endpoints: int) -> int:
@@ -189,6 +196,9 @@ async def _remembers(call: Unary, witness: _Witness) -> bool:
     except GrpcError as error:
         if error.text != failures.COMPACTED:
             raise
+        if witness.deleted_since:
+            # No trace of it is left in our own history either; the last deletion decides.
+            return True
         # Only the present can tell. A put that was overwritten since counts as lost: a needless
         # offset costs one more list, a missed restore leaves wrong caches for good.
         found = await call("KV/Range", pb.RangeRequest(key=witness.key), pb.RangeResponse)
