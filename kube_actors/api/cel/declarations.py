@@ -1,9 +1,9 @@
-"""What an expression may know of data: types, sizes and how JSON is read, from a structural schema.
+"""CEL type declarations from a structural schema: types, size bounds and conversion from JSON.
 
-Only what a schema states can be named: unknown fields that are preserved cannot. Field names
-that are no identifiers, or words of the language, are escaped as in Kubernetes: ``x-y`` is
-``x__dash__y``. Sizes bound what an expression may cost; where a schema states none, a request
-of 3 MiB does.
+Expressions can name only fields that the schema declares, not preserved unknown fields. Field names
+that are not identifiers, or are reserved words, are escaped as in Kubernetes: ``x-y`` is
+``x__dash__y``. Sizes bound an expression's cost; where a schema gives none, the 3 MiB request limit
+does.
 """
 
 import base64
@@ -38,7 +38,7 @@ REQUEST_BYTES_MAX = 3 * 1024 * 1024
 _NAME_CHARS_MAX = 253
 _TEXT_MAX = REQUEST_BYTES_MAX - 2
 
-# The words that the language keeps for itself; after a dot they are names all the same.
+# CEL's reserved words, which are still valid field names after a dot.
 RESERVED = re.compile(
     "as|break|const|continue|else|for|function|if|import|let|loop|package|namespace|return|var|"
     "void|while"
@@ -69,11 +69,12 @@ def spellings(name: str) -> tuple[str, ...]:
 
 @define(eq=False)
 class Declaration:
-    """Data of one type.
+    """The CEL view of one schema node.
 
-    ``size_max`` is of characters, items or entries; ``bytes_min`` the shortest JSON of it. ``read``
-    turns JSON into a value of the language, None if it is one already; ``same`` says that equal
-    JSON is equal data. ``fields`` are found by their escaped names, with their own.
+    ``size_max`` counts characters, items or entries; ``bytes_min`` is the length of the shortest
+    JSON value. ``read`` converts JSON to a CEL value, and is None if no conversion is needed.
+    ``same`` means that comparing the JSON is equivalent to comparing the CEL values. ``fields``
+    maps each escaped name to the JSON name and its declaration.
     """
 
     type: Type
@@ -212,7 +213,7 @@ def _object(schema: Schema, name: str) -> Declaration:
 
 
 def with_metadata(schema: Schema) -> Schema:
-    """Add what every resource has and every rule at its root may name."""
+    """Add ``apiVersion``, ``kind`` and the metadata names, which every root rule may use."""
     properties = schema.get("properties", {})
     known = properties.get("metadata", {}).get("properties", {})
     texts = (
@@ -238,9 +239,9 @@ def with_metadata(schema: Schema) -> Schema:
 
 
 def declared(schema: Schema, name: str, *, root: bool = False) -> Declaration | None:
-    """Declare what ``schema`` describes; None if no expression may name it.
+    """Return the declaration for ``schema``, or None if expressions cannot access such data.
 
-    ``name`` is what its type is called; ``root`` says that it is a resource.
+    ``name`` is the name of its type; ``root`` marks the schema of a whole resource.
     """
     if schema.get("x-kubernetes-int-or-string"):
         longest = schema.get("maxLength")

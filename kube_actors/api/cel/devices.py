@@ -1,4 +1,4 @@
-"""Expressions that choose devices, and what they see of one (``CELDeviceSelector``)."""
+"""CEL device selectors for dynamic resource allocation (``CELDeviceSelector``)."""
 
 from collections.abc import Callable, Mapping
 from functools import lru_cache
@@ -24,7 +24,7 @@ _ENVIRONMENT = Environment({"device": Variable(_DEVICE)}, binds=True)
 
 
 class _Domains(dict[str, dict[str, Any]]):
-    """Of a domain that a device has nothing of, it has an empty map: asking for one is right."""
+    """Attributes or capacities by domain; an unknown domain gives an empty map, not an error."""
 
     cel_type = "map"
 
@@ -34,7 +34,7 @@ class _Domains(dict[str, dict[str, Any]]):
 
 @lru_cache(maxsize=1024)
 def device_selector(text: str) -> Expression:
-    """Compile an expression over ``device``, or say why it is none."""
+    """Compile a selector over ``device``; on failure the result carries the error."""
     found = Expression.of(text, _ENVIRONMENT, (DYN,))
     if found.program is not None and found.program.type not in (BOOL, DYN):
         return Expression(
@@ -44,7 +44,7 @@ def device_selector(text: str) -> Expression:
 
 
 def device_value(driver: str, device: Mapping[str, Any]) -> dict[str, Any]:
-    """Return what ``device`` is to expressions, for a valid device of a ResourceSlice."""
+    """Return the value of the CEL variable ``device`` for a valid device of a ResourceSlice."""
 
     def by_domain(field: str, read: Callable[[Any], Any]) -> _Domains:
         found = _Domains()

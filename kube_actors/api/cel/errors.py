@@ -1,6 +1,6 @@
-"""What may go wrong with an expression: it is refused before it runs, or it fails while it does.
+"""CEL compilation and evaluation errors.
 
-The texts are cel-go's, with line, column and a caret below the place, because people compare them.
+The messages are cel-go's, with line, column and a caret, because people compare them.
 """
 
 from collections.abc import Sequence
@@ -12,7 +12,7 @@ _SNIPPET_CHARS_MAX = 16384
 
 
 class CelError(Exception):
-    """The kind of everything that this room raises."""
+    """Base class of all CEL errors."""
 
 
 class EvaluationError(CelError):
@@ -20,29 +20,29 @@ class EvaluationError(CelError):
 
 
 class CostExceeded(CelError):
-    """The evaluation was stopped, because it cost more than it may; no operator absorbs that."""
+    """Evaluation exceeded its cost limit. No operator absorbs this error."""
 
     def __init__(self) -> None:
         super().__init__("operation cancelled: actual cost limit exceeded")
 
 
 def no_such_overload() -> EvaluationError:
-    """No operator or function takes the values that were found at runtime."""
+    """Make the error for run-time values that match no overload."""
     return EvaluationError("no such overload")
 
 
 @frozen
 class Issue:
-    """One thing that is wrong with an expression.
+    """One compilation error in an expression.
 
-    ``offset`` counts characters from its start; what is wrong with it as a whole is at -1.
+    ``offset`` counts characters from its start, and is -1 for the expression as a whole.
     """
 
     offset: int
     message: str
 
     def shown(self, text: str, *, briefly: bool = False) -> str:
-        """Show it as cel-go does: place, message, line and caret; ``briefly`` without these two."""
+        """Format as cel-go does: position, message and, unless ``briefly``, line and caret."""
         if self.offset < 0:
             return f"ERROR: <input>:-1:0: {self.message}"
         if not text:
@@ -64,7 +64,7 @@ def _placed(text: str, offset: int) -> tuple[int, int, str]:
 
 
 class Refused(CelError):
-    """The expression cannot be used; its text is all ``issues``, in the order of their places."""
+    """The expression does not compile; the message lists all ``issues`` by position."""
 
     def __init__(self, text: str, issues: Sequence[Issue]) -> None:
         self.issues = tuple(sorted(issues[:ISSUES_MAX], key=lambda issue: issue.offset))
@@ -78,7 +78,7 @@ class Refused(CelError):
 
 
 class AlwaysFails(Refused):
-    """The expression has a call whose arguments are constants, and which fails with them."""
+    """The expression contains a call with constant arguments that always fails."""
 
     def __init__(self, reason: str) -> None:
         super().__init__("", ())

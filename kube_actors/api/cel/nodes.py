@@ -1,8 +1,8 @@
-"""The tree of an expression. Macros are nodes of their own (``Fold``) and not spelled out.
+"""Abstract syntax tree of a CEL expression. Macros stay nodes (``Fold``) and are not expanded.
 
-``offset`` is the character that an error points at. The checker writes down what it finds out:
-the ``type`` of every node, the ``declaration`` of what is a piece of declared data, the variable or
-type that a node ``refers_to``, and the ``overloads`` that a call may mean.
+``offset`` is the character that an error points at. The type checker annotates the tree with the
+``type`` of every node, the ``declaration`` of nodes that are schema data, the variable or type that
+a node ``refers_to``, and the candidate ``overloads`` of a call.
 """
 
 from typing import Any
@@ -15,7 +15,7 @@ from kube_actors.api.cel.types import DYN, Type
 
 @define(eq=False)
 class Node:
-    """What all nodes have. ``depth`` bounds the recursion of everything that walks the tree."""
+    """Base class of nodes. ``depth`` bounds the recursion of everything that walks the tree."""
 
     offset: int
     type: Type = field(default=DYN, init=False)
@@ -26,7 +26,7 @@ class Node:
 
 @define(eq=False)
 class Literal(Node):
-    """A constant; ``kind`` is its type, which its Python value does not always tell."""
+    """A constant; ``kind`` is its CEL type, which the Python value does not always determine."""
 
     value: Any
     kind: Type
@@ -34,7 +34,7 @@ class Literal(Node):
 
 @define(eq=False)
 class Ident(Node):
-    """A name: of a variable, a type or the first part of either."""
+    """An identifier: a variable, a type, or the first part of a dotted name of either."""
 
     name: str
 
@@ -51,7 +51,7 @@ class Select(Node):
 
 @define(eq=False)
 class Call(Node):
-    """A function or operator (``_+_``); ``target`` is what stands before the dot."""
+    """A call of a function or operator (``_+_``); ``target`` is the receiver before the dot."""
 
     function: str
     target: Node | None
@@ -99,7 +99,7 @@ class Message(Node):
 
 @define(eq=False)
 class Fold(Node):
-    """A macro over a list or map: ``range.all(x, predicate)``.
+    """A comprehension macro over a list or map: ``range.all(x, predicate)``.
 
     ``names`` are one or two variables. ``condition`` is the predicate or filter, ``transform``
     what is collected; a macro has one of them or both.

@@ -1,4 +1,4 @@
-"""Regular expressions in expressions: RE2's, and nothing that takes for ever."""
+"""CEL regular expression functions: RE2 syntax, with a bound on the matching work."""
 
 from kube_actors.api.cel.errors import CostExceeded, EvaluationError
 from kube_actors.api.patterns import MalformedPattern, Pattern, TooMuchWork, compile_pattern
@@ -12,7 +12,7 @@ def _compiled(pattern: str, words: str = "") -> Pattern:
 
 
 def matches(text: str, pattern: str) -> bool:
-    """Whether the pattern is anywhere in the text."""
+    """Check whether the pattern matches anywhere in the string."""
     try:
         return _compiled(pattern).is_in(text)
     except TooMuchWork:
@@ -20,7 +20,7 @@ def matches(text: str, pattern: str) -> bool:
 
 
 def find(text: str, pattern: str) -> str:
-    """Return the first match, an empty text if there is none."""
+    """Return the first match, or "" if there is none."""
     found = find_all(text, pattern, 1)
     return found[0] if found else ""
 

@@ -1,8 +1,8 @@
-"""The static types of expressions.
+"""The static types of CEL expressions.
 
 A type is a name with parameters: ``list(int)``. Objects with declared fields are ``Struct``s, whose
-fields are looked up by name; ``dyn`` is decided when the expression runs. Type parameters
-(``Parameter``) stand for what is found out while an expression is checked.
+fields are looked up by name; ``dyn`` is resolved at run time. A ``Parameter`` is a type variable
+that type checking infers.
 """
 
 from collections.abc import Mapping
@@ -25,15 +25,15 @@ class Type:
 
 @frozen
 class Parameter(Type):
-    """A type that is not known yet."""
+    """A type variable."""
 
 
 @frozen
 class Struct(Type):
-    """An object whose fields are declared; its name alone tells it from others.
+    """An object type with declared fields, identified by its name alone.
 
-    ``keys`` are the fields' own names, where they are not the ones that expressions use. A field
-    that is null is absent, unless ``holds_null``.
+    ``keys`` maps escaped field names to JSON names where the two differ. A null field counts as
+    absent, unless ``holds_null``.
     """
 
     fields: Mapping[str, Type] = field(factory=dict, eq=False, repr=False)
@@ -69,7 +69,7 @@ def map_of(key: Type, value: Type) -> Type:
 
 
 def optional_of(value: Type) -> Type:
-    """Return the type of what may be absent."""
+    """Return the type of an optional ``value``."""
     return Type("optional_type", (value,))
 
 
@@ -79,12 +79,12 @@ def type_of(value: Type) -> Type:
 
 
 def is_loose(type_: Type) -> bool:
-    """Whether anything fits: dyn, or what is already reported as wrong."""
+    """Check whether a type is compatible with everything: dyn, or the error type."""
     return type_ in (DYN, ANY_ERROR)
 
 
 def unwrapped(type_: Type) -> tuple[Type, bool]:
-    """Return what an optional holds, and whether it is one."""
+    """Return the type inside an optional (else the type itself), and whether it was optional."""
     if type_.name == "optional_type":
         return type_.parameters[0], True
     return type_, False

@@ -1,4 +1,4 @@
-"""Reads the structure and the prose of the built-in types, each once and only when asked."""
+"""Lazy, cached loading of the schemas and descriptions of the built-in types."""
 
 import gzip
 from functools import cache
@@ -11,9 +11,11 @@ Schema = dict[str, Any]
 
 
 class Zeros(NamedTuple):
-    """Of one Go struct: fields that are ``omitted`` when they are zero, structs ``always`` there.
+    """How Go serializes the unset fields of one struct.
 
-    ``written`` are there as zeros. Any other field is a pointer, which keeps a zero that was set.
+    ``omitted`` fields are left out when zero, ``always`` fields are structs that are always
+    present, and ``written`` fields appear with their zero value. Any other field is a pointer,
+    which keeps an explicit zero.
     """
 
     omitted: frozenset[str] = frozenset()
@@ -32,7 +34,7 @@ def definitions() -> dict[str, Schema]:
 
 @cache
 def zeros() -> dict[str, Zeros]:
-    """Return what Go does with fields without a value, by definition; most have such fields."""
+    """Return how Go serializes unset fields, by definition; most definitions have an entry."""
     return {
         name: Zeros(**{kind: frozenset(fields) for kind, fields in found.items()})
         for name, found in _read("zeros.json.gz").items()
@@ -47,11 +49,10 @@ def _read(name: str) -> dict[str, Any]:
 
 @cache
 def descriptions() -> dict[str, dict[str, str]]:
-    """Return prose by definition and field ("" is the definition itself); empty if not there.
+    """Return descriptions by definition and field ("" is the definition itself).
 
-    What requests take is described under ``parameters``.
-
-    The file is optional: ``generate.py --descriptions`` writes it, deleting it loses only prose.
+    Request parameters are described under ``parameters``. The file is optional, and the result is
+    empty without it; ``generate.py --descriptions`` writes it.
     """
     file = resources.files(__package__).joinpath("descriptions.json.gz")
     if not file.is_file():

@@ -162,11 +162,11 @@ _OPTIONS = {
         "ListOptions",
     ),
 }
-"""Where the types are whose fields are parameters of requests."""
+"""The Go packages and types whose fields are request parameters."""
 
 
 def parameters(root: pathlib.Path) -> dict[str, str]:
-    """Collect what is said of each parameter, from the published types' own documentation."""
+    """Collect the description of each request parameter from the Go types' documentation."""
     found: dict[str, str] = {}
     for package, names in _OPTIONS.items():
         text = (root / package / "types_swagger_doc_generated.go").read_text()
@@ -225,7 +225,7 @@ def differences(models: pathlib.Path) -> list[str]:
 
 
 def main() -> None:
-    """Write the structure data and what the options ask for beside it."""
+    """Write the structure data, and the other files that the options request."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--descriptions", action="store_true", help="with --types: the prose too")
     parser.add_argument("--types", type=pathlib.Path, help="a directory of Go's types")

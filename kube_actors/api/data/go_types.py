@@ -1,7 +1,7 @@
-"""Reads from Kubernetes' Go types how each field is written where it has no value.
+"""Parser of Kubernetes' Go types that finds out how each unset field is serialized.
 
-Development time only. The published schemas do not say which fields are pointers, so that
-``hostNetwork: false`` is nothing and ``runAsNonRoot: false`` is something: the types do.
+Development time only. The published schemas do not say which fields are pointers, but the types do:
+``hostNetwork: false`` is the same as unset, while ``runAsNonRoot: false`` is not.
 """
 
 import re
@@ -31,9 +31,9 @@ class GoTypes:
         self._packages: dict[str, _Package] = {}
 
     def written(self, definition: str) -> dict[str, list[str]]:
-        """Return a definition's fields: ``omitted`` when they are zero, ``always`` there.
+        """Classify a definition's fields as ``omitted``, ``always`` or ``written`` (see ``Zeros``).
 
-        The second are structs. Other values are ``written`` as zero; the rest are pointers.
+        Pointer fields are not listed.
         """
         path, name = self._place(definition)
         found: dict[str, list[str]] = {"omitted": [], "always": [], "written": []}
@@ -65,7 +65,7 @@ class GoTypes:
                 yield from self._fields(*self._named(path, go_type))
 
     def _sort(self, path: str, go_type: str) -> str:
-        """Return pointer, struct, or value: what is zero without being nothing."""
+        """Classify a Go type as "pointer", "struct" or "value"."""
         if go_type.startswith("*"):
             return "pointer"
         if go_type.startswith(("[]", "map[")) or _SCALAR.fullmatch(go_type):

@@ -1,6 +1,7 @@
-"""Fills in what Kubernetes fills in, where a schema cannot say it: one file a family of kinds.
+"""Defaulting of built-in kinds, for the defaults that a schema cannot express.
 
-Every default is a function from an object to an object that shares what did not change.
+There is one module per family of kinds. Every default is a function from an object to an object
+that shares the unchanged parts.
 """
 
 from kube_actors.api.defaults.flow_control import (

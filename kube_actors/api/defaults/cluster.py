@@ -1,7 +1,6 @@
-"""What Kubernetes fills into the kinds that run no pods and carry no traffic.
+"""Defaults for storage, configuration, RBAC, extension, flow control and other cluster kinds.
 
-Storage, configuration, access control, extension points, flow control: the rules are those of
-each group's defaults.
+The rules are those of each API group's defaults in Kubernetes.
 """
 
 import base64
@@ -32,7 +31,7 @@ def _with_phase(tree: Tree, phase: str) -> Tree:
 
 
 def secret(tree: Tree) -> Tree:
-    """Fill a Secret; ``stringData`` is only a way to write ``data`` and moves into it."""
+    """Default a Secret; the write-only ``stringData`` is merged into ``data``."""
     texts = tree.get("stringData")
     if texts is not None:
         encoded = {key: base64.b64encode(text.encode()).decode() for key, text in texts.items()}
@@ -42,7 +41,7 @@ def secret(tree: Tree) -> Tree:
 
 
 def namespace(tree: Tree) -> Tree:
-    """Label a Namespace with its own name, and begin it Active."""
+    """Label a Namespace with its own name, and default its phase to Active."""
     metadata = tree.get("metadata") or {}
     name = metadata.get("name")
     labels = metadata.get("labels") or {}
@@ -53,7 +52,7 @@ def namespace(tree: Tree) -> Tree:
 
 
 def node(tree: Tree) -> Tree:
-    """Let all of a Node's capacity be allocatable, where the status does not say."""
+    """Default a Node's ``allocatable`` to its capacity, and sync its pod CIDR fields."""
 
     def status(each: Tree) -> Tree:
         capacity = each.get("capacity")
@@ -63,7 +62,7 @@ def node(tree: Tree) -> Tree:
 
 
 def _pod_blocks(spec: Tree) -> Tree:
-    """Keep both spellings alike; the older one wins, for old clients change no other."""
+    """Sync ``podCIDR`` and ``podCIDRs``; the former wins, because old clients set only that."""
     first, blocks = spec.get("podCIDR"), spec.get("podCIDRs") or []
     if first and blocks[:1] != [first]:
         return {**spec, "podCIDRs": [first]}
@@ -76,22 +75,22 @@ def _volume_spec(spec: Tree) -> Tree:
 
 
 def persistent_volume(tree: Tree) -> Tree:
-    """Fill a PersistentVolume: retained, a file system, Pending."""
+    """Default a PersistentVolume: Retain, Filesystem, Pending."""
     return _with_phase(edited(tree, "spec", _volume_spec), "Pending")
 
 
 def persistent_volume_claim(tree: Tree) -> Tree:
-    """Fill a claim: a file system, Pending; its class is admission's affair."""
+    """Default a PersistentVolumeClaim: Filesystem, Pending. Admission sets its storage class."""
     return _with_phase(edited(tree, "spec", claim_spec), "Pending")
 
 
 def storage_class(tree: Tree) -> Tree:
-    """Fill a StorageClass: volumes are deleted with their claims, and bound at once."""
+    """Default a StorageClass: reclaim policy Delete, binding mode Immediate."""
     return filled(tree, {"reclaimPolicy": "Delete", "volumeBindingMode": "Immediate"})
 
 
 def csi_driver(tree: Tree) -> Tree:
-    """Fill a CSIDriver, so that validation can ask for every field."""
+    """Default a CSIDriver, so that validation can require every field."""
     fill = _filling(
         attachRequired=True,
         podInfoOnMount=False,
@@ -105,7 +104,7 @@ def csi_driver(tree: Tree) -> Tree:
 
 
 def priority_class(tree: Tree) -> Tree:
-    """Fill a PriorityClass: it preempts."""
+    """Default a PriorityClass to PreemptLowerPriority."""
     return filled(tree, {"preemptionPolicy": "PreemptLowerPriority"})
 
 
@@ -120,7 +119,9 @@ def _limit(tree: Tree) -> Tree:
 
 
 def limit_range(tree: Tree) -> Tree:
-    """Fill a container's limits: ``max`` is the default limit, and the default the request."""
+    """Default a LimitRange's container limits: ``default`` to ``max``, the request to
+    ``default``.
+    """
     return edited(tree, "spec", lambda spec: edited_each(spec, "limits", _limit))
 
 
@@ -131,7 +132,7 @@ def _subject(tree: Tree) -> Tree:
 
 
 def role_binding(tree: Tree) -> Tree:
-    """Fill the RBAC group into the role and into users and groups."""
+    """Default the API group of ``roleRef`` and of User and Group subjects."""
     tree = edited(tree, "roleRef", lambda ref: nonzero(ref, {"apiGroup": RBAC_GROUP}))
     return edited_each(tree, "subjects", _subject)
 
@@ -156,12 +157,12 @@ def _mutating_webhook(tree: Tree) -> Tree:
 
 
 def mutating_webhooks(tree: Tree) -> Tree:
-    """Fill each webhook; one that changes objects is not called again by default."""
+    """Default each mutating webhook, including ``reinvocationPolicy: Never``."""
     return edited_each(tree, "webhooks", _mutating_webhook)
 
 
 def validating_webhooks(tree: Tree) -> Tree:
-    """Fill each webhook: it fails closed, after ten seconds."""
+    """Default each validating webhook: it fails closed and times out after ten seconds."""
     return edited_each(tree, "webhooks", _webhook)
 
 
@@ -175,13 +176,13 @@ def _constraints(tree: Tree) -> Tree:
 
 
 def admission_policy(tree: Tree) -> Tree:
-    """Fill a policy: it fails closed, and matches equivalent versions."""
+    """Default an admission policy: it fails closed and matches equivalent versions."""
     tree = edited(tree, "spec", _filling(failurePolicy="Fail"))
     return edited_at(tree, ("spec", "matchConstraints"), _constraints)
 
 
 def admission_policy_binding(tree: Tree) -> Tree:
-    """Fill what a binding matches, where it restricts that at all."""
+    """Default a policy binding's ``matchResources``, if it has any."""
     return edited_at(tree, ("spec", "matchResources"), _constraints)
 
 
@@ -197,17 +198,17 @@ def _definition_spec(spec: Tree) -> Tree:
 
 
 def custom_resource_definition(tree: Tree) -> Tree:
-    """Fill the names that follow from the kind, and no conversion."""
+    """Default a CRD's singular name and list kind, and its conversion strategy to None."""
     return edited(tree, "spec", _definition_spec)
 
 
 def api_service(tree: Tree) -> Tree:
-    """Fill the port of the service behind an APIService, where there is one."""
+    """Default the port of an APIService's service, if it has one."""
     return edited_at(tree, ("spec", "service"), _filling(port=443))
 
 
 def flow_schema(tree: Tree) -> Tree:
-    """Fill a FlowSchema's precedence, in the middle of what is allowed."""
+    """Default a FlowSchema's ``matchingPrecedence`` to 1000."""
     return edited(tree, "spec", lambda spec: nonzero(spec, {"matchingPrecedence": 1000}))
 
 
@@ -222,7 +223,7 @@ def _priority_level_spec(spec: Tree) -> Tree:
 
 
 def priority_level(tree: Tree) -> Tree:
-    """Fill a level's shares and, where it queues, the queues."""
+    """Default a PriorityLevelConfiguration's shares and queuing parameters."""
     return edited(tree, "spec", _priority_level_spec)
 
 
@@ -241,10 +242,10 @@ def _claim_devices(spec: Tree) -> Tree:
 
 
 def resource_claim(tree: Tree) -> Tree:
-    """Fill a ResourceClaim: each request asks for exactly one device."""
+    """Default a ResourceClaim: each request asks for exactly one device."""
     return edited(tree, "spec", _claim_devices)
 
 
 def resource_claim_template(tree: Tree) -> Tree:
-    """Fill the claim that is made from the template."""
+    """Default the claim spec in a ResourceClaimTemplate."""
     return edited_at(tree, ("spec", "spec"), _claim_devices)

@@ -1,4 +1,4 @@
-"""The levels and schemas that every cluster starts with: Kubernetes' mandatory and suggested ones.
+"""API Priority and Fairness: the mandatory and suggested priority levels and FlowSchemas.
 
 Source: Kubernetes 1.36, API Priority and Fairness, "Defaults".
 """
@@ -11,14 +11,14 @@ API_VERSION = "flowcontrol.apiserver.k8s.io/v1"
 AUTO_UPDATE = "apf.kubernetes.io/autoupdate-spec"
 EXEMPT, CATCH_ALL = "exempt", "catch-all"
 MANDATORY = (EXEMPT, CATCH_ALL)
-"""Levels and schemas of these names are always there, and as they are here."""
+"""Priority levels and FlowSchemas with these names always exist, exactly as defined here."""
 
 _EVERYBODY = ("system:unauthenticated", "system:authenticated")
 _NODES = ("system:nodes",)
 _CONTROLLERS, _SCHEDULER = "system:kube-controller-manager", "system:kube-scheduler"
 _BY_USER, _BY_NAMESPACE = "ByUser", "ByNamespace"
 
-# Shares, the percentage that is lent, queues, and how many of them one flow is dealt.
+# Concurrency shares, lendable percent, number of queues, and shuffle sharding hand size.
 _QUEUEING = {
     "system": (30, 33, 64, 6),
     "node-high": (40, 25, 64, 6),
@@ -31,7 +31,7 @@ _QUEUE_LENGTH = 50
 
 
 def flow_control_objects() -> Iterator[Object]:
-    """Give each object as it is created; levels come first."""
+    """Yield the objects to create, priority levels first."""
     exempt = {"nominalConcurrencyShares": 0, "lendablePercent": 0}
     yield _object("PriorityLevelConfiguration", EXEMPT, {"type": "Exempt", "exempt": exempt})
     yield _level(CATCH_ALL, 5, 0, {"type": "Reject"})

@@ -1,9 +1,9 @@
-"""An object as Go's types hold it: what is no pointer is there, if only as a zero.
+"""Go zero values: adds the non-pointer fields that Go's types always serialize.
 
-Clients rely on it: the official Python client refuses a ReplicaSet's status without ``replicas``.
-On the same way amounts of resources are rounded up to thousandths, and fields whose feature gate is
-closed in 1.36 are dropped, both as kube-apiserver does. Only those parts of an object are walked in
-which there can be anything to do.
+Clients rely on them: the official Python client rejects a ReplicaSet's status without ``replicas``.
+The same pass rounds resource quantities up to thousandths and drops fields whose feature gate is
+off in 1.36, both as kube-apiserver does. It walks only the parts of an object that can need a
+change.
 """
 
 from collections.abc import Callable
@@ -29,14 +29,14 @@ _GATED = {
     "io.k8s.api.resource.v1.DeviceAttribute": ("bools", "ints", "strings", "versions"),
     "io.k8s.api.storage.v1.CSIDriverSpec": ("preventPodSchedulingIfMissing",),
 }
-# Nothing valid lacks a zero in these; the second is large and holds itself.
+# Valid objects never lack a zero value in these; the second is large and recursive.
 _LEFT_ALONE = (".ObjectMeta", ".JSONSchemaProps")
 _ZEROS = {"string": "", "integer": 0, "boolean": False, "quantity": "0", "int-or-string": 0}
 _MILLI = 10**6
 
 
 def held(definition: str, tree: Tree) -> Tree:
-    """Return ``tree``, which has the definition's structure; itself if it lacks nothing."""
+    """Add zero values to a ``tree`` of the given definition; return it as is if it lacks none."""
     hold = _struct(definition) if definition in definitions() else None
     return hold(tree) if hold else tree
 
@@ -67,7 +67,9 @@ def _struct(name: str) -> _Hold | None:
 
 
 def _zero(schema: Tree) -> Any:
-    """Return ``dict`` for a struct, and None where Go writes null: lists, bytes, times."""
+    """Return a field's zero: ``dict`` for a struct, None where Go writes null (list, bytes,
+    time).
+    """
     schema = definitions().get(schema.get("$ref", ""), schema)
     if "properties" in schema:
         return dict

@@ -1,4 +1,4 @@
-"""What Kubernetes fills into services, endpoints, ingresses and network policies.
+"""Defaults for Services, Endpoints, EndpointSlices, IngressClasses and NetworkPolicies.
 
 The rules are those of ``pkg/apis/core/v1``, ``discovery/v1`` and ``networking/v1`` (defaults).
 """
@@ -53,7 +53,7 @@ def _service_spec(spec: Tree) -> Tree:
 
 
 def service(tree: Tree) -> Tree:
-    """Fill a Service; addresses and node ports are given later, when it is stored."""
+    """Default a Service; cluster IPs and node ports are allocated later, when it is stored."""
     tree = edited(tree, "spec", _service_spec)
     return edited_at(tree, ("status", "loadBalancer"), _balanced)
 
@@ -69,7 +69,7 @@ def _endpoint_port(tree: Tree) -> Tree:
 
 
 def endpoints(tree: Tree) -> Tree:
-    """Fill TCP into the ports of Endpoints."""
+    """Default the protocol of the ports of Endpoints to TCP."""
     return edited_each(tree, "subsets", lambda each: edited_each(each, "ports", _endpoint_port))
 
 
@@ -79,7 +79,7 @@ def _slice_port(tree: Tree) -> Tree:
 
 
 def endpoint_slice(tree: Tree) -> Tree:
-    """Fill a slice's ports: TCP, and a name that may be empty but is there."""
+    """Default an EndpointSlice's ports: TCP, and an empty name."""
     return edited_each(tree, "ports", _slice_port)
 
 
@@ -96,12 +96,12 @@ def _network_policy_spec(spec: Tree) -> Tree:
 
 
 def network_policy(tree: Tree) -> Tree:
-    """Fill the policy types: Egress only where the policy has egress rules."""
+    """Default ``policyTypes``: Ingress, and Egress only if the policy has egress rules."""
     return edited(tree, "spec", _network_policy_spec)
 
 
 def ingress_class(tree: Tree) -> Tree:
-    """Fill the scope of an IngressClass' parameters."""
+    """Default the scope of an IngressClass's parameters."""
 
     def parameters(spec: Tree) -> Tree:
         return edited(spec, "parameters", lambda each: filled(each, {"scope": "Cluster"}))

@@ -1,7 +1,7 @@
-"""What Kubernetes fills into pods and pod templates.
+"""Defaults for pods and pod templates.
 
-The rules are those of ``pkg/apis/core/v1`` (defaults). A pod gets a few that its template does
-not, so that a new default never changes the templates that are already stored.
+The rules are those of ``pkg/apis/core/v1`` (defaults). A pod gets a few that a template does not,
+so that a new default never changes stored templates.
 """
 
 from collections.abc import Mapping
@@ -84,7 +84,7 @@ def _variable(tree: Tree) -> Tree:
 
 
 def container(tree: Tree) -> Tree:
-    """Fill a container of any sort, its ports, probes, hooks and pull policy."""
+    """Default any kind of container, with its ports, probes, hooks and pull policy."""
     tree = filled(tree, _CONTAINER)
     if not tree.get("imagePullPolicy"):
         tree = {**tree, "imagePullPolicy": pull_policy(tree.get("image", ""))}
@@ -106,7 +106,7 @@ def _projection(tree: Tree) -> Tree:
 
 
 def volume_source(tree: Tree) -> Tree:
-    """Fill the sources that volumes of pods and persistent volumes have in common."""
+    """Default the volume sources that pod volumes and PersistentVolumes share."""
     for name, defaults in _VOLUME_FIELDS.items():
         if name in tree and isinstance(tree[name], dict):
             tree = replaced(tree, name, filled(tree[name], defaults))
@@ -118,12 +118,12 @@ def volume_source(tree: Tree) -> Tree:
 
 
 def claim_spec(tree: Tree) -> Tree:
-    """Fill the spec of a claim or of a template for one."""
+    """Default the spec of a PersistentVolumeClaim or of a claim template."""
     return filled(tree, {"volumeMode": "Filesystem"})
 
 
 def volume(tree: Tree) -> Tree:
-    """Fill a pod's volume; one without any source is an emptyDir."""
+    """Default a pod's volume; one without a source is an emptyDir."""
     if len(tree) == 1 and "name" in tree:
         return {**tree, "emptyDir": {}}
     tree = volume_source(tree)
@@ -148,7 +148,7 @@ def _same_service_account(tree: Tree) -> Tree:
 
 
 def pod_spec(tree: Tree) -> Tree:
-    """Fill a pod's or a template's spec."""
+    """Default the spec of a pod or pod template."""
     tree = _same_service_account(filled(tree, _POD_SPEC))
     for name in CONTAINER_LISTS:
         if name in tree:
@@ -157,7 +157,7 @@ def pod_spec(tree: Tree) -> Tree:
 
 
 def template(tree: Tree) -> Tree:
-    """Fill a PodTemplateSpec."""
+    """Default a PodTemplateSpec."""
     return edited(tree, "spec", pod_spec)
 
 
@@ -184,7 +184,7 @@ def _host_ports(tree: Tree) -> Tree:
 
 
 def _addresses(status: Tree) -> Tree:
-    """Keep both spellings alike; the older one wins, for old kubelets write no other."""
+    """Sync ``podIP`` and ``podIPs``; the former wins, because old kubelets set only that."""
     first, every = status.get("podIP"), status.get("podIPs") or []
     if first and every[:1] != [{"ip": first}]:
         return {**status, "podIPs": [{"ip": first}]}
@@ -192,9 +192,9 @@ def _addresses(status: Tree) -> Tree:
 
 
 def _whole_requests(spec: Tree) -> Tree:
-    """A pod that is limited as a whole requests what its containers do, else its limits.
+    """Default pod-level requests, if there are limits, to the containers' total or else the limits.
 
-    Its limits of huge pages are its containers', if it says nothing of them.
+    Unset pod-level hugepage limits default to the containers' total.
     """
     whole = spec.get("resources") or {}
     if not whole:
@@ -216,7 +216,7 @@ def _whole_requests(spec: Tree) -> Tree:
 
 
 def pod(tree: Tree) -> Tree:
-    """Fill a Pod."""
+    """Default a Pod."""
     spec = tree.get("spec")
     if isinstance(spec, dict):
         new = pod_spec(spec)

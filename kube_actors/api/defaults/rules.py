@@ -1,8 +1,8 @@
-"""Fills in what Kubernetes fills in, kind by kind, where a schema cannot say it.
+"""Entry points of defaulting, and the table of defaulting functions by kind.
 
-Defaulting runs on every object that enters, before it is validated and again on what a patch
-made of it; it is idempotent and never changes its argument. Defaults that need a clock, an
-address pool or another object are not here: they belong to admission.
+Defaulting runs on every incoming object before validation, and again on the result of a patch. It
+is idempotent and never mutates its argument. Defaults that need a clock, an address pool or another
+object belong to admission instead.
 """
 
 from collections.abc import Callable

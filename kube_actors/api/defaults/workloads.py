@@ -1,4 +1,4 @@
-"""What Kubernetes fills into the kinds that make pods: apps, batch, autoscaling.
+"""Defaults for the workload kinds: apps, batch and autoscaling.
 
 The rules are those of ``pkg/apis/apps/v1``, ``batch/v1`` and ``autoscaling`` (defaults).
 """
@@ -38,12 +38,12 @@ def _deployment_spec(spec: Tree) -> Tree:
 
 
 def deployment(tree: Tree) -> Tree:
-    """Fill a Deployment: one replica, rolling by a quarter, ten minutes to progress."""
+    """Default a Deployment: one replica, rolling updates of 25%, a 600 s progress deadline."""
     return edited(tree, "spec", _deployment_spec)
 
 
 def replica_set(tree: Tree) -> Tree:
-    """Fill a ReplicaSet: one replica."""
+    """Default a ReplicaSet: one replica."""
     return edited(tree, "spec", lambda spec: _with_template(filled(spec, {"replicas": 1})))
 
 
@@ -55,7 +55,7 @@ def _daemon_set_spec(spec: Tree) -> Tree:
 
 
 def daemon_set(tree: Tree) -> Tree:
-    """Fill a DaemonSet: rolling, one node's pod at a time."""
+    """Default a DaemonSet: rolling updates, one pod at a time."""
     return edited(tree, "spec", _daemon_set_spec)
 
 
@@ -86,7 +86,7 @@ def _stateful_set_spec(spec: Tree) -> Tree:
 
 
 def stateful_set(tree: Tree) -> Tree:
-    """Fill a StatefulSet: in order, rolling, its claims kept."""
+    """Default a StatefulSet: OrderedReady, rolling updates, claims retained."""
     return edited(tree, "spec", _stateful_set_spec)
 
 
@@ -100,7 +100,7 @@ def _labels_from_template(tree: Tree) -> Tree:
 
 
 def replication_controller(tree: Tree) -> Tree:
-    """Fill selector and labels from the template's labels."""
+    """Default a ReplicationController's selector and labels to its template's labels."""
     tree = _labels_from_template(tree)
 
     def spec_of(spec: Tree) -> Tree:
@@ -136,7 +136,7 @@ def _job_spec(spec: Tree) -> Tree:
 
 
 def _within_job(spec: Tree) -> Tree:
-    """What lies deeper in a Job's spec has its defaults in a CronJob too."""
+    """Default the nested parts of a Job spec, which a CronJob's job template also gets."""
     spec = edited(
         spec, "podFailurePolicy", lambda policy: edited_each(policy, "rules", _failure_rule)
     )
@@ -144,7 +144,7 @@ def _within_job(spec: Tree) -> Tree:
 
 
 def job(tree: Tree) -> Tree:
-    """Fill a Job: one pod, six retries; with a limit per index, no limit on the whole."""
+    """Default a Job: one pod and six retries, or no overall limit with ``backoffLimitPerIndex``."""
     return edited(_labels_from_template(tree), "spec", _job_spec)
 
 
@@ -162,12 +162,12 @@ def _cron_job_spec(spec: Tree) -> Tree:
 
 
 def cron_job(tree: Tree) -> Tree:
-    """Fill a CronJob: runs may overlap, three successes and one failure are kept."""
+    """Default a CronJob: runs may overlap; three successful Jobs and one failed Job are kept."""
     return edited(tree, "spec", _cron_job_spec)
 
 
 def pod_template(tree: Tree) -> Tree:
-    """Fill the template of a PodTemplate."""
+    """Default the template of a PodTemplate."""
     return _with_template(tree)
 
 
@@ -205,10 +205,12 @@ def _autoscaler_spec(spec: Tree) -> Tree:
 
 
 def autoscaler(tree: Tree) -> Tree:
-    """Fill an autoscaler of v2: 80% of cpu, and the rates where behavior is given."""
+    """Default a v2 HorizontalPodAutoscaler: 80% cpu, and scaling policies if it has
+    ``behavior``.
+    """
     return edited(tree, "spec", _autoscaler_spec)
 
 
 def autoscaler_v1(tree: Tree) -> Tree:
-    """Fill an autoscaler of v1: at least one replica."""
+    """Default a v1 HorizontalPodAutoscaler: at least one replica."""
     return edited(tree, "spec", lambda spec: filled(spec, {"minReplicas": 1}))

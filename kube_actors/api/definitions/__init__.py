@@ -1,8 +1,8 @@
-"""What a CustomResourceDefinition makes: kinds that are served, names that are taken, conditions.
+"""CustomResourceDefinitions: the kinds they serve, their accepted names and their conditions.
 
-Pure, and the same on every master: ``served_kinds`` reads a stored definition, ``accept_names``
-decides which of a group's definitions have their names. A schema is read from the definition's
-bytes when it is first needed, for most of the kinds of a cluster are never asked for.
+Pure, and identical on every master: ``served_kinds`` reads a stored CRD, and ``accept_names``
+decides which CRDs of a group get their names. A schema is parsed from the CRD's bytes on first use,
+because most kinds in a cluster are never requested.
 """
 
 from kube_actors.api.definitions.conditions import condition, is_true, with_condition

@@ -12,7 +12,7 @@ def condition(status: Any, type_: str) -> Condition | None:
 
 
 def is_true(status: Any, type_: str) -> bool:
-    """Say whether a condition is there and holds."""
+    """Check whether a condition exists and has the status True."""
     found = condition(status, type_)
     return found is not None and found.get("status") == "True"
 
@@ -25,7 +25,7 @@ def with_condition(
     message: str,
     now: str,
 ) -> dict[str, Any]:
-    """Return ``status`` with a condition; its time moves only when it turns."""
+    """Set a condition in ``status``; ``lastTransitionTime`` changes only with its status."""
     state = "True" if holds else "False"
     before = condition(status, type_)
     since = now if before is None or before.get("status") != state else before["lastTransitionTime"]

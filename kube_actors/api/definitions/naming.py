@@ -1,8 +1,8 @@
-"""Which names a CustomResourceDefinition gets, and whether its group may be used at all.
+"""CRD name acceptance (NamesAccepted) and the approval of protected API groups.
 
-Names are decided for a whole group at once: of two definitions that want one name, who has it
-keeps it, and the older gets it before the younger. Reasons and messages are those of upstream's
-naming and approval controllers.
+Names are decided for a whole group at once. If two CRDs want the same name, the current holder
+keeps it, and otherwise the older CRD gets it. Reasons and messages are those of upstream's naming
+and approval controllers.
 """
 
 from collections.abc import Iterable, Sequence

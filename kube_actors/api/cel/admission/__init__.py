@@ -1,7 +1,7 @@
-"""Expressions of admission: what they may name and make, and how those of a policy are compiled.
+"""CEL for admission: environments and compilation for policies and webhook match conditions.
 
-Whoever checks a policy and whoever enforces it compile it the same way; what does not compile is
-kept with the reason, in kube-apiserver's words.
+Validation and enforcement compile a policy in the same way. An expression that does not compile is
+kept with its error, worded as in kube-apiserver.
 """
 
 from kube_actors.api.cel.admission.environments import (

@@ -1,8 +1,8 @@
-"""What expressions of admission may name, in webhooks' conditions and in policies.
+"""CEL environments for admission policies and webhook match conditions.
 
-``object`` and ``oldObject`` are of any type; the others are as kube-apiserver's
-``admission/plugin/cel`` declares them. Expressions that change objects may make them as well:
-``Object.spec{...}`` and ``JSONPatch{...}``.
+``object`` and ``oldObject`` are dyn; the other variables are declared as in kube-apiserver's
+``admission/plugin/cel``. Mutating expressions can also construct ``Object.spec{...}`` and
+``JSONPatch{...}``.
 """
 
 from collections.abc import Iterator, Mapping
@@ -98,13 +98,13 @@ _AUTHORIZER = {
 }
 _FUNCTIONS = joined((STANDARD, AUTHORIZER))
 WEBHOOK = Environment({**_KNOWN, **_AUTHORIZER}, functions=_FUNCTIONS)
-"""What the match conditions of webhooks may name."""
+"""The environment of webhook match conditions."""
 POLICY = WEBHOOK
 POLICY_WITH_PARAMS = evolve(WEBHOOK, variables={**WEBHOOK.variables, "params": _ANY})
 
 
 def without_authorizer(environment: Environment) -> Environment:
-    """Return what messages may name."""
+    """Return the environment without ``authorizer``, for message expressions."""
     variables = {
         name: variable
         for name, variable in environment.variables.items()
@@ -117,7 +117,7 @@ _OBJECT, _PATCH = "Object", "JSONPatch"
 
 
 class _AnyField(Mapping[str, Type]):
-    """The fields of an object of which no schema tells."""
+    """The fields of an object without a schema: every name exists and is dyn."""
 
     def __getitem__(self, name: str) -> Type:
         return DYN
@@ -133,7 +133,7 @@ class _AnyField(Mapping[str, Type]):
 
 
 class _Objects(Mapping[str, Struct]):
-    """``Object``, ``Object.spec`` and so on, to any depth, and ``JSONPatch``."""
+    """The constructible types: ``Object``, ``Object.spec`` and so on, and ``JSONPatch``."""
 
     _patch = Struct(_PATCH, fields={"op": STRING, "path": STRING, "from": STRING, "value": DYN})
 
@@ -153,12 +153,12 @@ class _Objects(Mapping[str, Struct]):
 
 _OBJECTS = _Objects()
 CONFIGURATION: Type = _OBJECTS[_OBJECT]
-"""What is merged into an object."""
+"""The result type of an ApplyConfiguration mutation."""
 OPERATIONS = list_of(_OBJECTS[_PATCH])
-"""A JSON patch."""
+"""The result type of a JSONPatch mutation."""
 
 
 def with_objects(environment: Environment) -> Environment:
-    """Return what mutations may name and make."""
+    """Return the environment for mutations, with the ``Object`` and ``JSONPatch`` types."""
     functions = joined((environment.functions, JSON_PATCH))
     return evolve(environment, functions=functions, structs=_OBJECTS)

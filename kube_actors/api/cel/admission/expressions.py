@@ -1,6 +1,6 @@
-"""Expressions of admission: compiled, or kept with the reason why they are not.
+"""Compilation of admission expressions; a failure is recorded instead of raised.
 
-Those of a policy share ``variables``, of which each may name those before it.
+A policy's expressions share ``variables``, each of which may refer to earlier ones.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -20,7 +20,7 @@ _NESTED = frozenset(("list", "map"))
 def compile_expression(
     text: str, environment: Environment, types: Sequence[Type]
 ) -> tuple[Program | None, str]:
-    """Compile an expression that must be of one of ``types``, or say in cel's words why not."""
+    """Compile an expression that must have one of ``types``; return the program or the error."""
     try:
         program = environment.compile(text)
     except Refused as refusal:
@@ -33,7 +33,7 @@ def compile_expression(
 
 @frozen
 class Expression:
-    """``program`` is None if it does not compile, which ``error`` explains."""
+    """An admission expression. If it does not compile, ``program`` is None and ``error`` is set."""
 
     text: str
     program: Program | None
@@ -41,7 +41,7 @@ class Expression:
 
     @classmethod
     def of(cls, text: str, environment: Environment, types: Sequence[Type]) -> "Expression":
-        """Compile it; nothing is raised, for a policy is stored whatever it says."""
+        """Compile without raising, because a stored policy may contain any expression."""
         return cls(text, *compile_expression(text, environment, types))
 
 
@@ -51,7 +51,7 @@ Variables = Mapping[str, Expression]
 def with_variables(
     environment: Environment, variables: Iterable[Mapping[str, Any]]
 ) -> tuple[Environment, Variables]:
-    """Compile a policy's variables, of which each may name those before it."""
+    """Compile a policy's variables, each of which may refer to earlier ones."""
     compiled: dict[str, Expression] = {}
     fields: dict[str, Type] = {}
     environment = evolve(
@@ -69,7 +69,7 @@ def with_variables(
 
 
 def _declared(type_: Type) -> Type:
-    """Return the type that others see, which is dyn for all that JSON has not."""
+    """Return a variable's type as other expressions see it: dyn for types that JSON lacks."""
     if type_.name in _PLAIN or type_.name.startswith("google.protobuf."):
         return type_
     if type_.name in _NESTED:

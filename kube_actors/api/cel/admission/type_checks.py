@@ -1,7 +1,7 @@
-"""What is probably wrong with a policy: its expressions, checked with the types of its objects.
+"""Type checking of a ValidatingAdmissionPolicy against the schemas of the kinds it matches.
 
-Policies are enforced without types, so this only warns. Texts and bounds are those of
-kube-apiserver's ``policy/validating/typechecking.go``.
+Policies are enforced without these types, so this only produces warnings. Messages and limits are
+those of kube-apiserver's ``policy/validating/typechecking.go``.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -37,7 +37,7 @@ _TEXTS = {"byte": BYTES, "date-time": TIMESTAMP}
 
 
 class _Fields(Mapping[str, Type]):
-    """The fields of a published type, read when they are asked for: types contain themselves."""
+    """The fields of a built-in type, resolved lazily because types can be recursive."""
 
     def __init__(self, properties: Mapping[str, Any]) -> None:
         self._schemas = {
@@ -112,7 +112,7 @@ def _warning(text: str, environments: Sequence[tuple[Kind, Environment]]) -> str
 
 
 def _checked(spec: Object, kinds: Kinds) -> list[Kind]:
-    """Return the kinds that a policy names, the first ten; wildcards name none."""
+    """Return the first ten kinds that a policy matches, ignoring wildcards."""
     found: dict[Kind, None] = {}
     for rule in (spec.get("matchConstraints") or {}).get("resourceRules") or ():
         groups, versions = rule.get("apiGroups") or (), rule.get("apiVersions") or ()

@@ -1,7 +1,7 @@
-"""What an expression means before it runs: types, overloads, and what it may cost at worst.
+"""Static analysis of CEL expressions: type checking, overload resolution and cost estimation.
 
-``check`` writes what it finds into the tree; nothing that it lets through can meet a wrong type
-later, except in data that is declared as dyn.
+``check`` annotates the tree. An expression that passes cannot meet a wrong type at run time, except
+in data that is declared as dyn.
 """
 
 from kube_actors.api.cel.checking.checker import TYPE_NAMES, Variable, check

@@ -1,7 +1,7 @@
-"""Finds the type of every part of an expression, and what its names and functions mean.
+"""CEL type checker: infers the type of every node and resolves names and overloads.
 
-Everything that is wrong is found at once; what cannot be known any more counts as dyn, so that one
-mistake is told once. Texts are cel-go's.
+It finds all errors in one pass. A node in error counts as dyn, so that each mistake is reported
+once. The messages are cel-go's.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -49,7 +49,9 @@ from kube_actors.api.cel.types import (
 
 @frozen
 class Variable:
-    """What a name stands for. With a ``declaration`` its value is JSON, read as declared."""
+    """A variable's type. With a ``declaration``, its value is JSON that is converted as
+    declared.
+    """
 
     type: Type
     declaration: Declaration | None = None
@@ -72,10 +74,10 @@ def check(
     *,
     mixed: bool = False,
 ) -> tuple[Type, list[Issue]]:
-    """Write the types into ``tree``; return that of the whole, and what is wrong.
+    """Annotate ``tree`` with types; return the type of the root and the errors.
 
-    ``structs`` are the objects that an expression may make, by name; ``mixed`` allows literals
-    whose items are of several types.
+    ``structs`` holds the types that an expression may construct, by name; ``mixed`` allows list and
+    map literals with items of different types.
     """
     checker = _Checker(variables, functions, structs)
     checker.check(tree)
@@ -96,7 +98,7 @@ class _Checker:
     ) -> None:
         self.issues: list[Issue] = []
         self.calls: list[Call] = []
-        # Lists and maps that must be of one type: those that are not formatted.
+        # Literals that must be homogeneous: all except those in the arguments of format().
         self.aggregates: list[ListLiteral | MapLiteral] = []
         self._formatting = 0
         self._nodes: list[Node] = []
@@ -123,7 +125,7 @@ class _Checker:
         return node.type
 
     def finish(self) -> None:
-        """Settle the types that depended on what came later."""
+        """Resolve the type variables that later nodes determined."""
         for node in self._nodes:
             node.type = self._known.resolved(node.type, final=True)
 
@@ -144,11 +146,11 @@ class _Checker:
         return next((scope[name] for scope in scopes if name in scope), None)
 
     def _is_local(self, name: str) -> bool:
-        """Whether a macro names it; a variable may have dots in its own name, and goes first."""
+        """Check whether a macro binds the name; otherwise a dotted variable name comes first."""
         return any(name in scope for scope in self._scopes[1:])
 
     def _named(self, node: Node, name: str) -> Type | None:
-        """Return the type of a variable or of a type's own name; None if there is neither."""
+        """Return the type of a variable or type name, or None if the name is neither."""
         node.refers_to = name
         variable = self._variable(name)
         if variable is not None:
@@ -199,7 +201,7 @@ class _Checker:
             self.check(argument)
         self._formatting -= node.function == "format"
         if node.target is not None:
-            # What stands before the dot may be the first part of the function's name.
+            # The receiver may instead be the namespace of the function's name.
             prefix = dotted_name(node.target)
             if prefix is not None and f"{prefix}.{node.function}" in self._functions:
                 node.function, node.target = f"{prefix}.{node.function}", None
@@ -320,7 +322,7 @@ class _Checker:
         return struct or ANY_ERROR
 
     def _ranged(self, node: Fold) -> dict[str, Variable]:
-        """Return what the variables of a macro stand for."""
+        """Return the iteration variables of a macro."""
         found = self._known.resolved(self.check(node.range))
         owner = node.range.declaration
         item = owner.item if owner else None

@@ -1,9 +1,8 @@
-"""What an expression may cost at worst, from the sizes that a schema allows.
+"""Static estimate of a CEL expression's worst-case cost, from the sizes that a schema allows.
 
-Kubernetes refuses rules that may cost too much, so this counts as cel-go's ``checker/cost.go``
-does, number for number: a schema that is taken there is taken here. One oddity of it is kept on
-purpose: what comes out of a list that is no data, but was made by the expression, is looked up
-by name in the data's own root.
+Kubernetes rejects rules whose estimate is too high, so this reproduces cel-go's ``checker/cost.go``
+exactly: a schema that is accepted there is accepted here. One quirk is kept on purpose: items of a
+list that the expression built itself are looked up by name in the root of the schema.
 """
 
 from collections.abc import Callable
@@ -47,7 +46,7 @@ _SORT = new_list(2, squared=True, orders=True).estimate
 
 @frozen
 class _Items:
-    """How large the keys (or indexes) and values of a list or map are."""
+    """The size ranges of the keys (or indexes) and values of a list or map."""
 
     key: Span
     value: Span
@@ -58,14 +57,14 @@ class _Items:
 
 @frozen
 class _Local:
-    """A variable of a macro: where in the data it lies, and how large it is."""
+    """A macro's iteration variable: its declaration in the schema, and its size."""
 
     place: Declaration | None
     size: Span | None = None
 
 
 def estimate(tree: Node, root: Declaration) -> int:
-    """Return the most that evaluating a checked ``tree`` may cost; ``root`` declares ``self``."""
+    """Return the worst-case cost of a type-checked ``tree``; ``root`` declares ``self``."""
     return _Estimator(root).cost(tree).most
 
 
@@ -89,7 +88,7 @@ class _Estimator:
         }
 
     def cost(self, node: Node) -> Span:
-        """Return what a node costs with all below it; sizes are noted on the way."""
+        """Return the cost of a node and its children, recording their sizes."""
         return self._costs[type(node)](node)
 
     def _local(self, name: str) -> _Local | None:
@@ -226,7 +225,7 @@ class _Estimator:
         return cost
 
     def _variables(self, node: Fold) -> list[_Local]:
-        """Return what the variables of a macro are; see the oddity above."""
+        """Return a macro's iteration variables; see the quirk in the module docstring."""
         range_, listed = node.range, node.range.type.name == "list"
         if range_ in self._places and self._places[range_] is None:
             place, key_place = None, None
@@ -267,7 +266,7 @@ class _Estimator:
         cost = before.plus(exactly(around)).plus(count.times(turn))
         if node.macro == "sortBy":
             text = ANY_SIZE if node.transform and node.transform.type in (STRING, BYTES) else None
-            # Kept in a variable, mapped to its keys, sorted by them.
+            # The list is bound to a variable, mapped to its keys and sorted by them.
             cost = cost.plus(exactly(12)).plus(_SORT([Argument(count, text)]).cost)
         return cost
 
@@ -282,9 +281,9 @@ class _Estimator:
 
 
 def _turn(macro: str, condition: Span | None, transform: Span) -> tuple[Span, int]:
-    """Return what each turn of a macro costs, and what it costs around them.
+    """Return a macro's cost per iteration and its fixed cost.
 
-    Each is a comprehension that reads an accumulator, in the condition to go on and in the step.
+    Each macro is a comprehension that reads an accumulator in its loop condition and in its step.
     """
     if macro in ("all", "exists"):
         assert condition is not None

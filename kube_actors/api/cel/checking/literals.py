@@ -1,6 +1,6 @@
-"""Looks at constants that can only be wrong: no duration, no moment, no pattern, no format.
+"""Compile-time checks of CEL literals: durations, timestamps, patterns and format strings.
 
-Lists and maps are of one type, unless they are there to be formatted.
+List and map literals must be homogeneous, unless they are arguments of ``format``.
 """
 
 from collections.abc import Callable, Iterable, Sequence
@@ -20,7 +20,7 @@ _READERS: dict[str, Callable[[str], object]] = {
 
 
 def check_literals(calls: Iterable[Call], issues: list[Issue]) -> None:
-    """Add what is wrong with the literal arguments of ``calls``."""
+    """Append an issue for each invalid literal argument of ``calls``."""
     for call in calls:
         if call.function == "format":
             _check_format(call, issues)
@@ -62,7 +62,7 @@ def _check_format(call: Call, issues: list[Issue]) -> None:
 
 
 def check_aggregates(literals: Iterable[ListLiteral | MapLiteral], issues: list[Issue]) -> None:
-    """Add what is of another type than what stands before it."""
+    """Append issues for items whose type differs from that of the first item."""
     for literal in literals:
         if isinstance(literal, ListLiteral):
             items = [(each, index in literal.optionals) for index, each in enumerate(literal.items)]

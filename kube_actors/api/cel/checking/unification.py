@@ -1,6 +1,6 @@
-"""Finds out whether one type fits another, and what type parameters stand for meanwhile.
+"""Type unification for the CEL checker: assignability, and bindings of type variables.
 
-What was learnt in an attempt that fails is forgotten again: the next overload starts afresh.
+A failed attempt rolls its bindings back, so that the next overload starts afresh.
 """
 
 from collections.abc import Sequence
@@ -31,7 +31,7 @@ def _takes_null(type_: Type) -> bool:
 
 
 def _vaguer(left: Type, right: Type) -> bool:
-    """Whether ``left`` says at most as much as ``right``, to which it is known to fit."""
+    """Check whether ``left`` is at least as general as the compatible type ``right``."""
     if left == DYN or isinstance(left, Parameter):
         return True
     if right == DYN or isinstance(right, Parameter) or left.name != right.name:
@@ -40,7 +40,7 @@ def _vaguer(left: Type, right: Type) -> bool:
 
 
 class Substitutions:
-    """What is known of type parameters so far."""
+    """The current bindings of type variables."""
 
     def __init__(self) -> None:
         self._known: dict[Type, Type] = {}
@@ -48,16 +48,16 @@ class Substitutions:
         self._count = 0
 
     def fresh(self) -> Parameter:
-        """Return a parameter of which nothing is known."""
+        """Return a new, unbound type variable."""
         self._count += 1
         return Parameter(f"_var{self._count - 1}")
 
     def fits(self, given: Type, wanted: Type) -> bool:
-        """Whether ``given`` can be used as ``wanted``; remembers what that means if so."""
+        """Check whether ``given`` is assignable to ``wanted``, and keep the bindings if so."""
         return self.all_fit((given,), (wanted,))
 
     def all_fit(self, given: Sequence[Type], wanted: Sequence[Type]) -> bool:
-        """Do the same for several types that must fit together."""
+        """Unify several pairs of types together; on failure, roll all their bindings back."""
         self._undo.clear()
         if len(given) == len(wanted) and all(map(self._fits, given, wanted)):
             return True
@@ -94,7 +94,7 @@ class Substitutions:
         )
 
     def _replaces(self, meaning: Type, parameter: Type) -> tuple[bool, bool]:
-        """Whether ``parameter`` may mean ``meaning``, and whether it already meant something."""
+        """Bind ``parameter`` to ``meaning``; return (succeeded, was already bound)."""
         known = self._known.get(parameter)
         if known is None:
             if self._occurs(parameter, meaning):
@@ -119,11 +119,11 @@ class Substitutions:
         return any(self._occurs(parameter, each) for each in within.parameters)
 
     def general(self, left: Type, right: Type) -> Type:
-        """Return the one of two fitting types that says less."""
+        """Return the more general of two compatible types."""
         return left if _vaguer(left, right) else right
 
     def resolved(self, type_: Type, *, final: bool = False) -> Type:
-        """Put in what is known; ``final`` makes dyn of what never was."""
+        """Substitute the bound type variables; with ``final``, unbound ones become dyn."""
         if isinstance(type_, Parameter):
             known = self._known.get(type_)
             if known is not None:

@@ -1,7 +1,7 @@
-"""What can be called: the language's own functions and operators, and Kubernetes' libraries.
+"""CEL function libraries: the standard functions and operators, and Kubernetes' extensions.
 
-A library is a table of signatures with what they run and cost. ``STANDARD`` is what every
-expression of Kubernetes 1.36 may use (``k8s.io/apiserver/pkg/cel/environment/base.go``).
+A library is a table of signatures with their implementations and costs. ``STANDARD`` is available
+to every expression in Kubernetes 1.36 (``k8s.io/apiserver/pkg/cel/environment/base.go``).
 """
 
 from kube_actors.api.cel.functions.conversions import CONVERSIONS

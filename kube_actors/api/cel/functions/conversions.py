@@ -1,4 +1,4 @@
-"""From one type to another, and what all values have: a type and, many of them, a size."""
+"""CEL type conversions, and the functions ``type``, ``dyn`` and ``size``."""
 
 import math
 import re
@@ -67,7 +67,7 @@ def _bool_of_text(text: str) -> bool:
 
 
 def _whole(value: float, most: float, what: str) -> int:
-    # The bounds themselves are no doubles that fit.
+    # The bounds are exclusive.
     if not -(2.0**63 if most == 2.0**63 else 1.0) < value < most:
         raise EvaluationError(what)
     return int(value)
@@ -81,7 +81,7 @@ def _text_of_bytes(value: bytes) -> str:
 
 
 def text_of_double(value: float) -> str:
-    """Write a double as Go's ``%g`` does: shortest, with an exponent when it is far off."""
+    """Format a double as Go's ``%g`` does: shortest form, with an exponent if large or tiny."""
     if math.isnan(value):
         return "NaN"
     if math.isinf(value):
@@ -107,7 +107,7 @@ def _timestamp_of_text(text: str) -> Timestamp:
 
 
 def _resized(least: float, most: int) -> Cost:
-    """Going through a text whose length changes by up to these factors."""
+    """Make the cost of traversing a string whose length changes by up to these factors."""
 
     def estimate(arguments: list[Argument] | Any) -> Estimate:
         size = arguments[0].size

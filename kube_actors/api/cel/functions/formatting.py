@@ -1,4 +1,4 @@
-"""``"%s has %d".format([name, number])``: clauses and texts as cel-go's, in American notation."""
+"""CEL's ``"%s has %d".format([name, number])``, with cel-go's clauses and messages (en-US)."""
 
 import math
 import re
@@ -73,7 +73,9 @@ def _hexadecimal(value: Any) -> str:
 
 
 class Clause(NamedTuple):
-    """What a letter after the percent sign takes, in a message's words and by type, and writes."""
+    """A format clause such as ``%d``: the types it accepts, their description, and its
+    formatter.
+    """
 
     name: str
     takes: str
@@ -81,7 +83,7 @@ class Clause(NamedTuple):
     write: Callable[[Any, int], str]
 
     def refusal(self, kind: str) -> EvaluationError:
-        """Say that this clause does not take a value of type ``kind``."""
+        """Make the error for a value of type ``kind``, which this clause does not accept."""
         return EvaluationError(
             f"error during formatting: {self.name} clause can only be used on {self.takes}, "
             f"was given {kind}"
@@ -127,7 +129,7 @@ CLAUSES = {
 
 
 def pieces(template: str) -> Iterator[str | tuple[Clause, int]]:
-    """Cut a template into texts and clauses with their precision; raises what is wrong with it."""
+    """Split a template into literal strings and (clause, precision). Raises EvaluationError."""
     end = 0
     for match in _CLAUSE.finditer(template):
         yield template[end : match.start()]
@@ -149,7 +151,7 @@ def pieces(template: str) -> Iterator[str | tuple[Clause, int]]:
 
 
 def format_text(template: str, values: list[Any]) -> str:
-    """Put ``values`` into the clauses of ``template``; raises what is wrong with either."""
+    """Format ``values`` with the clauses of ``template``. Raises EvaluationError."""
     written: list[str] = []
     used = 0
     for piece in pieces(template):

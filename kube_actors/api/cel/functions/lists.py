@@ -1,4 +1,4 @@
-"""Functions of lists: cel-go's list library (version 3), Kubernetes' own, and sets."""
+"""CEL list functions: cel-go's list library (version 3), Kubernetes' own, and sets."""
 
 from collections.abc import Callable, Sequence
 from functools import cmp_to_key

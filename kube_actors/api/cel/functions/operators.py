@@ -1,7 +1,6 @@
-"""The operators of the language, by the names that error messages give them: ``_+_``.
+"""CEL operators, under the names that error messages use, such as ``_+_``.
 
-Numbers are of 64 bits; what does not fit is an error, never another number. Divisions round
-towards zero, as in Go.
+Integers have 64 bits; overflow is an error and never wraps. Division rounds towards zero, as in Go.
 """
 
 import math
@@ -40,14 +39,14 @@ Binary = Callable[[Any, Any], Any]
 
 
 def in_range(value: int) -> int:
-    """Return ``value``, unless an int cannot hold it."""
+    """Return ``value``, or raise if it overflows an int64."""
     if INT_MIN <= value <= INT_MAX:
         return value
     raise EvaluationError("integer overflow")
 
 
 def unsigned(value: int) -> Uint:
-    """Return ``value`` as a uint, unless one cannot hold it."""
+    """Return ``value`` as a uint, or raise if it overflows a uint64."""
     if 0 <= value <= UINT_MAX:
         return Uint(value)
     raise EvaluationError("unsigned integer overflow")
@@ -140,7 +139,7 @@ def _entry(entries: dict[Any, Any], key: Any) -> Any:
 
 
 def element(target: Any, index: Any) -> Any:
-    """Return what is at ``index`` of a list or map; raises if nothing is."""
+    """Return the item at ``index`` of a list or map; raise if there is none."""
     if isinstance(target, list):
         return _item(target, index)
     if isinstance(target, dict):
@@ -149,7 +148,7 @@ def element(target: Any, index: Any) -> Any:
 
 
 def contains(item: Any, items: list[Any]) -> bool:
-    """Whether something equal to ``item`` is among ``items``."""
+    """Check whether ``items`` contains a value equal to ``item``."""
     kind = type(item)
     if kind is str or (kind is int and bool not in set(map(type, items))):
         # Python's own search agrees here, and is much faster.

@@ -1,4 +1,4 @@
-"""Values that may be absent: how they are made, asked and unwrapped."""
+"""CEL optional values: construction, presence tests and unwrapping."""
 
 from typing import Any
 
@@ -20,7 +20,7 @@ def _of_non_zero(value: Any) -> Optional:
 
 
 def optional_item(target: Any, index: Any) -> Optional:
-    """Return what is at ``index`` of a list, map or an optional one, if it is there."""
+    """Return the item at ``index`` of a list, a map or an optional of either, as an optional."""
     if type(target) is Optional:
         return optional_item(target.value, index) if target.present else NONE
     if isinstance(target, list):
@@ -55,7 +55,7 @@ OPTIONALS = table(
     ("_[?_](optional(map(A, B)), A) -> optional(B)", optional_item),
     ("_[_](optional(list(A)), int) -> optional(A)", optional_item),
     ("_[_](optional(map(A, B)), A) -> optional(B)", optional_item),
-    # Decided by the compiler, which does not work out what is not needed.
+    # The compiler handles these itself, to short-circuit them.
     (
         "(optional(A)).or(optional(A)) -> optional(A)",
         lambda left, right: left if left.present else right,

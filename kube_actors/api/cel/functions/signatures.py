@@ -1,7 +1,7 @@
-"""Functions as tables: what each takes, gives and costs.
+"""Tables of CEL function overloads: parameter types, result type, implementation and cost.
 
-A signature is written as it is read: ``size(string) -> int`` is called with its argument in
-brackets, ``(string).size() -> int`` on it. Single capitals are types that the arguments decide.
+A signature is written like the call: ``size(string) -> int`` is a global function and
+``(string).size() -> int`` a member function. Single capital letters are type variables.
 """
 
 import re
@@ -39,7 +39,7 @@ _WORD = re.compile(r"[A-Za-z_][\w.]*")
 
 @frozen(eq=False)
 class Overload:
-    """One meaning of a function. ``parameters`` begin with the target, if it is a ``member``."""
+    """One overload of a function. For a ``member``, ``parameters`` begin with the receiver."""
 
     function: str
     parameters: tuple[Type, ...]
@@ -62,7 +62,7 @@ def _free_in(types: Iterable[Type]) -> Iterable[Type]:
 
 
 def _types(text: str) -> tuple[Type, ...]:
-    """Read types with commas between them; each may have its own in brackets."""
+    """Parse a comma-separated list of types, each with optional parameters in parentheses."""
     found: list[Type] = []
     at = 0
     while match := _WORD.match(text, at):
@@ -96,7 +96,7 @@ Functions = Mapping[str, Sequence[Overload]]
 
 
 def table(*rows: Row) -> Functions:
-    """Make a library of signatures, what they run and, unless it is one unit, what that costs."""
+    """Build a library from rows of signature, implementation and cost (one unit by default)."""
     functions: dict[str, list[Overload]] = {}
     for signature, run, *cost in rows:
         name, parameters, result, member = _read(signature)
@@ -106,7 +106,7 @@ def table(*rows: Row) -> Functions:
 
 
 def joined(libraries: Iterable[Functions]) -> dict[str, tuple[Overload, ...]]:
-    """Put libraries together; what is in several of them has the meanings of all."""
+    """Merge libraries; a function in several of them gets all their overloads."""
     functions: dict[str, tuple[Overload, ...]] = {}
     for library in libraries:
         for name, overloads in library.items():

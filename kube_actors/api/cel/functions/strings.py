@@ -1,6 +1,7 @@
-"""Functions of texts, as cel-go's string library has them in the version that Kubernetes chose (2).
+"""CEL string functions, as in version 2 of cel-go's string library, which Kubernetes uses.
 
-Characters are counted, not bytes. What would grow without bound is charged for before it is made.
+Indexes count characters, not bytes. A result that could grow without bound is charged for before it
+is built.
 """
 
 import math
@@ -73,7 +74,7 @@ def _replace(text: str, old: str, new: str, most: int = -1) -> str:
 
 
 def _replacing(text: str, old: str, new: str, most: int = -1) -> int:
-    """Two ways through the text, as upstream, or through the result if that is longer."""
+    """Charge for two traversals of the string, as upstream, or for the result if it is longer."""
     count = text.count(old) if most < 0 else min(most, text.count(old))
     grown = len(text) + count * (len(new) - len(old))
     return math.ceil(max(2 * len(text), grown) * CHARACTER)
@@ -155,7 +156,7 @@ def _estimate_quoting(arguments: Sequence[Argument]) -> Estimate:
 
 
 def _formatting(template: str, values: list[Any]) -> int:
-    """Count the template, as upstream, and the values as well if they are much longer."""
+    """Charge for the template, as upstream, or for the values if they are much longer."""
     written = weight(values, _WRITTEN_MAX)
     return math.ceil(max(len(template), written if written > _MUCH else 0) * CHARACTER)
 
@@ -165,7 +166,7 @@ _SAME_SIZE = traversal(keeps_size=True)
 _REPLACING = Cost(_replacing, _estimate_replacing)
 _SPLITTING = Cost(traversal(factor=2 * CHARACTER).actual, _estimate_splitting)
 _JOINING = Cost(_joining, _estimate_joining)
-# Upstream estimates these by what is looked for, and charges for where it is looked.
+# Upstream estimates these by the argument's size, but charges by the receiver's.
 _END = Cost(traversal().actual, traversal(1).estimate)
 
 STRINGS = table(

@@ -1,4 +1,4 @@
-"""Parts of moments and lengths of time. Months and days of the year count from zero."""
+"""CEL accessors of timestamps and durations. Months and days of the year count from zero."""
 
 from collections.abc import Callable
 from datetime import datetime

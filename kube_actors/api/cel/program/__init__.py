@@ -1,8 +1,8 @@
-"""Compiled expressions.
+"""Compilation and evaluation of CEL expressions.
 
-An ``Environment`` says what expressions may name and call; it compiles texts to ``Program``s, which
-run on plain data as often as wanted, within a budget and a piece of their caller's work. Nothing
-but this room's errors comes out.
+An ``Environment`` declares the available variables and functions, and compiles source strings to
+``Program``s. A program runs on plain data any number of times, within its own cost limit and the
+caller's inline budget (``in_one_piece``). Only this package's errors are raised.
 """
 
 from kube_actors.api.cel.program.environment import (

@@ -1,7 +1,7 @@
-"""Calls of functions and operators.
+"""Compilation of CEL function and operator calls.
 
-Which function is meant is known beforehand unless an argument is dyn; then its value decides, and
-``no such overload`` is what a wrong one gives.
+The overload is chosen at compile time unless an argument is dyn. Then the values decide, and a
+mismatch gives ``no such overload``.
 """
 
 import operator
@@ -40,7 +40,7 @@ _KINDS = {
 
 
 def call(node: Call, parts: Sequence[Part]) -> Part:
-    """Return the piece that calls what ``node`` means."""
+    """Compile the call ``node``, given its compiled arguments."""
     if node.function == "_[_]" and parts[0].type.name != "optional_type":
         return _item(node, parts)
     if node.function in ("_==_", "_!=_"):
@@ -81,7 +81,7 @@ def _converted(node: Call, chosen: Overload, parts: Sequence[Part]) -> Part:
 
 
 def _known(chosen: Overload, parts: Sequence[Part], cost: int, type_: Type) -> Part | None:
-    """Return the piece that is worked out once, for it depends on nothing: ``quantity('1Gi')``."""
+    """Constant-fold a call such as ``quantity('1Gi')``; None if it fails or is too expensive."""
     values = [part.constant.value for part in parts if part.constant]
     own_cost = chosen.cost.actual(*values)
     if own_cost > _KNOWN_COST_MAX:
@@ -94,7 +94,7 @@ def _known(chosen: Overload, parts: Sequence[Part], cost: int, type_: Type) -> P
 
 
 def _chosen(node: Call, parts: Sequence[Part]) -> Overload | None:
-    """Return the only meaning that the types of the arguments leave, None if values decide."""
+    """Return the overload that the static types select, or None if the values must decide."""
     only = node.overloads[0]
     if any(overload.run is not only.run for overload in node.overloads):
         return None
@@ -125,7 +125,7 @@ def _called(function: Callable[..., Any], parts: Sequence[Part]) -> Run:
 
 
 def _charged(chosen: Overload, parts: Sequence[Part]) -> Run:
-    """Count what the call costs before it is made, so that it does no more than it may."""
+    """Charge for the call before making it, so that it cannot exceed the budget."""
     function, cost_of = chosen.run, chosen.cost.actual
     runs = [part.run for part in parts]
     if len(runs) == 2:
@@ -155,7 +155,7 @@ def _accepts(wanted: Type, value: Any) -> bool:
 
 
 def _dispatched(overloads: Sequence[Overload], parts: Sequence[Part]) -> Run:
-    """Find out by the values which function is meant, once for each combination of their types."""
+    """Dispatch on the run-time types, caching the overload for each combination."""
     runs = [part.run for part in parts]
     meant: dict[tuple[type, ...], Overload] = {}
 
@@ -181,12 +181,12 @@ def _dispatched(overloads: Sequence[Overload], parts: Sequence[Part]) -> Run:
 
 
 def _item(node: Call, parts: Sequence[Part]) -> Part:
-    """Return an item of a list or map; one of declared JSON stays JSON."""
+    """Compile an index into a list or map; an item of declared JSON stays unconverted."""
     operand, index = parts[0], parts[1].read()
     declaration = operand.declaration.item if operand.declaration else None
     if declaration is None:
         operand = operand.read()
-    # A variable as index is part of the way to the item; what is no variable is first made one.
+    # A variable index is part of the attribute path; any other value is made a variable first.
     cost = operand.cost + max(1, index.cost if index.path else index.cost + 1)
     cost += operand.constant is not None
     return Part(_binary(element, [operand, index]), cost, node.type, declaration)
@@ -207,7 +207,7 @@ def _equality(node: Call, parts: Sequence[Part]) -> Part:
         return Part(_binary(function, [first, second]), cost + 1, BOOL)
     known = next((each.constant for each in (first, second) if each.constant), None)
     if known is not None:
-        # No more than the constant is compared.
+        # The constant's size bounds the comparison.
         most = COMPARISON.actual(known.value, known.value)
         return Part(_binary(function, [first, second]), cost + most, BOOL)
     left, right, cost_of = first.run, second.run, COMPARISON.actual

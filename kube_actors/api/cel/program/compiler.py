@@ -1,7 +1,7 @@
-"""Turns a checked tree into closures, one for each thing that is worked out.
+"""CEL compiler: turns a type-checked tree into closures, one per operation.
 
-What the checker knows is decided here and not again: which function is meant, how data is read,
-which values are always the same.
+Everything that the checker knows is resolved once, here: overloads, conversion of data, and
+constants.
 """
 
 from collections.abc import Callable, Mapping
@@ -42,7 +42,7 @@ from kube_actors.api.cel.values import NONE, Made, Optional, TypeValue, Uint, ke
 
 
 class Compiler:
-    """Compiles one tree. ``slots`` says where the frame holds which variable."""
+    """Compiles one tree. ``slots`` maps each variable to its index in the frame."""
 
     def __init__(self, variables: Mapping[str, Declaration | None]) -> None:
         self.slots: dict[str, int] = {}

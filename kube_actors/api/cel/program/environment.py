@@ -1,4 +1,4 @@
-"""What expressions of one kind may use, and what comes of them."""
+"""CEL environments, compiled programs and evaluation results."""
 
 from collections.abc import Mapping
 from typing import Any, NamedTuple
@@ -19,12 +19,12 @@ from kube_actors.api.cel.values import weight
 
 # Kubernetes' limit for one expression; about 50 ms here.
 CALL_COST_MAX = 1_000_000
-# As large as what came with a request; an expression can make more out of little.
+# At most the size of a request; an expression can build a large value from a small input.
 RESULT_MAX = REQUEST_BYTES_MAX
 
 
 class Outcome(NamedTuple):
-    """What an evaluation came to: a value, or why there is none, and what it cost either way."""
+    """The result of an evaluation: a value or an error, and the cost in either case."""
 
     value: Any
     cost: int
@@ -42,13 +42,13 @@ class Program:
     _cost: int
     _slots: tuple[tuple[str, int], ...]
     _size: int
-    # Whether the value may be more than what was given.
+    # Whether the result can be larger than the input.
     _makes: bool
 
     def evaluate(self, values: Mapping[str, Any], cost_max: int = CALL_COST_MAX) -> Outcome:
-        """Run it with ``values`` for its variables, for no more than ``cost_max``.
+        """Evaluate with ``values`` for the variables, at a cost of at most ``cost_max``.
 
-        Raises ``Lengthy`` if it is more than the caller's piece of work may be.
+        Raises ``Lengthy`` if the cost exceeds the caller's inline budget (``in_one_piece``).
         """
         piece = PIECE.get()
         if piece is None:
@@ -80,7 +80,7 @@ class Program:
         except CelError as failure:
             error = failure
         except (TypeError, AttributeError):
-            # Data that is not what its schema says: no function takes it.
+            # The data does not match its schema, so no overload accepts it.
             error = EvaluationError("no such overload")
         else:
             return Outcome(value, frame[SPENT])
@@ -89,11 +89,11 @@ class Program:
 
 @frozen(eq=False)
 class Environment:
-    """The names, functions and objects that expressions may use.
+    """The variables, functions and constructible types available to expressions.
 
-    ``root`` declares the data that ``self`` is, from which a program's ``cost_max`` is estimated.
-    Kubernetes refuses literals whose items are of several types, unless they may be ``mixed``.
-    With ``binds`` there is ``cel.bind(name, value, body)``.
+    ``root`` declares ``self``, and is used to estimate a program's ``cost_max``. ``mixed`` allows
+    literals with items of different types, which Kubernetes otherwise rejects. ``binds`` enables
+    ``cel.bind(name, value, body)``.
     """
 
     variables: Mapping[str, Variable]
@@ -104,7 +104,7 @@ class Environment:
     binds: bool = False
 
     def compile(self, text: str) -> Program:
-        """Compile an expression; raises ``Refused`` with all that is wrong with it."""
+        """Compile an expression. Raises ``Refused`` with all its errors."""
         try:
             tree = parse(text, binds=self.binds)
             type_, issues = check(

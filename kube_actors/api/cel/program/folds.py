@@ -1,7 +1,7 @@
-"""Macros over lists and maps, as loops.
+"""Compilation of CEL comprehension macros to loops.
 
-What one turn costs is what the comprehension that cel-go makes of the macro would: each reads and
-writes an accumulator. The budget is looked at in every turn, so a loop ends when it is spent.
+An iteration costs what it does in cel-go's expansion of the macro, which reads and writes an
+accumulator. The budget is checked in every iteration, so a loop ends when it is exhausted.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -16,7 +16,7 @@ from kube_actors.api.cel.program.logic import truth
 from kube_actors.api.cel.program.parts import LIMIT, SPENT, Frame, Part, Run, spend
 from kube_actors.api.cel.values import compare, key_of, restored_key
 
-# What a turn costs beside its condition, and what collecting something costs beside that.
+# The cost of an iteration besides its condition, and the extra cost of collecting an item.
 _TURNS = {"all": 3, "exists": 4}
 _COLLECTING = {"transformMap": 3, "transformMapEntry": 2}
 _LIST_COLLECTING = 2 + NEW_LIST
@@ -32,7 +32,7 @@ def fold(
     condition: Part | None,
     transform: Part | None,
 ) -> Part:
-    """Return the loop that ``node`` means; ``slots`` are where its variables lie."""
+    """Compile the macro ``node`` to a loop; ``slots`` are its variables' indexes in the frame."""
     items, slot = _items(range_, slots), slots[-1]
     turn = condition.cost if condition else 0
     chosen = truth(condition) if condition else None
@@ -61,7 +61,7 @@ def fold(
 
 
 def _items(range_: Part, slots: Sequence[int]) -> Items:
-    """Return what gives the values of the last variable, and sets the one before it."""
+    """Return a function that iterates over the last variable's values and sets the first of two."""
     over = range_.run
     if len(slots) == 1 and range_.type.name == "list":
         return over
@@ -98,7 +98,7 @@ def _quantified(items: Items, slot: int, holds: Run, turn: int, *, decisive: boo
                 raise CostExceeded
             try:
                 if holds(frame) is decisive:
-                    # Whether to go on is asked once more, if there is anything to go on with.
+                    # The loop condition is charged once more if items remain.
                     frame[SPENT] += 0 if next(found, found) is found else 2 + decisive
                     return decisive
             except EvaluationError as error:

@@ -1,6 +1,6 @@
-"""``&&``, ``||`` and ``?:``, which do not work out what cannot matter.
+"""Compilation of CEL's short-circuit operators ``&&``, ``||`` and ``?:``.
 
-The first two do not mind the order: what fails on one side is forgotten if the other side decides.
+The first two are commutative: an error on one side is dropped if the other side decides the result.
 """
 
 from collections.abc import Sequence
@@ -15,7 +15,7 @@ from kube_actors.api.cel.types import BOOL
 
 
 def truth(part: Part) -> Run:
-    """Return the piece's function, which fails if its value is no truth value."""
+    """Return the part's function, wrapped to fail if its value is not a bool."""
     run = part.run
     if part.type == BOOL:
         return run
@@ -34,7 +34,7 @@ def _counted(part: Part) -> Run:
 
 
 def logic(node: Call, parts: Sequence[Part]) -> Part:
-    """Return ``a && b && c`` or ``a || b || c``."""
+    """Compile ``a && b && c`` or ``a || b || c``."""
     decisive = node.function == "_||_"
     parts = [part.read() for part in parts]
     first, *rest = [truth(parts[0]), *map(_counted, parts[1:])]
@@ -84,7 +84,7 @@ def _decided_by(
 
 
 def choice(node: Call, parts: Sequence[Part]) -> Part:
-    """Return ``condition ? yes : no``."""
+    """Compile ``condition ? yes : no``."""
     condition, yes, no = (_chosen(part).read() for part in parts)
     asks, then, otherwise = truth(condition), entered(yes), entered(no)
 
@@ -95,5 +95,5 @@ def choice(node: Call, parts: Sequence[Part]) -> Part:
 
 
 def _chosen(part: Part) -> Part:
-    """Upstream takes a variable and its fields for a part of the choice, and counts them as one."""
+    """Discount a variable path by one: upstream counts it as part of the conditional."""
     return part if part.path is None else evolve(part, cost=part.cost - 1)

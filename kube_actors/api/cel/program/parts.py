@@ -1,8 +1,8 @@
-"""Pieces of a compiled expression, and how they stand for data that is still JSON.
+"""Compiled CEL subexpressions (``Part``), with lazy conversion of JSON data.
 
-A piece is a function of the frame: what was spent, what may be, and the variables. What a piece
-costs in any case is a number that whoever runs it adds once; only what depends on the data is
-counted while it runs.
+A part is a function of the frame, which holds the cost spent, the cost limit and the variables. A
+part's fixed cost is a number that its caller adds once; only data-dependent cost is counted while
+it runs.
 """
 
 from collections.abc import Callable
@@ -32,7 +32,7 @@ _SIMPLE = frozenset((BOOL, BYTES, DURATION, INT, STRING, TIMESTAMP, UINT))
 
 
 class Constant:
-    """The value of a piece that is always the same."""
+    """The value of a constant part."""
 
     def __init__(self, value: Any) -> None:
         self.value = value
@@ -40,22 +40,22 @@ class Constant:
 
 @frozen
 class Part:
-    """One piece. With a ``declaration`` its value is JSON that has yet to be read as declared."""
+    """A compiled subexpression. With a ``declaration``, its value is still unconverted JSON."""
 
     run: Run
     cost: int = 0
     type: Type = DYN
     declaration: Declaration | None = None
     constant: Constant | None = None
-    # The variable and the keys that lead to the value, if that is all there is to it.
+    # The variable's slot and the field names, if the part is just a field path.
     path: tuple[int, tuple[str, ...]] | None = field(default=None, kw_only=True)
 
     def read(self) -> "Part":
-        """Return the piece whose value is one of the language."""
+        """Return a part that converts this one's JSON to a CEL value."""
         return self._reading(self.declaration.read if self.declaration else None)
 
     def items_read(self) -> "Part":
-        """Do the same for a list or map of which only the items matter, not how they compare."""
+        """Like ``read``, for a list or map whose items matter but whose equality rules do not."""
         declaration = self.declaration
         if declaration and declaration.item and declaration.item.read is None:
             return self._reading(None)
@@ -76,24 +76,24 @@ class Part:
 
     @property
     def comparable(self) -> bool:
-        """Whether Python's ``==`` is that of the language for two values of this very type."""
+        """True if Python's ``==`` equals CEL's for two values of this type."""
         return self.declaration.same if self.declaration else _comparable(self.type)
 
 
 def _comparable(type_: Type) -> bool:
-    """No deeper than a list: a tree made by an expression can be without end."""
+    """Allow only flat lists and maps: a tree built by an expression can be arbitrarily large."""
     return type_ in _SIMPLE or (
         type_.name in ("list", "map") and all(each in _SIMPLE for each in type_.parameters)
     )
 
 
 def constant(value: Any, type_: Type) -> Part:
-    """Return the piece of a value that is known."""
+    """Return the part for a constant value."""
     return Part(lambda _: value, 0, type_, constant=Constant(value))
 
 
 def entered(part: Part) -> Run:
-    """Return what runs a piece that may not run at all, and then counts its cost."""
+    """Return a function that charges the fixed cost of a conditional part when it runs."""
     cost, run = part.cost, part.run
     if not cost:
         return run
@@ -106,7 +106,7 @@ def entered(part: Part) -> Run:
 
 
 def spend(frame: Frame, cost: int) -> None:
-    """Count what is about to be done; raises if that is more than may be."""
+    """Charge ``cost`` in advance. Raises CostExceeded if it exceeds the limit."""
     frame[SPENT] += cost
     if frame[SPENT] > frame[LIMIT]:
         raise CostExceeded

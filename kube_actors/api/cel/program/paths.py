@@ -1,4 +1,6 @@
-"""Variables and their fields: the most of most rules, so a chain of names is one closure."""
+"""Compilation of CEL variable and field access. It dominates most rules, so a path is one
+closure.
+"""
 
 from typing import Any
 
@@ -12,7 +14,7 @@ from kube_actors.api.cel.values import NONE, Optional
 
 
 def path(slot: int, keys: tuple[str, ...], type_: Type, declaration: Declaration | None) -> Part:
-    """Return the variable in ``slot``, or what its declared fields lead to."""
+    """Compile access to the variable in ``slot``, followed by the declared fields ``keys``."""
     cost = 1 + len(keys)
     if not keys:
         return Part(lambda frame: frame[slot], cost, type_, declaration, path=(slot, keys))
@@ -43,14 +45,14 @@ def _no_such_key(key: Any) -> EvaluationError:
 
 
 def _declared(operand: Part, node: Select) -> tuple[str, Declaration] | None:
-    """Return the field's own name and declaration, if ``operand`` is JSON with declared fields."""
+    """Return the field's JSON name and declaration, if ``operand`` is JSON with declared fields."""
     if operand.declaration is None:
         return None
     return operand.declaration.fields.get(node.name)
 
 
 def field_of(operand: Part, node: Select) -> Part:
-    """Return ``operand.name``, which fails if it is absent or null, and ``operand.?name``."""
+    """Compile ``operand.name``, which fails if it is absent or null, and ``operand.?name``."""
     optional = node.optional or unwrapped(node.operand.type)[1]
     declared = _declared(operand, node)
     if declared is None and operand.declaration is not None:
@@ -63,7 +65,7 @@ def field_of(operand: Part, node: Select) -> Part:
             slot, keys = operand.path
             return path(slot, (*keys, key), node.type, declaration)
         return Part(_field(operand, key), operand.cost + 1, node.type, declaration)
-    # What is no variable is first made one.
+    # An operand that is not a variable is made one first, which costs a step.
     steps = 2 if operand.constant else 1
     return Part(_entry(operand, node), operand.cost + steps, node.type)
 
@@ -81,7 +83,7 @@ def _field(operand: Part, key: str) -> Run:
 
 
 def _own_name(operand: Part, node: Select) -> tuple[str, bool]:
-    """Return the key of a field, and whether it is one of an object, where null means absent."""
+    """Return a field's JSON key, and whether null means absent, as it does in objects."""
     struct = unwrapped(operand.type)[0]
     if isinstance(struct, Struct):
         return struct.keys.get(node.name, node.name), not struct.holds_null
@@ -123,7 +125,7 @@ def _optional_field(operand: Part, node: Select, declared: tuple[str, Declaratio
 
 
 def presence(operand: Part, node: Select) -> Part:
-    """Return ``has(operand.name)``: a null field is absent, a null entry of a map is not."""
+    """Compile ``has(operand.name)``: a null field is absent, a null map entry is not."""
     declared = _declared(operand, node)
     of, cost = operand.run, operand.cost
     if declared is not None:

@@ -1,9 +1,9 @@
-"""How much expressions may do in one piece, whoever asks for them on behalf of whom.
+"""Inline cost budget ("piece") shared by all CEL evaluations in one unit of work.
 
-An event loop has others to serve, and what an expression costs is known only once it runs. So who
-works there bounds the piece: whatever would be more is given up by ``Lengthy``, through all that
-lies between, and done anew where nobody waits. Costs are counted, not time: a run is the same on
-any machine.
+The event loop has other requests to serve, and an expression's cost is known only when it runs. So
+code on the loop sets a budget. Work that exceeds it is aborted by ``Lengthy``, which propagates
+through all callers, and is redone off the loop. The budget counts cost, not time, so a run is the
+same on any machine.
 """
 
 from collections.abc import Callable
@@ -14,15 +14,15 @@ T = TypeVar("T")
 
 
 class Lengthy(Exception):
-    """Expressions cost more than the piece may. No ``CelError``: no expression can take it."""
+    """The inline budget is exceeded. Not a ``CelError``, so that no expression can absorb it."""
 
 
 PIECE: ContextVar[list[int] | None] = ContextVar("piece", default=None)
-"""What is left of the piece, alone in a list: all expressions within take from it."""
+"""The remaining inline budget, in a one-item list that all evaluations within it decrement."""
 
 
 def in_one_piece(work: Callable[[], T], cost_max: int) -> T:
-    """Do pure ``work``; raises ``Lengthy`` if its expressions cost more, and what it raises."""
+    """Run pure ``work`` with an inline budget. Raises ``Lengthy``, and whatever ``work`` raises."""
     token = PIECE.set([cost_max])
     try:
         return work()

@@ -1,8 +1,7 @@
-"""From the text of an expression to its tree.
+"""CEL lexer, parser and macro recognition.
 
-``parse`` gives the tree or raises ``Refused`` with every place that is wrong, in the words of
-cel-go. Texts and trees are bounded in size and depth, so that nothing that walks a tree later need
-fear it.
+``parse`` returns the syntax tree or raises ``Refused`` with every error, worded as in cel-go.
+Source length and tree depth are bounded, so that later passes can recurse safely.
 """
 
 from kube_actors.api.cel.syntax.parser import parse

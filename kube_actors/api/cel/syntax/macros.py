@@ -1,7 +1,7 @@
-"""Turns calls that are macros into nodes of their own.
+"""Recognition of CEL macros: turns their calls into dedicated nodes.
 
-A call is a macro by its name, the number of its arguments and whether something stands before the
-dot; ``x.map(1)`` is an ordinary call, to a function that does not exist.
+A macro is identified by its name, its number of arguments and whether it has a receiver;
+``x.map(1)`` is an ordinary call to a function that does not exist.
 """
 
 from kube_actors.api.cel.errors import Issue
@@ -33,7 +33,7 @@ _FOLDS = {
 
 
 def expand(call: Call, issues: list[Issue], *, binds: bool) -> Node:
-    """Return the macro that ``call`` means, or the call itself; ``binds``: ``cel.bind`` is one."""
+    """Return the macro node for ``call``, or the call itself; ``binds`` enables ``cel.bind``."""
     if call.target is None:
         if call.function == "has" and len(call.arguments) == 1:
             return _has(call, issues)
@@ -63,7 +63,7 @@ def expand(call: Call, issues: list[Issue], *, binds: bool) -> Node:
 def _has(call: Call, issues: list[Issue]) -> Node:
     tested = call.arguments[0]
     if isinstance(tested, Select):
-        # The place of an unknown field is that of the macro.
+        # An unknown field is reported at the macro's position.
         return Select(call.offset, tested.operand, tested.name, tested.optional, tested=True)
     issues.append(Issue(tested.offset, "invalid argument to has() macro"))
     return call

@@ -1,7 +1,8 @@
-"""Reads the grammar of https://github.com/google/cel-spec/blob/master/doc/langdef.md.
+"""CEL parser, for the grammar of https://github.com/google/cel-spec/blob/master/doc/langdef.md.
 
-Binary operators are read by precedence, so that the Python stack grows with brackets only. A
-syntax error ends the reading; its text says what was expected in the order of cel-go's grammar.
+Binary operators use precedence climbing, so that the Python stack grows only with brackets. A
+syntax error stops the parser; its message lists the expected tokens in the order of cel-go's
+grammar.
 """
 
 from collections.abc import Callable
@@ -25,7 +26,7 @@ from kube_actors.api.cel.syntax.tokens import END, Token, int_value, string_valu
 from kube_actors.api.cel.types import BOOL, BYTES, DOUBLE, INT, NULL, STRING, UINT
 
 CHARS_MAX = 100_000
-# Everything that walks a tree takes up to three Python calls a level, of about a thousand.
+# A tree walk uses up to three Python frames per level, and the recursion limit is about 1,000.
 DEPTH_MAX = 150
 
 _LEVELS = {"||": 1, "&&": 2, "+": 4, "-": 4, "*": 5, "/": 5, "%": 5}
@@ -56,7 +57,7 @@ _CONSTANTS = {"true": (True, BOOL), "false": (False, BOOL), "null": (None, NULL)
 
 
 def parse(text: str, *, binds: bool = False) -> Node:
-    """Return the tree of ``text``, with ``cel.bind`` if it ``binds``; raises ``Refused``."""
+    """Parse ``text`` to a syntax tree; ``binds`` enables ``cel.bind``. Raises ``Refused``."""
     if len(text) > CHARS_MAX:
         detail = f"expression code point size exceeds limit: size: {len(text)}, limit {CHARS_MAX}"
         raise Refused("", [Issue(-1, detail)])
@@ -72,7 +73,7 @@ def parse(text: str, *, binds: bool = False) -> Node:
 
 
 class _Stopped(Exception):
-    """The rest of the text makes no sense; the reason is among the issues."""
+    """Parsing cannot continue; the error is already in the list of issues."""
 
 
 class _Parser:
@@ -100,7 +101,7 @@ class _Parser:
         raise _Stopped
 
     def _unexpected(self, expected: str, kinds: frozenset[str]) -> NoReturn:
-        """Say it as the grammar's generated parser does, which looks one token further."""
+        """Report an unexpected token as cel-go's generated parser does, looking one ahead."""
         following = self._tokens[min(self._at + 1, len(self._tokens) - 1)].kind
         extra = self._token.kind != END and following in kinds
         word = "extraneous" if extra else "mismatched"
@@ -148,7 +149,7 @@ class _Parser:
             right = self._binary(level + 1)
             name = "@in" if operator.kind == "in" else f"_{operator.kind}_"
             if level <= 2 and isinstance(left, Call) and left.function == name:
-                # A long chain of && stays flat, as it is one thing to decide.
+                # Keep a chain of && or || flat, as one node.
                 left.arguments.append(right)
                 self._made(left, *left.arguments[:1], right)
                 continue
@@ -254,7 +255,7 @@ class _Parser:
         return self._made(message, *(entry.value for entry in entries))
 
     def _message_name(self) -> list[str] | None:
-        """What follows the first part of a name, if a message of that name is made here."""
+        """Parse the rest of a dotted name if a message literal follows it; otherwise None."""
         at, parts = self._at, []
         while self._tokens[at].kind == "." and self._tokens[at + 1].kind == "IDENTIFIER":
             parts.append(self._tokens[at + 1].text)

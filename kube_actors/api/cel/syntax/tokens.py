@@ -1,7 +1,7 @@
-"""Cuts the text of an expression into tokens, and reads what literals mean.
+"""CEL lexer: tokenizes an expression and decodes literals.
 
-Strings are as the language says: single, double or triple quotes, ``r`` for raw ones and ``b`` for
-bytes, in which escapes mean bytes and not characters.
+Strings follow the language definition: single, double or triple quotes, ``r`` for raw strings, and
+``b`` for bytes, in which escapes denote bytes and not characters.
 """
 
 import re
@@ -31,12 +31,12 @@ _TOKEN = re.compile(
     """,
     re.VERBOSE | re.DOTALL,
 )
-# Words that are tokens of their own, and no names even after a dot.
+# Keywords that are never identifiers, even after a dot.
 _WORDS = frozenset(("in", "true", "false", "null"))
 
 
 class Token(NamedTuple):
-    """``kind`` is the sign or word itself, or a class of tokens such as ``NUM_INT``."""
+    """A token. ``kind`` is the operator or keyword itself, or a class such as ``NUM_INT``."""
 
     kind: str
     text: str
@@ -44,7 +44,7 @@ class Token(NamedTuple):
 
 
 def tokenize(text: str) -> tuple[list[Token], list[Issue]]:
-    """Return the tokens, ended by one of kind ``END``, and what was none."""
+    """Return the tokens, the last of kind ``END``, and the lexical errors."""
     tokens: list[Token] = []
     issues: list[Issue] = []
     offset, match_at = 0, _TOKEN.match
@@ -69,11 +69,11 @@ _OPEN_STRING = re.compile(rf"""(["'])(?:{_ESCAPE}|[^\\\n\r])*?(?:\\.|(?=[\n\r]|\
 
 
 def _unreadable(text: str, offset: int) -> str:
-    """Return the piece that the grammar's generated lexer would skip."""
+    """Return the characters that cel-go's generated lexer would skip."""
     open_string = _OPEN_STRING.match(text, offset)
     if open_string is not None:
         return open_string[0]
-    # Half of ==, && or || takes what follows with it.
+    # Half of ==, && or || also consumes the next character.
     return text[offset : offset + 2] if text[offset] in "=&|" else text[offset]
 
 
@@ -121,7 +121,7 @@ def _character(match: re.Match[str]) -> str:
 
 
 def int_value(token: str) -> int | None:
-    """Read a whole number, with its sign; None if it needs more than 64 bits."""
+    """Parse a signed integer literal; return None if it needs more than 64 bits."""
     # The bound keeps Python from working on a number of a million digits.
     if len(token) > 400:
         return None

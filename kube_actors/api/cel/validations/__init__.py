@@ -1,9 +1,8 @@
-"""``x-kubernetes-validations``: the rules that a custom resource's schema carries.
+"""CEL validation rules of custom resources (``x-kubernetes-validations``).
 
-``Validations.of`` compiles the rules of a structural schema and says what is wrong with them,
-in the words that refuse a CustomResourceDefinition; ``check`` says what is wrong with an
-object, or with a change of one. Both are bounded as upstream: what a rule may cost, what all
-may, and what an object's rules may cost together.
+``Validations.of`` compiles the rules of a structural schema and reports the errors that reject a
+CustomResourceDefinition; ``check`` validates an object or an update. The cost limits are
+upstream's: per rule, per schema, and per validated object.
 """
 
 from kube_actors.api.cel.validations.validations import Findings, Validations

@@ -1,7 +1,7 @@
-"""Which part of the old object a part of the new one was, and whether it changed.
+"""Correlation of old and new values, for transition rules and validation ratcheting.
 
-Fields and entries are known by their names, items of associative lists by their keys; items of
-other lists are known by nothing, so a change of one is a change of all.
+Fields and map entries are matched by name, and items of associative lists by their keys. Items of
+other lists cannot be matched, so a change to one counts as a change to all.
 """
 
 from collections.abc import Mapping, Sequence
@@ -28,7 +28,7 @@ def _known_by(item: Any, keys: Sequence[str]) -> tuple[Any, ...] | None:
 
 
 def correlated_items(schema: Schema, new: Sequence[Any], old: Any) -> list[Any]:
-    """Return what each item of ``new`` was in ``old``, None for those that are new."""
+    """Return the item of ``old`` that matches each item of ``new``, or None where none does."""
     keys = _keys(schema)
     if not keys or not isinstance(old, list):
         return [None] * len(new)
@@ -42,14 +42,14 @@ def correlated_items(schema: Schema, new: Sequence[Any], old: Any) -> list[Any]:
 
 @frozen(eq=False)
 class Correlation:
-    """A part that was there before."""
+    """A value of the new object, paired with its counterpart in the old one."""
 
     schema: Schema
     new: Any
     old: Any
 
     def key(self, name: str) -> "Correlation | None":
-        """Return a field or entry, None if it was not there before."""
+        """Return the correlation of a field or map entry, or None if it is new."""
         if not isinstance(self.new, dict) or not isinstance(self.old, dict):
             return None
         schema = self.schema.get("properties", {}).get(
@@ -60,12 +60,12 @@ class Correlation:
         return Correlation(schema, self.new[name], self.old[name])
 
     def item(self, new: Any, old: Any) -> "Correlation | None":
-        """Return an item, given what it was; None if it was not there."""
+        """Return the correlation of a list item with its old value, or None if it is new."""
         return None if old is None else Correlation(self.schema["items"], new, old)
 
     @property
     def unchanged(self) -> bool:
-        """Whether both are the same; the order of associative lists does not count."""
+        """True if old and new are equal, ignoring the order of associative lists."""
         if self.new == self.old:
             return True
         if isinstance(self.new, dict) and isinstance(self.old, dict):

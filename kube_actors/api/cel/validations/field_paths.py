@@ -1,4 +1,4 @@
-"""``fieldPath`` of a rule: ``.spec.labels['a']``, which must lead through declared fields."""
+"""Resolution of a rule's ``fieldPath``, such as ``.spec.labels['a']``, against the schema."""
 
 import re
 from collections.abc import Mapping
@@ -11,7 +11,7 @@ _ESCAPES |= {"'": "'", "\\": "\\"}
 
 
 def resolved(path: str, schema: Mapping[str, Any]) -> str | None:
-    """Return the path as causes write it; None if the schema has no such field."""
+    """Return the path in the notation of field errors, or None if the schema has no such field."""
     steps: list[str] = []
     at = 0
     while at < len(path):

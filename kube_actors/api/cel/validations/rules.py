@@ -1,6 +1,7 @@
-"""One rule: its compilation, and what is wrong with how it is written.
+"""Compilation and validation of a single ``x-kubernetes-validations`` rule.
 
-Texts are those of apiextensions' ``validation.go``, which refuses a CustomResourceDefinition.
+The messages are those with which apiextensions' ``validation.go`` rejects a
+CustomResourceDefinition.
 """
 
 import re
@@ -32,7 +33,7 @@ ObserveCost = Callable[[str, int], None]
 
 @frozen
 class CompiledRule:
-    """``program`` is None if the rule does not compile; ``error`` then says why."""
+    """A compiled rule. If it does not compile, ``program`` is None and ``error`` is set."""
 
     rule: Rule
     program: Program | None
@@ -42,23 +43,23 @@ class CompiledRule:
 
     @property
     def uses_old(self) -> bool:
-        """Whether it is a transition rule."""
+        """True for a transition rule, which uses ``oldSelf``."""
         return self.program is not None and "oldSelf" in self.program.uses
 
     @property
     def shown(self) -> str:
-        """What names the rule in messages."""
+        """The rule's name in messages: its ``message``, or else its expression."""
         return str(self.rule.get("message") or self.rule.get("rule", "")).strip()
 
 
 @frozen
 class Scope:
-    """What rules of one part of a schema may name: ``self``, and what it was before."""
+    """The variables of the rules at one schema node: ``self`` and ``oldSelf``."""
 
     declaration: Declaration
 
     def environment(self, *, optional: bool) -> Environment:
-        """Return the environment; ``optional`` makes the old value one that may be absent."""
+        """Return the environment; with ``optional``, ``oldSelf`` has an optional type."""
         own = Variable(self.declaration.type, self.declaration)
         old = Variable(optional_of(self.declaration.type)) if optional else own
         return Environment({"self": own, "oldSelf": old}, self.declaration)
@@ -91,7 +92,7 @@ def _compiled(
 
 
 def faults_of_form(rule: Rule, schema: Mapping[str, Any], path: str) -> Iterator[Cause]:
-    """Find what is wrong with a rule before its expression is looked at."""
+    """Validate a rule's fields, before its expression is compiled."""
     text, message = str(rule.get("rule") or ""), str(rule.get("message") or "")
     if not text.strip():
         yield Cause.required(f"{path}.rule", "rule is not specified")
@@ -129,10 +130,10 @@ def faults_of_meaning(
     path: str,
     observe: ObserveCost,
 ) -> Iterator[Cause]:
-    """Find what is wrong with what a rule says, and with what it may cost.
+    """Report a rule's compilation errors and check its estimated cost.
 
-    ``times`` is how often an object can hold the part that the rule is about; None if only the size
-    of a request bounds that.
+    ``times`` is how often the rule's schema node can occur in an object, or None if only the
+    request size bounds that.
     """
     if times is None:
         times = REQUEST_BYTES_MAX // (declaration.bytes_min + 1)
@@ -158,7 +159,7 @@ def faults_of_meaning(
 
 
 def _as_shown(rule: Rule) -> dict[str, Any]:
-    """Write a rule as Go shows its type, which has no names for JSON."""
+    """Return a rule as Go prints its struct, which has no JSON tags."""
     return {
         "Rule": rule.get("rule", ""),
         "Message": rule.get("message", ""),
@@ -170,7 +171,7 @@ def _as_shown(rule: Rule) -> dict[str, Any]:
 
 
 def too_dear(what: str, cost: int, most: int) -> str:
-    """Say by how much an estimate is above its limit."""
+    """Return the message for a cost estimate that exceeds its limit."""
     factor = cost / most
     shown = (
         "more than 100x" if factor > 100 else f"{factor:.1f}x" if factor >= 1.5 else f"{factor:f}x"

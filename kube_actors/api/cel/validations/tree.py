@@ -1,4 +1,4 @@
-"""Finds the rules of a schema, part by part, and keeps only the parts that lead to one."""
+"""Builds the tree of a schema's compiled CEL rules, keeping only branches that contain a rule."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -24,7 +24,7 @@ _SHOWN_MAX = 4
 
 @define(eq=False)
 class Part:
-    """A part of a schema with its own rules, and the parts below that have some."""
+    """A schema node with its own rules, and its children that contain rules."""
 
     schema: Schema
     rules: list[CompiledRule]
@@ -35,12 +35,12 @@ class Part:
 
     @property
     def leads_anywhere(self) -> bool:
-        """Whether there is any rule here or below."""
+        """True if there is a rule here or below."""
         return bool(self.rules or self.properties or self.values or self.items or self.also)
 
 
 def has_rules(schema: Any) -> bool:
-    """Whether a schema, or a list within one, has rules anywhere."""
+    """Check whether a schema, or a list within one, contains rules at any depth."""
     if isinstance(schema, Mapping):
         if schema.get(_RULES):
             return True
@@ -52,7 +52,7 @@ def has_rules(schema: Any) -> bool:
 
 @define(eq=False)
 class Builder:
-    """Compiles all rules of one schema and gathers what is wrong with them."""
+    """Compiles all rules of one schema and collects their errors."""
 
     faults: list[Cause] = field(factory=list)
     causes: list[Cause] = field(factory=list)
@@ -60,7 +60,7 @@ class Builder:
     _dear: list[tuple[int, str]] = field(factory=list)
 
     def build(self, schema: Schema, path: str, *, root: bool) -> Part:
-        """Build a schema, a resource's if it is the ``root``; its path begins the causes'."""
+        """Build the rule tree of a schema (a resource's if ``root``); ``path`` prefixes errors."""
         part = self._part(schema, declared(schema, "selfType", root=root), path, 1, None)
         if self._total > _TOTAL_COST_MAX:
             for _, dear in sorted(self._dear, key=lambda each: -each[0])[:_SHOWN_MAX]:
@@ -87,7 +87,7 @@ class Builder:
         times: int | None,
         atomic: str | None,
     ) -> Part:
-        """``atomic`` is the list above whose items cannot be told apart, if there is one."""
+        """Build one node; ``atomic`` is the path of an enclosing uncorrelatable list, if any."""
         faults_before = len(self.faults)
         part = Part(schema, [])
         self._below(part, declaration, path, times, atomic)
@@ -156,7 +156,7 @@ def _multiplied(times: int | None, most: int | None) -> int | None:
 def compiled_rules(
     rules: list[Mapping[str, Any]], schema: Schema, declaration: Declaration
 ) -> list[CompiledRule]:
-    """Compile the rules of one part of a schema."""
+    """Compile the rules of one schema node."""
     scope = Scope(declaration)
     environments = {
         optional: scope.environment(optional=optional)
@@ -169,7 +169,7 @@ def compiled_rules(
 
 
 def overlay(other: Schema, schema: Schema, declaration: Declaration) -> Part:
-    """Build what ``allOf`` adds to ``schema``: rules about what is declared there."""
+    """Build the rules that an ``allOf`` branch adds for the fields that ``schema`` declares."""
     part = Part(schema, compiled_rules(other.get(_RULES) or [], schema, declaration))
     for name, child in other.get("properties", {}).items():
         known = declaration.fields.get(escaped(name) or "")

@@ -1,4 +1,4 @@
-"""Checks objects against the rules of their schema."""
+"""Validation of objects against their schema's CEL rules, with ratcheting."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
@@ -19,7 +19,7 @@ _SPENT = "running out of cost budget, no further validation rules will be run"
 
 
 class Findings(NamedTuple):
-    """What is wrong with an object. ``warnings`` was wrong before and did not change."""
+    """An object's rule violations. Those on unchanged values are ratcheted to ``warnings``."""
 
     causes: list[Cause]
     warnings: list[Cause]
@@ -27,16 +27,16 @@ class Findings(NamedTuple):
 
 @frozen(eq=False)
 class Validations:
-    """The compiled rules of a schema; ``causes`` says why the schema is refused, if it is."""
+    """The compiled rules of a schema; ``causes`` holds the errors that make the schema invalid."""
 
     causes: tuple[Cause, ...]
     _root: Part | None = field(default=None, repr=False)
 
     @classmethod
     def of(cls, schema: Mapping[str, Any], path: str = "", *, root: bool = True) -> "Validations":
-        """Compile the rules of a structural schema whose place in its definition is ``path``.
+        """Compile the rules of a structural schema that is at ``path`` in its CRD.
 
-        It is that of a whole resource, or without ``root`` of some value in one.
+        With ``root`` the schema describes a whole resource, otherwise a value within one.
         """
         if not has_rules(schema):
             return cls(())
@@ -46,29 +46,29 @@ class Validations:
 
     @property
     def present(self) -> bool:
-        """Whether there is any rule to check."""
+        """True if there is any rule to check."""
         return self._root is not None
 
     def check(self, new: Any, old: Any = None) -> list[Cause]:
-        """Say what is wrong with ``new``, or with changing ``old`` to it.
+        """Return the rule violations of ``new``, or of an update from ``old`` to it.
 
-        Both must fit the schema otherwise. What did not change is no cause, however wrong it is.
+        Both must otherwise match the schema. Violations on unchanged values are not returned.
         """
         return self.find(new, old).causes
 
     def find(self, new: Any, old: Any = None) -> Findings:
-        """Do the same, and tell what did not change as well."""
+        """Like ``check``, but also return the violations on unchanged values as warnings."""
         if self._root is None:
             return Findings([], [])
         walk = _Walk()
-        # What was there before is compared only if there was something.
+        # Correlate with the old object only if there is one.
         change = None if old is None else Correlation(self._root.schema, new, old)
         walk.visit(self._root, "", new, old, change, None)
         return Findings(walk.causes, walk.warnings)
 
 
 class _Spent(Exception):
-    """The object's rules cost all they may: no more are run."""
+    """The object's cost budget is exhausted, so no more rules run."""
 
 
 @define(eq=False)
@@ -194,7 +194,7 @@ class _Walk:
         return Cause.invalid(at, new, detail)
 
     def _message(self, rule: CompiledRule, at: str, kind: str, given: Mapping[str, Any]) -> str:
-        """Work out the rule's own message; empty if that fails, for then the fixed one is told."""
+        """Evaluate ``messageExpression``; return "" on failure, so the fixed message is used."""
         if rule.message is None:
             return ""
         outcome = rule.message.evaluate(given)

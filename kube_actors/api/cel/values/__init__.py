@@ -1,9 +1,8 @@
-"""What expressions compute with.
+"""Run-time values of CEL expressions.
 
-JSON's values are used as they are: strings, booleans, numbers, lists, dictionaries and None. Python
-has no unsigned numbers, moments of nanoseconds and optionals; they are classes here. ``equal``
-and ``compare`` say what is the same and what comes first, as the language does: 1 is 1.0, but no
-number is a truth value.
+JSON values are used as they are: strings, booleans, numbers, lists, dictionaries and None. Unsigned
+integers, nanosecond timestamps and optionals, which Python lacks, are classes here. ``equal`` and
+``compare`` implement CEL's equality and ordering: 1 equals 1.0, but no number equals a boolean.
 """
 
 from kube_actors.api.cel.values.comparing import (

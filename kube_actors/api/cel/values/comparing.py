@@ -1,4 +1,4 @@
-"""Which values are the same, and which comes first."""
+"""Equality and ordering of CEL values."""
 
 import math
 from typing import Any
@@ -14,7 +14,7 @@ _COMPARED_MAX = 100_000
 
 
 class _Truth:
-    """Stands for a truth value among the keys of a map, where Python takes True for 1."""
+    """Wrapper for a boolean map key, because Python treats True as 1."""
 
     def __init__(self, value: bool) -> None:
         self.value = value
@@ -24,7 +24,7 @@ _TRUTHS = {True: _Truth(True), False: _Truth(False)}
 
 
 def key_of(value: Any) -> Any:
-    """Return what stands for ``value`` among a dictionary's keys; raises if it cannot be a key."""
+    """Return the dictionary key that represents ``value``; raise if it cannot be a key."""
     kind = type(value)
     if kind is str:
         return value
@@ -36,7 +36,7 @@ def key_of(value: Any) -> Any:
 
 
 def index_key(value: Any) -> Any:
-    """Return the same, but for what is looked up: what cannot be a key is simply not there."""
+    """Like ``key_of``, but for lookups: an invalid key is simply not found."""
     return _TRUTHS[value] if type(value) is bool else value
 
 
@@ -46,10 +46,10 @@ def restored_key(key: Any) -> Any:
 
 
 def equal(left: Any, right: Any) -> bool:
-    """Whether both are the same value; values of different kinds are not, numbers aside.
+    """Check two values for equality; values of different types differ, except for numbers.
 
-    Raises ``CostExceeded`` for trees so large that comparing them takes long. An expression can
-    make one out of few pieces that occur in it very often.
+    Raises ``CostExceeded`` for trees that are too large to compare quickly. An expression can build
+    one by repeating a few values many times.
     """
     kind, other = type(left), type(right)
     if kind is other and kind in _ATOMS:
@@ -97,14 +97,14 @@ def _same_lists(left: list[Any], right: list[Any], left_over: list[int]) -> bool
 
 
 def scalar_key(item: Any) -> Any:
-    """Return what an item of a set is known by; raises for lists and maps."""
+    """Return the identity of a set item; raise for lists and maps."""
     if isinstance(item, list | dict):
         raise EvaluationError("listSet operations are only supported on lists of scalar values")
     return (type(item) is bool, item)
 
 
 def item_key(item: Any, keys: tuple[str, ...]) -> tuple[Any, ...]:
-    """Return what an item of an associative list is known by."""
+    """Return the key of an item of an associative list."""
     if type(item) is not dict:
         raise no_such_overload()
     found = [item.get(key) for key in keys]

@@ -1,4 +1,4 @@
-"""The values that Python lacks, and what kind a value is when an expression runs."""
+"""CEL value classes that Python lacks, and the run-time type and size of a value."""
 
 from typing import Any
 
@@ -10,7 +10,7 @@ INT_MIN, INT_MAX, UINT_MAX = -(2**63), 2**63 - 1, 2**64 - 1
 
 
 class Uint(int):
-    """An unsigned number; arithmetic gives plain ones, which whoever computes must wrap."""
+    """An unsigned integer. Arithmetic returns plain ints, which the caller must wrap again."""
 
     __slots__ = ()
 
@@ -34,13 +34,13 @@ NONE = Optional(None, present=False)
 
 
 class SetList(list[Any]):
-    """A list of ``x-kubernetes-list-type: set``: its order does not count."""
+    """A list with ``x-kubernetes-list-type: set``, whose order does not affect equality."""
 
     __slots__ = ()
 
 
 class AssociativeList(list[Any]):
-    """A list of ``x-kubernetes-list-type: map``, whose items are known by their ``keys``."""
+    """A list with ``x-kubernetes-list-type: map``, whose items are identified by ``keys``."""
 
     __slots__ = ("keys",)
 
@@ -50,7 +50,9 @@ class AssociativeList(list[Any]):
 
 
 class Made(dict[str, Any]):
-    """An object that an expression made, of the type ``cel_type``: ``Object.spec{replicas: 3}``."""
+    """An object of type ``cel_type`` that an expression constructed: ``Object.spec{replicas:
+    3}``.
+    """
 
     __slots__ = ("cel_type",)
 
@@ -79,20 +81,20 @@ _KINDS: dict[type, str] = {
 
 
 def kind_of(value: Any) -> str:
-    """Return the name of the value's type; others say it themselves (``cel_type``)."""
+    """Return the name of a value's CEL type; other classes declare it in ``cel_type``."""
     kind = _KINDS.get(type(value))
     return kind if kind is not None else str(value.cel_type)
 
 
-# To go through so many takes about 30 ms.
+# Traversing this many nodes takes about 30 ms.
 PIECES_MAX = 100_000
 
 
 def weight(value: Any, most: int) -> int:
-    """Count everything in a tree, and the characters of its texts; stop once it is above ``most``.
+    """Count a tree's nodes and string characters, stopping once the total exceeds ``most``.
 
-    What occurs several times is counted as often, for it is gone through as often. A tree of very
-    many pieces is above anything.
+    A shared subtree counts each time it occurs, because it is traversed each time. A tree of more
+    than ``PIECES_MAX`` nodes exceeds any limit.
     """
     total, pieces, rest = 0, 0, [value]
     while rest and total <= most:
@@ -121,7 +123,7 @@ _SIZED = (str, bytes, list, dict)
 
 
 def size_of(value: Any) -> int:
-    """Return how much the value costs to go through: characters, items or one."""
+    """Return a value's size for the cost model: its characters, its items, or 1."""
     if isinstance(value, _SIZED):
         return len(value)
     if type(value) is Optional and value.present:

@@ -1,7 +1,7 @@
-"""Moments and lengths of time, exact to the nanosecond, as protobuf's are.
+"""CEL timestamps and durations, with nanosecond precision as in protobuf.
 
-Texts are read and written as Go does. Names of time zones are looked up in the system's database;
-nothing else here touches the machine, and no clock is asked.
+Strings are parsed and formatted as in Go. Time zone names are looked up in the system's database;
+nothing else here touches the machine, and no clock is read.
 """
 
 import re
@@ -25,7 +25,7 @@ def _fraction(nanos: int) -> str:
 
 @frozen(order=True)
 class Duration:
-    """A length of time; Go holds it in 64 bits, about 292 years either way."""
+    """A duration in nanoseconds. Go holds it in 64 bits, about 292 years either way."""
 
     nanos: int
 
@@ -40,7 +40,7 @@ class Duration:
 
 @frozen(order=True)
 class Timestamp:
-    """A moment, counted from 1970 in UTC; the years 1 to 9999 can be said."""
+    """A timestamp in nanoseconds since 1970 UTC, within the years 1 to 9999."""
 
     nanos: int
 
@@ -84,7 +84,7 @@ def duration(text: str) -> Duration:
 
 
 def timestamp(text: str) -> Timestamp:
-    """Read RFC 3339 with as many digits as there are; raises ``ValueError``."""
+    """Parse an RFC 3339 timestamp with any number of fractional digits. Raises ``ValueError``."""
     match = _TIMESTAMP.match(text) if len(text) <= _TEXT_CHARS_MAX else None
     if match is None:
         raise ValueError(f"invalid timestamp {text[:_TEXT_CHARS_MAX]}")
@@ -114,7 +114,7 @@ def _zone(name: str) -> tzinfo:
     try:
         return ZoneInfo(name)
     except (ValueError, OSError, LookupError):
-        # What is no name of a file in the database, or of none that is there.
+        # The name is not a valid key of the database, or is not in it.
         raise EvaluationError(f"unknown time zone {name}") from None
 
 

@@ -1,8 +1,8 @@
-"""Kubernetes' own libraries: quantities, addresses, URLs, versions, named formats, authorization.
+"""Kubernetes' CEL libraries: quantities, IP addresses, URLs, semver, named formats, authorizer.
 
-``KUBERNETES`` is what every expression may use; ``AUTHORIZER`` needs somebody who decides, and
-``JSON_PATCH`` is for policies that change objects. Values of these types are not JSON; they can be
-compared, asked and nothing else.
+``KUBERNETES`` is available to every expression. ``AUTHORIZER`` needs an authorizer from the caller,
+and ``JSON_PATCH`` is for mutating policies. Values of these types are opaque, not JSON: they
+support only comparison and their own functions.
 """
 
 from kube_actors.api.cel.functions.kubernetes.addresses import ADDRESSES

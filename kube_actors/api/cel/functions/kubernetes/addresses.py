@@ -1,4 +1,4 @@
-"""IP addresses and networks: ``cidr('10.0.0.0/8').containsIP('10.1.2.3')``."""
+"""CEL library for IP addresses and CIDRs: ``cidr('10.0.0.0/8').containsIP('10.1.2.3')``."""
 
 import math
 from collections.abc import Sequence
@@ -39,7 +39,7 @@ class Address:
 
 @frozen
 class Network:
-    """An address with the length of its prefix; bits after that are kept."""
+    """A CIDR: an address and a prefix length. Host bits are kept."""
 
     cel_type: ClassVar = "net.CIDR"
     address: Address
@@ -162,7 +162,7 @@ def _contains_network(network: Network, other: Network) -> bool:
 
 
 def _containing(ways: int, *, parses: bool) -> Cost:
-    """Compare bytes of addresses, and read the other one first if it is a text."""
+    """Make the cost of a containment test; ``parses`` adds that of parsing a string argument."""
 
     def actual(network: Network, other: Address | Network | str) -> int:
         cost = math.ceil(network.cel_size * 2 * CHARACTER)

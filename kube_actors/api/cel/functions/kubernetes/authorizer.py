@@ -1,6 +1,6 @@
-"""Asking whether somebody may do something: ``authorizer.group('').resource('pods').check('get')``.
+"""CEL authorizer library: ``authorizer.group('').resource('pods').check('get')``.
 
-Who decides is given with the ``Authorizer`` that the variable holds; nothing is decided here.
+The caller supplies the decision function in the ``Authorizer`` value; nothing is decided here.
 """
 
 from collections.abc import Callable
@@ -25,7 +25,7 @@ from kube_actors.api.cel.values import size_of
 
 @frozen
 class Decision:
-    """What was decided; ``error`` says what kept somebody from deciding."""
+    """An authorization decision; ``error`` is set if the authorizer failed."""
 
     cel_type: ClassVar = "kubernetes.authorization.Decision"
     allowed: bool
@@ -35,7 +35,7 @@ class Decision:
 
 @frozen
 class PathCheck:
-    """A path that is no resource, asked about for ``account`` or whoever makes the request."""
+    """An access check for a non-resource path, as the authorizer's ``account`` or the requester."""
 
     cel_type: ClassVar = "kubernetes.authorization.PathCheck"
     authorizer: "Authorizer"
@@ -44,7 +44,7 @@ class PathCheck:
 
 @frozen
 class ResourceCheck:
-    """A resource, or objects of it; selectors narrow lists and watches."""
+    """An access check for a resource or its objects; selectors narrow lists and watches."""
 
     cel_type: ClassVar = "kubernetes.authorization.ResourceCheck"
     authorizer: "Authorizer"
@@ -62,9 +62,9 @@ Decide = Callable[[PathCheck | ResourceCheck, str], Decision]
 
 @frozen
 class Authorizer:
-    """Asks ``decide`` with what is to be done and its verb.
+    """The value of ``authorizer``, which calls ``decide`` with a check and its verb.
 
-    ``account`` is a service account (namespace, name) to ask for in place of the request's user.
+    ``account`` is a service account (namespace, name) to check instead of the request's user.
     """
 
     cel_type: ClassVar = "kubernetes.authorization.Authorizer"
@@ -74,7 +74,7 @@ class Authorizer:
 
 @frozen
 class GroupCheck(ResourceCheck):
-    """An API group, of which a resource has yet to be named."""
+    """An access check that has an API group but no resource yet."""
 
     cel_type: ClassVar = "kubernetes.authorization.GroupCheck"
 
@@ -116,7 +116,7 @@ _SELECTOR = Cost(
     lambda _, text: _selector_cost(exactly(size_of(text))).most,
     lambda arguments: Estimate(_selector_cost(arguments[1].size)),
 )
-# Dear on purpose: an expression can afford two.
+# Deliberately expensive: the cost limit allows two checks per expression.
 _CHECKING = Cost(lambda *_: 350_000, lambda _: Estimate(exactly(350_000)))
 
 _PREFIX = "kubernetes.authorization"

@@ -1,4 +1,4 @@
-"""Named formats: ``format.dns1123Label().validate(text)`` gives what is wrong, if anything is."""
+"""CEL named formats: ``format.dns1123Label().validate(text)`` returns the errors, if any."""
 
 import base64
 import binascii

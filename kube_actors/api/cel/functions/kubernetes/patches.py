@@ -1,4 +1,4 @@
-"""Keys in the paths of JSON patches, as policies that change objects write them."""
+"""CEL's ``jsonpatch.escapeKey``, which escapes keys for JSON Patch paths in mutating policies."""
 
 from kube_actors.api.cel.costs import traversal
 from kube_actors.api.cel.functions.signatures import table

@@ -1,4 +1,4 @@
-"""Amounts of resources: ``quantity('1Gi').isLessThan(quantity('2G'))``."""
+"""CEL quantity library: ``quantity('1Gi').isLessThan(quantity('2G'))``."""
 
 from typing import ClassVar
 
@@ -20,7 +20,7 @@ _UNIT = 10**9
 
 @frozen
 class Amount:
-    """A quantity as a value of expressions."""
+    """A quantity as a CEL value."""
 
     cel_type: ClassVar = "kubernetes.Quantity"
     quantity: Quantity

@@ -1,4 +1,4 @@
-"""URLs, read as Go's ``net/url`` reads those of requests: absolute, or a path from the root."""
+"""CEL URL library. As in Go's ``net/url`` for requests, a URL is absolute or a rooted path."""
 
 import re
 from typing import ClassVar
@@ -41,12 +41,12 @@ class Url:
 
     @property
     def port(self) -> str:
-        """The port as a text, empty if there is none."""
+        """The port as a string, empty if there is none."""
         return self.host.rpartition("]")[2].partition(":")[2]
 
 
 def why_not(text: str) -> str:
-    """Say what keeps ``text`` from being a URL, in Go's words; empty if nothing does."""
+    """Return Go's error message for an invalid URL, or "" for a valid one."""
     reason = ""
     if not text:
         reason = "empty url"

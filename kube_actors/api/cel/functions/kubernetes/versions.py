@@ -1,4 +1,4 @@
-"""Semantic versions (https://semver.org): ``semver('1.2.3-rc.1').isLessThan(semver('1.2.3'))``."""
+"""CEL library for https://semver.org: ``semver('1.2.3-rc.1').isLessThan(semver('1.2.3'))``."""
 
 import re
 from typing import Any, ClassVar
@@ -20,7 +20,7 @@ _LEADING_ZERO = re.compile(r"0[0-9]+\Z")
 
 @frozen
 class Version:
-    """A version; what follows a plus sign does not tell two apart."""
+    """A semantic version; build metadata (after ``+``) is ignored in comparisons."""
 
     cel_type: ClassVar = "kubernetes.Semver"
     order: tuple[Any, ...]
@@ -34,7 +34,7 @@ def parse_version(text: str, normalize: bool = False) -> Version:
     if match is None or any(map(_LEADING_ZERO.match, pre)) or len(text) > 1000:
         raise EvaluationError(_why_not(text))
     numbers = int(match[1]), int(match[2]), int(match[3])
-    # Numbers come before words, and any of them before none at all.
+    # Numeric identifiers sort before alphanumeric ones, and any pre-release before the release.
     ranks = tuple((0, int(each), "") if each.isdecimal() else (1, 0, each) for each in pre)
     return Version((numbers, not pre, ranks), numbers)
 
@@ -54,7 +54,7 @@ def _why_not(text: str) -> str:
 
 
 def _normalized(text: str) -> str:
-    """Take a leading ``v`` and zeros away, and fill in a missing minor and patch number."""
+    """Strip a leading ``v`` and leading zeros, and add a missing minor and patch number."""
     parts = text.removeprefix("v").split(".", 2)
     for index, part in enumerate(parts):
         if len(part) > 1:
