@@ -1,9 +1,9 @@
-"""What is remembered: a linearizable key-value store with etcd's semantics on a Raft group.
+"""A linearizable key-value store with etcd's semantics, replicated with Raft.
 
-The messages are the contract; ``Store`` is what every engine offers; ``StoreClient`` speaks it to
-the members of a group; ``run_member`` is one of them, on a ``Disk``. Members are added, removed and
-rebuilt while the group works; ``decode_saved`` and ``disks_from_snapshot`` make a new group of a
-saved one, in memory, and ``restore_directories`` on disk.
+The messages define the API. ``Store`` is the protocol that every storage backend implements, and
+``StoreClient`` implements it for a Raft group. ``run_member`` runs one member on a ``Disk``.
+Members can be added, removed and rebuilt online. ``decode_saved`` and ``disks_from_snapshot``
+restore a saved snapshot into a new group in memory; ``restore_directories`` does so on disk.
 """
 
 from kube_actors.store.client import StoreClient

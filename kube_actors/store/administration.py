@@ -1,4 +1,4 @@
-"""The store client's words for looking after a group: members, leader, alarms."""
+"""Administrative methods of the store client: membership, leader transfer and alarms."""
 
 from typing import Any, Protocol
 
@@ -31,11 +31,14 @@ class _Caller(Protocol):
 
 
 class Administration:
-    """Mixed into ``StoreClient``. A change raises OutcomeUnknown when its fate was not learned:
-    look at ``members()`` before asking again."""
+    """Administrative methods, mixed into ``StoreClient``.
+
+    A change raises OutcomeUnknown if the client cannot tell whether it was applied: check
+    ``members()`` before retrying.
+    """
 
     async def members(self: _Caller, *, serializable: bool = False) -> tuple[MemberInfo, ...]:
-        """Return who belongs, learners too; ``serializable`` asks one member's own state."""
+        """List all members, including learners; ``serializable`` reads one member's local state."""
         answer = await self._read(ListMembers(serializable))
         assert isinstance(answer, Members)
         return answer.members
@@ -49,19 +52,33 @@ class Administration:
         learner: bool = False,
         address: str = "",
     ) -> MemberInfo:
-        """Return the member that was added. Raises MembershipRefused."""
+        """Add a member to the group and return it.
+
+        Args:
+            name: The member's name; must be unique unless empty.
+            peer_urls: Its advertised peer URLs; must be unique.
+            client_urls: Its advertised client URLs.
+            learner: Keep it a non-voting learner instead of promoting it once it has caught up.
+            address: Its actor address, if not ``store/ID``.
+
+        Raises:
+            MembershipRefused: The group rejected the change.
+        """
         answer = await self._write(AddMember(name, peer_urls, client_urls, learner, address))
         assert isinstance(answer, Members)
         return answer.members[-1]
 
     async def remove_member(self: _Caller, member: int) -> tuple[MemberInfo, ...]:
-        """Raises MemberNotFound, MembershipRefused."""
+        """Remove a member by ID and return the rest. Raises MemberNotFound, MembershipRefused."""
         answer = await self._write(RemoveMember(member))
         assert isinstance(answer, Members)
         return answer.members
 
     async def promote_member(self: _Caller, member: int) -> tuple[MemberInfo, ...]:
-        """Raises LearnerNotReady, MemberNotFound, MembershipRefused."""
+        """Promote a learner to a voter and return all members.
+
+        Raises LearnerNotReady, MemberNotFound, MembershipRefused.
+        """
         answer = await self._write(PromoteMember(member))
         assert isinstance(answer, Members)
         return answer.members
@@ -74,47 +91,53 @@ class Administration:
         client_urls: tuple[str, ...] = (),
         name: str = "",
     ) -> tuple[MemberInfo, ...]:
-        """Raises MemberNotFound."""
+        """Update a member's name and URLs and return all members. Empty values are left unchanged.
+
+        Raises MemberNotFound.
+        """
         answer = await self._write(UpdateMember(member, peer_urls, client_urls, name))
         assert isinstance(answer, Members)
         return answer.members
 
     async def move_leader(self: _Caller, target: int) -> MemberStatus:
-        """Raises MemberNotFound, MembershipRefused."""
+        """Transfer leadership to member ``target``. Raises MemberNotFound, MembershipRefused."""
         answer = await self._write(MoveLeader(target))
         assert isinstance(answer, MemberStatus)
         return answer
 
     async def member_started(self: _Caller, member: int, incarnation: int) -> None:
-        """Say that a member has a log. Raises MemberNotFound, MemberRemoved, MemberRestarted."""
+        """Register the incarnation of a member that now has a log.
+
+        Raises MemberNotFound, MemberRemoved, MemberRestarted.
+        """
         await self._write(MemberStarted(member, incarnation))
 
     async def alarms(self: _Caller) -> tuple[Alarm, ...]:
-        """Return the alarms that are raised; linearizable."""
+        """Return the active alarms (a linearizable read)."""
         answer = await self._read(ListAlarms())
         assert isinstance(answer, Alarms)
         return answer.alarms
 
     async def activate_alarm(self: _Caller, member: int, kind: AlarmKind) -> tuple[Alarm, ...]:
-        """Raise an alarm of a member; return the one that is raised, an older one if there was."""
+        """Activate an alarm for a member and return it, or the existing one if already active."""
         answer = await self._write(ActivateAlarm(member, kind))
         assert isinstance(answer, Alarms)
         return answer.alarms
 
     async def disarm_alarm(self: _Caller, member: int, kind: AlarmKind) -> tuple[Alarm, ...]:
-        """Return the alarms that ended; ``member`` 0 means everybody's."""
+        """Disarm an alarm and return those cleared; ``member`` 0 means all members."""
         answer = await self._write(DisarmAlarm(member, kind))
         assert isinstance(answer, Alarms)
         return answer.alarms
 
     async def leases(self: _Caller) -> tuple[int, ...]:
-        """Return the ids of all leases, in the order of their granting; linearizable."""
+        """Return the IDs of all leases in the order they were granted (a linearizable read)."""
         answer = await self._read(ListLeases())
         assert isinstance(answer, Leases)
         return answer.ids
 
     async def defragment(self: _Caller) -> MemberStatus:
-        """Defragment the preferred member; return how it is afterwards."""
+        """Defragment the preferred member and return its status afterwards."""
         answer = await self._read(Defragment())
         assert isinstance(answer, MemberStatus)
         return answer

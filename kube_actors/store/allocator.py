@@ -1,8 +1,8 @@
-"""Memory that was freed goes back to the system, where the C library keeps it and can be asked.
+"""Returns freed heap memory to the operating system with glibc's ``malloc_trim``.
 
-glibc keeps what lies between living blocks for ever. Letting go takes it about half a millisecond
-for each MB, and whoever allocates meanwhile waits for it, in whichever thread: so it is asked when
-much lies idle, and before it is very much. Where a library has no such call, nothing happens.
+glibc keeps free space between live blocks forever. Trimming takes about half a millisecond per MB
+and blocks allocation in every thread, so it runs once a lot is free but before the amount gets very
+large. Does nothing with a C library that lacks the call.
 """
 
 import ctypes
@@ -10,11 +10,11 @@ from collections.abc import Callable
 from functools import cache
 
 IDLE_BYTES = 32 << 20
-"""So much may be free and kept: the next writes take it again."""
+"""Free memory below this amount is kept: the next writes reuse it."""
 
 
 class _Counts(ctypes.Structure):
-    """``struct mallinfo2`` of <malloc.h>; ``fordblks`` is what is free."""
+    """``struct mallinfo2`` of <malloc.h>; ``fordblks`` is the number of free bytes."""
 
     _fields_ = (
         *((name, ctypes.c_size_t) for name in ("arena", "ordblks", "smblks", "hblks", "hblkhd")),
@@ -36,7 +36,7 @@ def _library() -> tuple[Callable[[], _Counts], Callable[[int], int]] | None:
 
 
 def give_back() -> bool:
-    """Return idle memory to the system if there is much; say whether that was asked for."""
+    """Call ``malloc_trim`` if at least ``IDLE_BYTES`` are free; return whether it was called."""
     found = _library()
     if found is None:
         return False

@@ -1,10 +1,9 @@
-"""How an actor uses the store: the ``Store`` protocol spoken to the members of a Raft group.
+"""Store client: implements the ``Store`` protocol against a Raft group, with failover.
 
-The first member is the home: it is asked whenever it answers, and one that failed is left alone
-for a while before it is tried again. A read or the opening of a watch that meets a dead member goes
-on to the next one. A write goes on only when it surely was not received; when its fate is unknown
-the caller is told so (``OutcomeUnknown``) and decides. ``NoQuorum`` is an answer, not a failure of
-the member: it is passed on at once.
+The first member is the preferred ("home") member. A member that failed is tried last for a while. A
+read or the opening of a watch fails over to the next member. A write fails over only if it was
+certainly not received; otherwise the caller gets ``OutcomeUnknown`` and decides. ``NoQuorum`` is a
+valid response, not a member failure, and is raised at once.
 """
 
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Sequence
@@ -64,20 +63,27 @@ from kube_actors.store.watch_client import WatchSessionClient, WholeRevisions, o
 T = TypeVar("T")
 
 AVOID_S = 1.0
-"""How long a member that failed is not asked first."""
+"""How long a failed member is tried last."""
 
 LEARN_S = 10.0
-"""How often a client that learns asks who belongs."""
+"""Interval at which a client with ``learn=True`` refreshes its member list."""
 
 _UNKNOWN = (ActorCrashed, DeadlineExceeded)
 _NOT_RECEIVED = (Unreachable, Overloaded)
 
 
 class StoreClient(Administration):
-    """Implements ``Store``. ``timeout_s`` bounds one attempt at one member.
+    """A ``Store`` that sends requests to the members of a Raft group.
 
-    One that is told to ``learn`` asks now and then who belongs to the group, and goes on when the
-    members that it was given are all gone but its home; the others ask those ``members`` only.
+    Args:
+        actor: The actor that sends the requests.
+        members: Addresses of the members, the preferred one first.
+        timeout_s: Timeout of one attempt at one member.
+        learn: Refresh the member list periodically, so that the client keeps working after all
+            given members but the first were replaced. Otherwise only ``members`` are used.
+
+    Raises:
+        ValueError: ``members`` is empty.
     """
 
     def __init__(
@@ -98,11 +104,11 @@ class StoreClient(Administration):
 
     @property
     def known(self) -> tuple[Address, ...]:
-        """The members as far as this client knows them, its home first."""
+        """The members that this client knows, the preferred one first."""
         return self._members
 
     async def range(self, request: Range) -> Ranged:
-        """Read at the first member that answers. Raises what ``Store.range`` does."""
+        """Read from the first member that responds. Raises the same errors as ``Store.range``."""
         return await self._read_pages(request, self._read)
 
     async def _read_pages(self, request: Range, read: Callable[[Range], Awaitable[Any]]) -> Ranged:
@@ -114,26 +120,26 @@ class StoreClient(Administration):
                     pages.append(await read(following(request, pages)))
                 return joined(request, pages)
             except (Compacted, FutureRevision):
-                # Its revision was compacted, or who is asked now has not come as far.
+                # The revision was compacted, or the member now serving has not reached it.
                 if request.revision > 0:
                     raise
             answer = await read(request)
         return answer
 
     async def txn(self, request: Txn) -> TxnDone:
-        """Write; a member that surely did not receive it is passed over. Raises OutcomeUnknown."""
+        """Apply a transaction, failing over only if it was not received. Raises OutcomeUnknown."""
         answer = await self._write(request)
         assert isinstance(answer, TxnDone)
         return answer
 
     async def current_revision(self) -> int:
-        """Ask the first member that answers; it asks the leader (ReadIndex)."""
+        """Return the current revision, confirmed by the leader (ReadIndex)."""
         answer = await self._read(CurrentRevision())
         assert isinstance(answer, AtRevision)
         return answer.revision
 
     async def compact(self, revision: int) -> int:
-        """Forget older revisions. Raises Compacted, FutureRevision, OutcomeUnknown."""
+        """Compact history before ``revision``. Raises Compacted, FutureRevision, OutcomeUnknown."""
         answer = await self._write(Compact(revision))
         assert isinstance(answer, AtRevision)
         return answer.revision
@@ -141,14 +147,14 @@ class StoreClient(Administration):
     async def lease(
         self, request: LeaseGrant | LeaseRevoke | LeaseKeepAlive | LeaseTimeToLive
     ) -> LeaseState:
-        """Ask about a lease; to keep one alive and to inspect it is repeated at other members."""
+        """Send a lease request. Keep-alive and time-to-live requests are retried like reads."""
         repeatable = isinstance(request, LeaseKeepAlive | LeaseTimeToLive)
         answer = await (self._read(request) if repeatable else self._write(request))
         assert isinstance(answer, LeaseState)
         return answer
 
     async def status(self) -> MemberStatus:
-        """Return how the first member that answers sees the group."""
+        """Return the status of the first member that responds."""
         answer = await self._read(GetStatus())
         assert isinstance(answer, MemberStatus)
         return answer
@@ -160,7 +166,7 @@ class StoreClient(Administration):
         return answer
 
     async def on_behalf(self, request: OnBehalf) -> Any:
-        """Ask something for a user; answered as without him. Raises AccessRefused as well."""
+        """Send a request as an etcd user and return its usual response. May raise AccessRefused."""
         if isinstance(request.request, Range):
             token, certified = request.token, request.certified
             return await self._read_pages(
@@ -170,36 +176,36 @@ class StoreClient(Administration):
         return await (self._write(request) if changes else self._read(request))
 
     async def auth_status(self) -> AuthStatus:
-        """Say whether the users of the etcd door are asked who they are."""
+        """Return whether authentication is enabled for the etcd endpoint."""
         answer = await self._read(GetAuthStatus())
         assert isinstance(answer, AuthStatus)
         return answer
 
     async def enable_auth(self, token_key: bytes) -> None:
-        """Ask everybody who they are; one that does so already gets a key if it has none."""
+        """Enable authentication. If it is already enabled, set the token key if there is none."""
         await self._write(AuthEnable(token_key))
 
     async def password_of(self, name: str) -> User:
-        """Return a user with what his password is to be compared with. Raises AccessRefused."""
+        """Return a user including the password hash. Raises AccessRefused."""
         answer = await self._read(GetPassword(name))
         assert isinstance(answer, User)
         return answer
 
     async def issue_token(self, user: User) -> str:
-        """Let a user in whose password was right. Raises AccessRefused if it is so no more."""
+        """Issue a token after a password check. Raises AccessRefused if the password changed."""
         answer = await self._read(IssueToken(user.name, user.since))
         assert isinstance(answer, Token)
         return answer.token
 
     def watch(self, request: Watch) -> AbstractAsyncContextManager[AsyncIterator[Watched]]:
-        """Open a watch at the first member that answers; what breaks later ends it."""
+        """Open a watch on the first member that responds. A later failure ends the watch."""
         return self._anywhere(lambda member: self._watching(member, request))
 
     def watch_session(self) -> AbstractAsyncContextManager[WatchSessionClient]:
-        """Open many watches on one stream, at the first member that answers.
+        """Open a session that multiplexes watches on one stream, on the first reachable member.
 
-        Raises what ``watch`` does when no member answers; when that member goes away the
-        iteration does, and a new session is needed.
+        Raises the same errors as ``watch`` if no member responds. If that member goes away,
+        iteration raises and the caller must open a new session.
         """
 
         def session(member: Address) -> AbstractAsyncContextManager[WatchSessionClient]:
@@ -209,7 +215,7 @@ class StoreClient(Administration):
         return self._anywhere(session)
 
     def snapshot(self) -> AbstractAsyncContextManager[AsyncIterator[Any]]:
-        """Open one member's state, the first one's that answers, as ``SnapshotPart``s."""
+        """Stream a snapshot from the first member that responds, as ``SnapshotPart`` messages."""
         return self._anywhere(lambda member: self._actor.stream(member, GetSnapshot(), credit=8))
 
     @asynccontextmanager
@@ -223,7 +229,7 @@ class StoreClient(Administration):
     async def _anywhere(
         self, opening: Callable[[Address], AbstractAsyncContextManager[T]]
     ) -> AsyncGenerator[T, None]:
-        """Open something at the first member that answers; what breaks later is not mended."""
+        """Open a stream on the first member that responds; do not fail over once it is open."""
         order = self._order()
         for member in order:
             opened = False
@@ -263,7 +269,7 @@ class StoreClient(Administration):
         raise failure
 
     def _order(self) -> Sequence[Address]:
-        """Return all members, those that failed lately last."""
+        """Return all members, with those that failed recently last."""
         if not self._avoided_until_s:
             return self._members
         now_s = self._actor.clock.monotonic()
@@ -274,8 +280,8 @@ class StoreClient(Administration):
 
     def _avoid(self, member: Address, error: ActorError) -> None:
         if member == self._members[0] and isinstance(error, Unreachable | ActorCrashed):
-            # That nobody is at home is known at once, so asking there first costs nothing. Cut off
-            # from the others together with its home, this client would wait for them in vain.
+            # A dead home member fails at once, so trying it first costs nothing. If this client
+            # is partitioned off with its home member, it would wait for the others in vain.
             return
         self._avoided_until_s[member] = self._actor.clock.monotonic() + AVOID_S
 
@@ -286,7 +292,7 @@ class StoreClient(Administration):
         return answer
 
     async def _learn(self, member: Address) -> None:
-        """Ask a member that has just answered who belongs; the home stays the home."""
+        """Refresh the member list from a member that just responded; keep the preferred member."""
         self._learn_at_s = self._actor.clock.monotonic() + LEARN_S
         try:
             found = await self._actor.call(

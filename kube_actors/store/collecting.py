@@ -1,8 +1,8 @@
-"""Keeps the garbage collector still while very many objects are made that all stay.
+"""Pauses the garbage collector during bulk allocation of long-lived objects.
 
-Reading a log back makes millions of small objects, none of them garbage and none in a cycle, and
-the collector would walk over them again and again: half the time of a restart. It is off for the
-whole process meanwhile, however many members recover at once.
+WAL replay creates millions of small objects, none of them garbage or in a cycle. Scanning them
+repeatedly would take half the time of a restart. The pause is process-wide and reference-counted,
+because several members may recover at once.
 """
 
 import gc
@@ -17,7 +17,7 @@ _was_enabled = False
 
 @contextmanager
 def without_collecting() -> Iterator[None]:
-    """Run a block with the collector off; the last of those who asked for it turns it on again."""
+    """Disable the garbage collector for a block; the last holder to leave restores it."""
     global _holders, _was_enabled  # noqa: PLW0603
     with _lock:
         if not _holders:

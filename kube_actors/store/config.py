@@ -1,4 +1,4 @@
-"""How one member of the store behaves: times in ticks, limits in counts and bytes."""
+"""Configuration of one store member: timeouts in ticks, limits in counts and bytes."""
 
 from collections.abc import Mapping
 from math import ceil
@@ -10,32 +10,43 @@ from kube_actors.actor import Address
 
 
 def member_address(member: int) -> Address:
-    """Return the address of a member that has none configured."""
+    """Return a member's default address, ``store/N``."""
     return Address(f"store/{member}")
 
 
 @frozen(kw_only=True)
 class MemberConfig:
-    """Validated on construction; raises ValueError naming what is wrong and why.
+    """Configuration of one store member, validated on construction.
 
-    ``member`` is this one's number, from 1 to ``members``, which is odd. ``addresses`` overrides
-    ``store/N`` for some of them. ``tick_s``, ``election_ticks`` and ``heartbeat_ticks`` are
-    Raft's time; a lost quorum is noticed within ``election_ticks``. ``snapshot_entries`` is how
-    many log entries may pass before a snapshot replaces them, ``snapshot_log_bytes`` how many
-    bytes; ``keep_entries`` within ``keep_log_bytes`` stay in memory for followers that lag a
-    little. ``retention_revisions`` above 0 makes the leader compact history older than that many
-    revisions by itself; it does so as well when history takes more than ``history_bytes_max`` in
-    memory, and keeps at least the newer half (0: no limit but the quota).
+    Args:
+        member: This member's ID, from 1 to ``members``.
+        members: Initial size of the group; must be odd. Once a member has a log, the membership in
+            the log takes precedence.
+        joining: Start empty under the ID that ``AddMember`` assigned. ``members`` then only
+            specifies which members (1 to ``members``) to ask whether this one ever had a log.
+        addresses: Overrides the default address ``store/N`` for some members.
+        tick_s: Length of one Raft tick.
+        election_ticks: Raft election timeout. Loss of quorum is detected within this time.
+        heartbeat_ticks: Raft heartbeat interval.
+        snapshot_entries: Take a snapshot after this many log entries.
+        snapshot_log_bytes: Take a snapshot after this many log bytes.
+        keep_entries: Entries kept in memory after a snapshot, for slightly lagging followers.
+        keep_log_bytes: Size limit of those entries.
+        retention_revisions: If above 0, the leader auto-compacts history older than this many
+            revisions.
+        history_bytes_max: The leader also auto-compacts when history takes more memory than this,
+            keeping at least the newer half (0: no limit but the quota).
+        lease_checkpoint_s: Interval at which remaining lease TTLs are checkpointed for the next
+            leader.
+        commit_notice_s: The leader sends the commit index with the next entry or, without one,
+            after one to two times this delay (0: at once, in separate messages).
+        quota_bytes: Reject growth beyond this size of keys and values, history included (0: no
+            limit).
+        corrupt_check_ticks: Interval at which the leader compares the members' hashes (0: never).
+        promote_lag_max: A learner more than this many entries behind is not promoted.
 
-    A member that is ``joining`` a group begins empty under the number that ``AddMember`` gave it;
-    ``members`` then says only who is asked whether it ever had a log: 1 to that. Whoever has a log
-    follows the configuration in it, whatever is said here. Over ``quota_bytes`` of keys and
-    values, history included, the group takes nothing
-    more (0: no limit). Every ``corrupt_check_ticks`` the leader compares the members' data
-    (0: never). What is left of leases is told to the next leader as it was at most
-    ``lease_checkpoint_s`` ago. A learner more than ``promote_lag_max`` entries behind is not
-    promoted. A leader tells the others what is committed with the next entry, or after
-    ``commit_notice_s`` to twice that without one (0: at once, in messages of their own).
+    Raises:
+        ValueError: A value is invalid; the message says which and why.
     """
 
     member: int
@@ -109,18 +120,18 @@ class MemberConfig:
 
     @property
     def founders(self) -> tuple[int, ...]:
-        """Return who the group was founded by, as far as this member knows before it asks."""
+        """Return the IDs of the initial members according to this config; empty if joining."""
         return () if self.joining else tuple(range(1, self.members + 1))
 
     @property
     def lease_ttl_min_s(self) -> int:
-        """Return the shortest lease: less could end before a new leader is there (etcd's rule)."""
+        """Return the minimum lease TTL; a shorter one could expire in an election (etcd's rule)."""
         return ceil(1.5 * self.election_ticks * self.tick_s)
 
     def comes_round(self, every_ticks: int, tick: int) -> bool:
-        """Say whether a multiple of ``every_ticks`` lies in the beat that ends with ``tick``."""
+        """Check whether a multiple of ``every_ticks`` is in the heartbeat that ends at ``tick``."""
         return tick % every_ticks < self.heartbeat_ticks
 
     def address(self, member: int) -> Address:
-        """Return where a member is reached by configuration: ``addresses``, else ``store/N``."""
+        """Return a member's configured address: from ``addresses``, else ``store/N``."""
         return self.addresses.get(member) or member_address(member)

@@ -1,8 +1,8 @@
-"""What an engine of the store offers, whether it is our Raft group or a real etcd.
+"""The ``Store`` protocol: the storage backend interface, for our Raft group or a real etcd.
 
-Requests and answers are those of ``messages``. Every method raises only ``ActorError``s:
-Compacted, FutureRevision, NoQuorum, OutcomeUnknown, InvalidRequest and LeaseNotFound, or, when no
-member answers at all, what the channel says (Unreachable, DeadlineExceeded).
+Requests and responses are defined in ``messages``. Every method raises only ``ActorError``s:
+Compacted, FutureRevision, NoQuorum, OutcomeUnknown, InvalidRequest and LeaseNotFound, or a
+transport error (Unreachable, DeadlineExceeded) if no member responds.
 """
 
 from collections.abc import AsyncIterator
@@ -32,25 +32,25 @@ class Store(Protocol):
         """Read keys; linearizable unless ``request.serializable``."""
 
     async def txn(self, request: Txn) -> TxnDone:
-        """Apply one transaction, at most once. OutcomeUnknown if its fate was not learned."""
+        """Apply a transaction at most once. Raises OutcomeUnknown if the result is not known."""
 
     def watch(self, request: Watch) -> AbstractAsyncContextManager[AsyncIterator[Watched]]:
-        """Open a stream of whole revisions; its first item is empty: the watch is established.
+        """Open a stream of whole revisions. An empty first item confirms the watch is established.
 
-        It ends with an error when the server goes away or the reader is too slow: open another
-        one from the last ``Watched.revision`` + 1. Compacted means: list again.
+        The stream ends with an error if the server goes away or the reader is too slow: open
+        another from the last ``Watched.revision`` + 1. After Compacted, list again.
         """
 
     async def current_revision(self) -> int:
         """Return a revision at least as new as any acknowledged before this call."""
 
     async def compact(self, revision: int) -> int:
-        """Forget what is older than ``revision``; return it."""
+        """Discard history older than ``revision`` and return that revision."""
 
     async def lease(
         self, request: LeaseGrant | LeaseRevoke | LeaseKeepAlive | LeaseTimeToLive
     ) -> LeaseState:
-        """Grant, end, prolong or inspect a lease."""
+        """Grant, revoke, renew or inspect a lease."""
 
     async def status(self) -> MemberStatus:
-        """Say how the member that is asked sees the group; answered even without a quorum."""
+        """Return one member's view of the group. Works without a quorum."""

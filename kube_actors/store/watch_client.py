@@ -1,8 +1,7 @@
-"""The reading end of a watch session: open and cancel watches, iterate over what comes.
+"""Client side of a watch session: open and cancel watches, and iterate over their events.
 
-It lasts as long as the member it was opened at. When that goes away the iteration raises and so
-does every method; whoever wants to go on opens another session, and every watch in it from the
-revision after the last one it has seen.
+A session is bound to one member. If that member goes away, iteration and every method raise. To
+resume, open a new session and restart each watch from the revision after the last one seen.
 """
 
 from collections import deque
@@ -27,9 +26,9 @@ from kube_actors.store.messages import (
 
 
 class WholeRevisions:
-    """What comes on the stream of a ``Watch``: revisions that came in parts are put together.
+    """Iterator over a ``Watch`` stream that reassembles revisions sent in several parts.
 
-    ``first`` was taken from the stream already, to see that it is open.
+    ``first`` is an item that was already read from the stream to confirm that it is open.
     """
 
     def __init__(
@@ -84,19 +83,19 @@ class WatchSessionClient:
     async def open(
         self, watch: Watch, *, watch_id: int = SESSION_WATCH, fragment: bool = False
     ) -> int:
-        """Add a watch and return its id; its CREATED item comes with the others.
+        """Add a watch and return its ID. Its CREATED item arrives on the session's stream.
 
-        Raises what ``SessionOpen`` says, and what the channel says when the member is gone.
+        Raises the errors listed at ``SessionOpen``, or a transport error if the member is gone.
         """
         opened = await self._call(SessionOpen(self._number, watch_id, watch, fragment))
         return opened.watch_id
 
     async def cancel(self, watch_id: int) -> None:
-        """End a watch; its CANCELED item comes with the others."""
+        """Cancel a watch. Its CANCELED item arrives on the session's stream."""
         await self._call(SessionCancel(self._number, watch_id))
 
     async def progress(self) -> None:
-        """Ask for an item that says up to which revision every watch has been shown all."""
+        """Request a progress notification: the revision up to which all watches are synced."""
         await self._call(SessionProgress(self._number))
 
     async def _call(self, request: SessionOpen | SessionCancel | SessionProgress) -> SessionOpened:
@@ -109,8 +108,8 @@ class WatchSessionClient:
 async def open_session(
     actor: Actor, member: Address, number: int, *, timeout_s: float = 10.0
 ) -> AsyncGenerator[WatchSessionClient, None]:
-    """Open a session at one member; ``number`` is one that this actor has not in use there."""
+    """Open a watch session on a member. This actor must not already use ``number`` there."""
     async with actor.stream(member, WatchSession(number)) as items:
-        # It says that the session is there.
+        # The first item confirms that the session is open.
         await anext(items)
         yield WatchSessionClient(actor, member, number, items, timeout_s)

@@ -1,8 +1,8 @@
-"""Who the users of the etcd door are and what they may do: etcd's Auth API, decided purely.
+"""Authentication and authorization for the etcd endpoint (etcd's Auth API), as pure logic.
 
-``Accounts`` is part of the replicated state; ``check_command`` says whether a user may do
-something, ``Judge`` too, for reads. ``Tokens`` stand for users who gave their password, of which
-only a hash is kept. Clocks, chance and threads are the callers'.
+``Accounts`` is part of the replicated state. ``check_command`` authorizes writes, and ``Judge``
+also reads. ``Tokens`` are issued after a password check; only password hashes are stored. Callers
+supply clocks, randomness and threads.
 """
 
 from kube_actors.store.access.accounts import Accounts, without_token_key

@@ -1,7 +1,7 @@
-"""The users and roles that the group remembers, changed by commands alone.
+"""The auth store: replicated etcd users and roles, changed only by log commands.
 
-The rules are etcd's, those about the root among them: nothing is enabled without a user root who
-has the role root, and while it is, neither can be taken away.
+The rules are etcd's: authentication cannot be enabled without a user root that has the role root,
+and neither can be removed while it is enabled.
 """
 
 from collections.abc import Callable
@@ -35,12 +35,12 @@ T = TypeVar("T")
 
 
 def without_token_key(access: Access) -> Access:
-    """Return users and roles for a file that people keep: who has it must not make tokens of it."""
+    """Drop the token signing key, so that a saved snapshot cannot be used to forge tokens."""
     return Access(access.enabled, access.revision, b"", access.users, access.roles)
 
 
 class Accounts:
-    """Users and roles by name, and whether anybody is asked for them."""
+    """Users and roles by name, and whether authentication is enabled."""
 
     def __init__(self, access: Access | None = None) -> None:
         access = access or Access()
@@ -59,7 +59,7 @@ class Accounts:
 
     @property
     def status(self) -> AuthStatus:
-        """Say whether it is enabled, and at which revision all this is."""
+        """Return whether authentication is enabled, and the auth revision."""
         return AuthStatus(self.enabled, self.revision)
 
     @property
@@ -85,7 +85,7 @@ class Accounts:
         return _found(self._roles, name, Refusal.ROLE_NOT_FOUND)
 
     def reach(self, user: User, kind: PermissionKind) -> Reach:
-        """Return what a user may read, or write, by all of his roles."""
+        """Return the key ranges that a user's roles together allow for reading or for writing."""
         known = self._reach.get((user.name, kind))
         if known is None:
             roles = [self._roles[name] for name in user.roles if name in self._roles]
@@ -94,7 +94,7 @@ class Accounts:
         return known
 
     def apply(self, change: AccessChange) -> AuthStatus:
-        """Carry out a change, or raise AccessRefused, having changed nothing."""
+        """Apply a change, or raise AccessRefused and change nothing."""
         _CHANGES[type(change)](self, change)
         self._reach.clear()
         return self.status

@@ -1,4 +1,4 @@
-"""What is told about users and roles, to whoever may ask."""
+"""Responses to read-only queries about etcd users and roles."""
 
 from kube_actors.store.access.accounts import Accounts
 from kube_actors.store.messages import (
@@ -25,7 +25,7 @@ EVERYTHING = Permission(PermissionKind.READWRITE, b"", b"\0")
 
 
 def answer_question(accounts: Accounts, question: Question) -> User | Names | Role | AuthStatus:
-    """Answer, once it is known that the asker may hear it. Raises AccessRefused."""
+    """Respond to a query that has already been authorized. Raises AccessRefused."""
     if isinstance(question, GetUser):
         return User(question.name, accounts.user(question.name).roles)
     if isinstance(question, ListUsers):

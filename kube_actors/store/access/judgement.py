@@ -1,7 +1,7 @@
-"""May this user do this? One function, asked where a command is applied or a read is answered.
+"""Authorization of etcd requests, checked when a command is applied or a read is served.
 
-It follows etcd: a transaction is judged by both of its branches, whatever its guards say; who
-attaches a key to a lease, or ends one, must be allowed to write every key that the lease holds.
+As in etcd, a transaction needs permission for both branches, whatever its comparisons yield.
+Attaching a key to a lease or revoking one needs write permission for every key of that lease.
 """
 
 from collections.abc import Callable, Iterable
@@ -33,12 +33,12 @@ from kube_actors.store.messages import (
 READ, WRITE = PermissionKind.READ, PermissionKind.WRITE
 
 LeaseKeys = Callable[[int], Iterable[bytes]]
-"""The keys that a lease holds; none for one that is not there."""
+"""Returns the keys attached to a lease; empty for an unknown lease."""
 Read = Range | LeaseKeepAlive | LeaseTimeToLive | ListLeases | AccessQuestion
 
 
 class Judge:
-    """Judges for one user. Raises AccessRefused from every method that refuses."""
+    """Authorizer for one user's requests. Raises AccessRefused to deny."""
 
     def __init__(self, accounts: Accounts, user: str, revision: int, lease_keys: LeaseKeys) -> None:
         self._accounts = accounts
@@ -47,7 +47,7 @@ class Judge:
         self._lease_keys = lease_keys
 
     def check(self, request: object, leases: Iterable[int] = ()) -> None:
-        """Refuse what the user may not; ``leases`` are all there are."""
+        """Raise AccessRefused if the user may not make the request; ``leases`` is all lease IDs."""
         if not self._accounts.enabled:
             return
         if isinstance(request, Txn):
@@ -125,5 +125,5 @@ class Judge:
 
 
 def check_command(accounts: Accounts, command: ByUser, lease_keys: LeaseKeys) -> None:
-    """Refuse what a user may not do with the state as it is. Raises AccessRefused."""
+    """Authorize a user's command against the current state. Raises AccessRefused."""
     Judge(accounts, command.user, command.revision, lease_keys).check(command.request)

@@ -1,4 +1,4 @@
-"""Passwords as they are kept: scrypt, with its parameters beside its result.
+"""Password hashing with scrypt; the parameters are stored with each hash.
 
 The parameters are OWASP's for 16 MB. A hash takes 0.23 s of one core at 2.0 GHz: call it in a
 thread, and few at a time.
@@ -13,16 +13,16 @@ _COST = struct.Struct("<BBB")
 _LOG_N, _R, _P = 14, 8, 5
 _MEMORY_BYTES = 64 << 20
 UNUSABLE = b"!"
-"""Kept of a password that is nobody's."""
+"""A stored hash that no password matches."""
 
 
 def hash_password(password: str, salt: bytes) -> bytes:
-    """Return what to keep of a password; ``salt`` is 16 random bytes, new each time."""
+    """Return the stored form of a password. ``salt`` must be 16 fresh random bytes."""
     return _COST.pack(_LOG_N, _R, _P) + salt + _derived(password, salt, _LOG_N, _R, _P)
 
 
 def is_password(password: str, kept: bytes) -> bool:
-    """Compare a password with what was kept of one; nothing is the password of who has none."""
+    """Check a password against a stored hash. An empty or unusable hash matches nothing."""
     if len(kept) <= _COST.size + SALT_BYTES:
         return False
     log_n, r, p = _COST.unpack_from(kept)

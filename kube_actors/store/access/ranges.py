@@ -1,4 +1,4 @@
-"""Whether what somebody may do with some ranges covers another one."""
+"""Checks whether a user's etcd key-range permissions cover a requested range."""
 
 from bisect import bisect_right
 from collections.abc import Iterable
@@ -6,28 +6,28 @@ from collections.abc import Iterable
 from kube_actors.store.messages import Permission, PermissionKind
 
 Interval = tuple[bytes, bytes | None]
-"""From the first key up to, not including, the second; None: to the end of all keys."""
+"""A half-open key interval; an end of None means unbounded."""
 
 OPEN = b"\0"
-"""As an end it means that there is none."""
+"""The ``range_end`` that means unbounded."""
 
 
 def interval_of(key: bytes, range_end: bytes) -> Interval:
-    """Return the keys that a request or a permission names."""
+    """Return the key interval of a request or permission."""
     if not range_end:
         return key, key + b"\0"
     return key, None if range_end == OPEN else range_end
 
 
 def is_range(key: bytes, range_end: bytes) -> bool:
-    """Say whether a permission can be given for this: a key, or a range that holds one."""
+    """Check whether this is valid in a permission: a single key or a non-empty range."""
     return bool(key) and (not range_end or range_end == OPEN or key < range_end)
 
 
 class Reach:
-    """The ranges of some permissions, those that touch joined into one, as etcd sees them.
+    """The key ranges of a set of permissions, with touching ranges merged as in etcd.
 
-    ``wanted`` is READ or WRITE. A lease of many keys asks as often.
+    ``wanted`` is READ or WRITE. Authorizing a lease does one lookup per attached key.
     """
 
     __slots__ = ("_ends", "_starts")
@@ -46,7 +46,7 @@ class Reach:
                 self._ends.append(end)
 
     def covers(self, key: bytes, range_end: bytes) -> bool:
-        """Say whether all of a range is in reach; one that holds no key is judged by its first."""
+        """Check whether a whole range is permitted. An empty range is checked by its start key."""
         start, end = interval_of(key, range_end)
         if end is not None and end <= start:
             end = start + b"\0"

@@ -1,9 +1,9 @@
-"""What stands for a user and his password: signed, good at every member, and dead with either.
+"""Signed auth tokens for etcd users: valid on every member until the user or password changes.
 
-A token says who, since which auth revision he has his password, and when it was issued. It lives
-``TTL_S`` after that, or after it was last used at this member, as etcd's simple tokens do. The key
-that signs them is drawn when authentication is enabled and forgotten when it is disabled; a group
-that was restored from a snapshot has none until the first user comes.
+A token covers the user name, the auth revision at which the password was set, and the issue time.
+It expires ``TTL_S`` after issue or after its last use on this member, like etcd's simple tokens.
+The signing key is generated when authentication is enabled and dropped when it is disabled. A group
+restored from a snapshot has no key until the first user authenticates.
 """
 
 import hashlib
@@ -15,19 +15,21 @@ from kube_actors.store.messages import AccessRefused, OnBehalf, Refusal, User
 TTL_S = 300
 """etcd's default."""
 SWEEP_AT = 1024
-"""So many tokens are remembered before those that are over are looked for."""
+"""Number of tracked tokens at which expired ones are swept."""
 
 
 class Tokens:
-    """The tokens that were used here lately; times are wall-clock seconds."""
+    """Issues and verifies tokens, tracking their last use here. Times are wall-clock seconds."""
 
     def __init__(self) -> None:
         self._used_s: dict[str, float] = {}
         self._sweep_at = SWEEP_AT
 
     def issue(self, accounts: Accounts, name: str, since: int, now_s: float) -> str:
-        """Make a token. Raises AccessRefused if the password that was checked is his no more, and
-        for INVALID_TOKEN while there is no key to sign with.
+        """Issue a token.
+
+        Raises AccessRefused if the password changed since it was checked, or with INVALID_TOKEN if
+        there is no signing key.
         """
         user = accounts.find(name)
         if not accounts.enabled:
@@ -39,9 +41,9 @@ class Tokens:
         return _signed(accounts.token_key, user, int(now_s))
 
     def asker(self, accounts: Accounts, message: OnBehalf, now_s: float) -> tuple[str, int]:
-        """Return who asks and the auth revision at which he is known; nobody is "" and 0.
+        """Return the requesting user and the current auth revision; ``("", 0)`` if anonymous.
 
-        A token counts for more than a certificate. Raises AccessRefused for one that is void.
+        A token takes precedence over a certificate. Raises AccessRefused for an invalid token.
         """
         if not accounts.enabled:
             return "", 0
@@ -51,7 +53,7 @@ class Tokens:
         return name, accounts.revision if name else 0
 
     def holder(self, accounts: Accounts, token: str, now_s: float) -> str:
-        """Return whom a token stands for. Raises AccessRefused."""
+        """Verify a token and return its user's name. Raises AccessRefused."""
         said, _, _ = token.rpartition(".")
         issued, _, name = said.partition(".")
         user = accounts.find(_unhex(name))

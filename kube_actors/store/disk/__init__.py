@@ -1,8 +1,9 @@
-"""The place that must not forget: the ``Disk`` protocol, a directory that keeps it, one in memory.
+"""Durable storage for a member: the ``Disk`` protocol, with a file-based WAL and an in-memory one.
 
-A log is frames with checksums in preallocated segments; snapshots are files written aside,
-synced and renamed. Damage other than a torn tail is refused with file and offset, and a failed
-sync is final. Nothing here knows Raft's messages or what the entries mean.
+The write-ahead log (WAL) consists of checksummed frames in preallocated segments. Snapshots are
+written to a temporary file, synced and renamed. Corruption other than a torn tail is reported with
+file and offset, and a failed sync is fatal. This package knows neither Raft's messages nor the
+meaning of entries.
 """
 
 from kube_actors.store.disk.file_disk import FileDisk

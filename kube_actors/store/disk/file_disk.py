@@ -1,8 +1,8 @@
-"""A directory that holds one member's log and snapshots, written off the loop.
+"""``FileDisk``: one member's WAL and snapshots in a directory, written off the event loop.
 
-Every save is one gathering write and one ``fdatasync`` in a worker thread, so the loop goes on
-collecting the next group commit meanwhile; or in the loop, where the disk is quick and its owner
-allows it (``sync_pace``). A snapshot is written by another thread beside it.
+Each save is one vectored write and one ``fdatasync`` in a worker thread, while the loop collects
+the next group commit. If the disk is fast and the caller allows it, saves run on the loop instead
+(``sync_pace``). Snapshots are written concurrently by another thread.
 """
 
 from collections.abc import Callable, Sequence
@@ -39,10 +39,13 @@ SYNC_SECONDS = tuple(0.001 * 2**power for power in range(14))
 
 
 class FileDisk:
-    """Implements ``Disk`` on a directory, created when missing.
+    """A ``Disk`` backed by a directory.
 
-    ``loop_s`` is how many seconds a save may keep the event loop waiting: for a process that runs
-    one member, a few milliseconds save it two changes of thread per write.
+    Args:
+        path: The directory; created if missing.
+        segment_bytes: Preallocated size of a WAL segment.
+        loop_s: How long a save may block the event loop. In a process that runs one member, a few
+            milliseconds avoid two thread switches per write.
     """
 
     def __init__(
@@ -64,7 +67,7 @@ class FileDisk:
 
     @property
     def identity(self) -> IdentityFile:
-        """Which member this directory belongs to."""
+        """The identity file that records which member owns this directory."""
         return IdentityFile(self._path)
 
     @property
@@ -73,15 +76,15 @@ class FileDisk:
         return self._bytes
 
     async def open(self) -> Recovered:
-        """Recover in a thread; refuses for good after a failed sync.
+        """Recover the WAL and snapshot in a thread.
 
-        Raises DiskFailed and ForeignDisk too.
+        Also raises ForeignDisk, and DiskFailed (permanently, after a failed sync).
         """
         self._time = running_library().time
         return await self._run(self._open)
 
     async def sign(self, identity: Identity) -> Identity:
-        """Name the member in its log, and then note that beside it. Raises DiskFailed."""
+        """Record the owner in the WAL, then mark the identity file as signed. Raises DiskFailed."""
         log = self._opened()
         if log.owner is None:
             async with self._writing:
@@ -102,7 +105,7 @@ class FileDisk:
         self._bytes += size
 
     def save_at_once(self, hard_state: HardState | None, entries: Sequence[Entry]) -> bool:
-        """Write and ``fdatasync`` in the loop, if the disk is quick and nothing else is written."""
+        """Write and ``fdatasync`` on the event loop, but only if the disk is fast and idle."""
         log = self._opened()
         size = 0
         for entry in entries:
@@ -122,7 +125,7 @@ class FileDisk:
         return True
 
     async def save_snapshot(self, snapshot: StateSnapshot) -> None:
-        """Write the file beside the log, and then mark it there; both are synced."""
+        """Write the snapshot file, then record it in the WAL; both are synced."""
         log = self._opened()
         before = self._bytes
         metadata = snapshot.metadata
@@ -140,7 +143,7 @@ class FileDisk:
         self._bytes -= before
 
     async def close(self) -> None:
-        """Let go of the directory's lock once the write that is under way has ended."""
+        """Wait for the write in progress, then release the directory lock."""
         log, self._log = self._log, None
         if log is not None:
             async with self._writing:
@@ -197,14 +200,14 @@ class FileDisk:
 
     def _note(self, error: DiskFailed) -> None:
         if not isinstance(error, DiskShort):
-            # What the kernel shows from now on may be what it failed to write.
+            # From now on the page cache may return data that never reached the disk.
             self._failed = str(error)
 
 
 def _check_snapshot(
     path: Path, contents: LogContents | None, metadata: SnapshotMetadata | None
 ) -> None:
-    """Refuse a log whose snapshot is gone, or a snapshot whose log is."""
+    """Raise CorruptLog if the WAL's snapshot is missing, or a snapshot has no WAL."""
     if contents is None:
         if metadata is not None:
             raise CorruptLog(str(path), 0, f"snapshot {metadata.index} is here, its log is not")

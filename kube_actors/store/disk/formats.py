@@ -1,4 +1,4 @@
-"""Tells files of a newer release from damaged ones.
+"""Distinguishes files written by a newer release from corrupt ones.
 
 The remedies are opposite: a damaged member is rebuilt from its peers, while newer files must be
 left alone. A version or record kind counts as newer only inside a frame whose checksum matches.

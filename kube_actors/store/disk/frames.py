@@ -1,18 +1,17 @@
-"""How bytes lie in a log segment or a snapshot file, and how damage is told from a torn write.
+"""Frame format of WAL segments and snapshot files, and detection of torn writes versus corruption.
 
-A file is a run of frames, each written by one call and made durable before the next one begins.
-A frame is a 32-byte header (magic, length, CRC of the payload, sequence, identity of the log, CRC
-of the header), the payload, and a padding to the next multiple of 32 that ends in a byte which is
-not zero; so a header never straddles a sector, and a sector that was written begins or ends a
-frame or lies within its payload. Files read as zeros beforehand. A power cut can therefore only
-leave zeros where sectors of the *last* frame should be; anything else is damage, and raises
-``BadFrame``.
+A file is a sequence of frames, each written by one call and synced before the next begins. A frame
+has a 32-byte header (magic, length, payload CRC, sequence number, log ID, header CRC), the payload,
+and padding to a multiple of 32 that ends in a non-zero byte. So a header never straddles a sector,
+and every written sector begins or ends a frame or lies within its payload. Unwritten space reads as
+zeros. A power cut can therefore only leave zeroed sectors in the *last* frame; anything else is
+corruption and raises ``BadFrame``.
 
-A frame is begun after the sync of the one before it, so it proves that all before it is durable.
-Nothing proves that of the last one: a marker written with it could be as torn as it is. What can
-be known is that a frame of which every sector is there, as every frame is after its sync, was not
-torn: in a log's frames no sector looks blank even with a bit flipped (``sectors.py``). Only a
-whole sector of the last frame that reads as zeros again is beyond telling.
+A frame is started only after the previous one was synced, so it proves that all earlier frames are
+durable. Nothing proves this of the last frame: a marker written with it could be torn too. But a
+frame with all its sectors present, as after a sync, was not torn, and no sector of a WAL frame
+looks blank even with one bit flipped (``sectors.py``). The only ambiguous case is a whole sector of
+the last frame reverting to zeros.
 """
 
 import struct
@@ -25,11 +24,11 @@ from kube_actors.store.disk.sectors import SECTOR, BadList, blank_sectors, hide,
 
 MAGIC = b"kaL"
 PLAIN = MAGIC + b"\x01"
-"""In files that get their name when they are whole; logs had it until blank sectors were hidden."""
+"""Magic of frames in files that are renamed into place when complete, and in older WALs."""
 FULL = MAGIC + b"\x02"
-"""No sector of it looks blank."""
+"""Magic of a WAL frame in which no sector looks blank."""
 HIDDEN = MAGIC + b"\x03"
-"""Neither does one of this, as blank ones were inverted: a list of them follows the payload."""
+"""Magic of a WAL frame whose blank sectors were inverted; their list follows the payload."""
 HEADER = struct.Struct("<4sIIQQI")
 ALIGNMENT = HEADER.size
 _HEADER_BODY = struct.Struct("<4sIIQQ")
@@ -41,7 +40,7 @@ _PADDING = tuple(bytes(count) + b"\xff" for count in range(ALIGNMENT))
 
 
 class BadFrame(Exception):
-    """The bytes at ``offset`` are damaged, and not by a torn last write; or ``newer``."""
+    """The frame at ``offset`` is corrupt (not a torn last write), or has a ``newer`` format."""
 
     def __init__(self, offset: int, reason: str, *, newer: bool = False) -> None:
         super().__init__(f"offset {offset}: {reason}")
@@ -69,7 +68,7 @@ class TornTail:
 
 
 def pack_frame(log_id: int, sequence: int, parts: Sequence[bytes]) -> list[bytes]:
-    """Lay a frame out in parts, ready for one gathering write, in a file named when it is whole."""
+    """Encode a frame as parts for one vectored write, for a file renamed into place when done."""
     length = 0
     crc = 0
     for part in parts:
@@ -79,7 +78,7 @@ def pack_frame(log_id: int, sequence: int, parts: Sequence[bytes]) -> list[bytes
 
 
 def pack_log_frame(log_id: int, sequence: int, payload: bytes, offset: int) -> bytes:
-    """Lay out a frame that may be torn when the power goes, to be written at ``offset``."""
+    """Encode a WAL frame to be written at ``offset``, such that a torn write is detectable."""
     begin = offset + ALIGNMENT
     magic = FULL
     blank = blank_sectors(payload, begin)
@@ -97,7 +96,7 @@ def _header(magic: bytes, length: int, crc: int, sequence: int, log_id: int) -> 
 
 
 def frame_size(length: int) -> int:
-    """Return how many bytes a frame with so long a payload takes."""
+    """Return the size of a frame with a payload of ``length`` bytes."""
     return ALIGNMENT + length + len(_padding(length))
 
 
@@ -108,10 +107,10 @@ def _padding(length: int) -> bytes:
 def read_frames(
     data: bytes, *, sequence: int | None, log_id: int | None, last: bool
 ) -> Iterator[LogFrame | TornTail]:
-    """Yield the frames of a file; a torn tail, possible only in the ``last`` file, ends them.
+    """Yield the frames of a file. In the ``last`` file only, a ``TornTail`` may end them.
 
-    ``sequence`` is the first one expected and ``log_id`` the identity, None to take the file's.
-    Raises BadFrame for every other irregularity.
+    ``sequence`` is the expected first sequence number and ``log_id`` the expected log ID; None
+    accepts the file's own. Raises BadFrame for any other irregularity.
     """
     written = written_bytes(data)
     offset = 0
@@ -188,7 +187,7 @@ def _revealed(frame: LogFrame) -> LogFrame:
 
 
 def _has_zero_sector(data: bytes, offset: int, end: int) -> bool:
-    """Say whether some whole sector, or the last begun one, was never written."""
+    """Check whether any whole sector, or the final partial one, was never written."""
     first = offset + -offset % SECTOR
     return any(
         data[at : min(at + SECTOR, end)] == _ZERO_SECTOR[: min(at + SECTOR, end) - at]
@@ -199,7 +198,7 @@ def _has_zero_sector(data: bytes, offset: int, end: int) -> bool:
 def _has_later_frame(
     data: bytes, offset: int, written: int, sequence: int, log_id: int | None
 ) -> bool:
-    """Say whether an intact header that follows ``sequence`` lies behind: the gap was durable."""
+    """Check for a valid header after ``sequence`` later in the file: then the gap was durable."""
     at = data.find(MAGIC, offset, written)
     while at >= 0:
         header = data[at : at + ALIGNMENT]

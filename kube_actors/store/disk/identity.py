@@ -1,15 +1,15 @@
-"""Which member a disk belongs to, and which incarnation of it.
+"""Member identity on disk: the member ID and the incarnation that a disk belongs to.
 
-A member that lost its log has lost its promises with it: whom it voted for and what it said it
-had stored. Under its old number it could vote twice in a term, or elect somebody without an entry
-that was decided with its help (Ongaro's thesis, 3.8; Alagappan et al., FAST 2018). No wait for
-some index repairs that: an old candidate may still hold its vote, an old leader its answer. So the
-old number is removed from the group and the place joins again under one that never promised
-anything: as a learner first, as a voter once it has caught up. What happens between is written
-here before it is relied on, so that it may be interrupted anywhere.
+A member that lost its log has forgotten its votes and the entries it acknowledged. Under its old ID
+it could vote twice in a term, or elect a leader that lacks an entry committed with its help
+(Ongaro's thesis, 3.8; Alagappan et al., FAST 2018). Waiting to catch up to some index does not fix
+that: an old candidate may still hold its vote, an old leader its acknowledgement. So the old ID is
+removed from the group, and the member rejoins under a new one, as a learner first and as a voter
+once it has caught up. Each step is persisted here before it is relied on, so the procedure can be
+interrupted anywhere.
 
-A place that begins empty draws an incarnation, which goes with the disk: so an empty disk is told
-from the one that was there before it, and a directory from a copy of another's.
+A member that starts empty generates a random incarnation ID, which stays with the disk. It
+distinguishes an empty disk from its predecessor, and a directory from a copy of another's.
 """
 
 import json
@@ -31,14 +31,18 @@ _BOUNDARY = Boundary()
 
 @frozen
 class Identity:
-    """``replacing``: this number must be given up for a new one before anything else.
+    """The persistent identity of a member's disk.
 
-    ``rebuild`` says the same of whatever number is configured. ``member``: the number that this
-    disk has; 0 means the configured one. ``promote``: it should vote as soon as it may.
-    ``place``: the address of the member whose disk it is. ``incarnation``: drawn when it began
-    empty, 0 before. ``begun``: the member may vote and acknowledge; ``founders`` are the
-    incarnations with which it founded its group, by number from 1, if it did. ``signed``: its log
-    names it (``owners.py``), so one that names nobody is not its own.
+    Attributes:
+        member: This disk's member ID; 0 means the configured one.
+        replacing: A member ID that must be exchanged for a new one before anything else.
+        promote: The member should be promoted to a voter as soon as possible.
+        rebuild: Like ``replacing``, for whichever ID is configured.
+        place: The address of the member that owns the disk.
+        incarnation: Random ID generated when the disk started empty; 0 before that.
+        begun: The member may vote and acknowledge entries.
+        founders: The initial members' incarnations, by ID from 1, if it bootstrapped the group.
+        signed: The WAL records its owner (``owners.py``), so a WAL without an owner is foreign.
     """
 
     member: int = field(default=0, validator=ge(0))
@@ -53,72 +57,72 @@ class Identity:
 
 
 class IdentityKeeper(Protocol):
-    """Remembers an identity beside the log."""
+    """Persistent storage for a member's ``Identity``, next to its log."""
 
     def load(self) -> Identity:
-        """Return what was kept, or the identity that says nothing. Raises CorruptLog."""
+        """Return the stored identity, or a default one if there is none. Raises CorruptLog."""
 
     def keep(self, identity: Identity) -> None:
-        """Return when it is durable."""
+        """Store the identity and return once it is durable."""
 
     def set_aside(self) -> None:
-        """Make room for a new log, keeping the old one where nobody reads it. Repeatable."""
+        """Move the old log out of the way so that a new one can start. Idempotent."""
 
     def draw(self, random: Random) -> int:
-        """Return an incarnation, above 0, that no other disk ever had; below ``2**62``.
+        """Generate an incarnation ID that no other disk ever had, above 0 and below ``2**62``.
 
-        ``random`` is the actor's own: what real disks draw must not follow from a seed.
+        ``random`` is the actor's generator. Real disks must not derive the ID from a seed.
         """
 
 
 @runtime_checkable
 class KeepsIdentity(Protocol):
-    """A disk that has a keeper."""
+    """A disk that stores a member identity."""
 
     @property
     def identity(self) -> IdentityKeeper:
-        """What remembers which member this disk belongs to."""
+        """The storage for this disk's member identity."""
 
 
 @runtime_checkable
 class SignsFiles(Protocol):
-    """An open disk whose log can be parted from its identity."""
+    """An open disk whose files record their owner, as they can be separated from its identity."""
 
     async def sign(self, identity: Identity) -> Identity:
-        """Let the files say whose they are; return the identity as it is kept then."""
+        """Record the owner in the files and return the updated identity."""
 
 
 class ForgetfulKeeper:
-    """For a disk that keeps no identity: an empty one is another incarnation at each start."""
+    """In-memory identity for a disk that stores none; if empty, each start is a new incarnation."""
 
     def __init__(self) -> None:
         self._identity = Identity()
 
     def load(self) -> Identity:
-        """Return what was kept last in this life."""
+        """Return the identity last stored in this run."""
         return self._identity
 
     def keep(self, identity: Identity) -> None:
-        """Remember it for this life."""
+        """Store the identity for this run only."""
         self._identity = identity
 
     def set_aside(self) -> None:
-        """No-op: there is nothing to put anywhere."""
+        """Do nothing: there are no files to move."""
 
     def draw(self, random: Random) -> int:
-        """Draw it from the actor's randomness."""
+        """Generate an incarnation ID from the actor's random generator."""
         return random.getrandbits(62) or 1
 
 
 class IdentityFile:
-    """Keeps it in a member's directory."""
+    """Stores the identity as ``identity.json`` in a member's directory."""
 
     def __init__(self, directory: Path) -> None:
         self._directory = directory
         self._path = directory / FILE_NAME
 
     def load(self) -> Identity:
-        """Read the file; one that is missing says nothing. Raises CorruptLog."""
+        """Read the file, or return a default identity if it is missing. Raises CorruptLog."""
         try:
             data = self._path.read_bytes()
         except FileNotFoundError:
@@ -129,7 +133,7 @@ class IdentityFile:
             raise CorruptLog(str(self._path), 0, f"not an identity: {error}") from error
 
     def keep(self, identity: Identity) -> None:
-        """Replace the file: written aside, synced, renamed, and its directory synced."""
+        """Replace the file atomically: write a temporary file, sync, rename, sync the directory."""
         write_private(self._path, json.dumps(_BOUNDARY.write(identity)).encode() + b"\n")
         sync_directory(self._directory)
 
@@ -148,7 +152,7 @@ class IdentityFile:
         sync_directory(self._directory)
 
     def draw(self, random: Random) -> int:
-        """Draw it from the system: a seed may be the same at every start."""
+        """Generate an incarnation ID from ``os.urandom``: a seed may repeat at every start."""
         return int.from_bytes(os.urandom(8)) >> 2 or 1
 
     def _aside(self) -> Path:

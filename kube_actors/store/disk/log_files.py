@@ -1,10 +1,11 @@
-"""The log of one member as files: appends frames to preallocated segments and syncs them.
+"""WAL (write-ahead log) writer: appends frames to preallocated segment files and syncs them.
 
-Synchronous and single-threaded: ``file_disk.py`` runs it off the loop. A segment is created under
-another name, allocated (it reads as zeros), synced, renamed and its directory synced, so a segment
-that can be seen is whole. The first error of a write or sync is the last thing that is tried.
-``LogFiles.append`` returns after the ``fdatasync`` in ``_put``: that is the sync which a vote and
-an acknowledgement wait for (``member/writer.py``).
+Synchronous and single-threaded: ``file_disk.py`` runs it off the loop. A segment is created under a
+temporary name, allocated (it reads as zeros), synced and renamed, and then its directory is synced,
+so a visible segment is complete. After the first write or sync error nothing more is tried.
+
+``LogFiles.append`` returns after the ``fdatasync`` in ``_put``. Votes and acknowledgements wait for
+that sync (``member/writer.py``).
 """
 
 import errno
@@ -50,16 +51,16 @@ from kube_actors.store.disk.sectors import hidden_bytes_max
 
 IOV_MAX = 512
 OWNER_WITHIN_BYTES = 1 << 14
-"""A file says so early whose it is, or not at all."""
+"""A file's ``Owner`` record, if it has one, lies within this many bytes of its start."""
 
 CLOSING_BYTES = frame_size(sum(map(len, pack_records([Continued(0)]))))
-"""Kept free at the end of every segment, to say that the log goes on in another."""
+"""Space reserved at the end of every segment for the ``Continued`` record."""
 
 
 class LogFiles:
-    """An open log. Raises DiskInUse when somebody else has the directory.
+    """An open WAL. Raises DiskInUse if the directory is already locked.
 
-    ``owner``: whose new segments say that they are.
+    ``owner`` is recorded at the head of each new segment.
     """
 
     def __init__(self, directory: Path, segment_bytes: int) -> None:
@@ -69,7 +70,7 @@ class LogFiles:
         self._failed: str | None = None
         self._segments: list[Segment] = []
         self._highest = 0
-        """The last entry in the segment in use."""
+        """The highest entry index in the current segment."""
         self._offset = 0
         self._sequence = 1
         self.log_id = 0
@@ -81,11 +82,11 @@ class LogFiles:
         self._lock = lock_directory(directory)
 
     def recover(self) -> LogContents | None:
-        """Read what is there and cut a torn tail; None if the log is new. Raises CorruptLog."""
+        """Replay the WAL and truncate a torn tail; return None if it is new. Raises CorruptLog."""
         try:
             contents = read_log(self.directory)
         except MissingSegment as missing:
-            # It was complete before the one before it was closed: only its renaming is owed.
+            # It was complete before its predecessor was closed: only the rename is missing.
             path = segment_path(self.directory, missing.number)
             temporary = path.with_name(path.name + TEMPORARY_SUFFIX)
             if not temporary.exists():
@@ -108,14 +109,14 @@ class LogFiles:
         self._boots = contents.boots
         self._hard_state = contents.hard_state
         self._mark = contents.mark
-        # A segment may have been begun by who could not sync its name any more.
+        # The previous run may have crashed before syncing a new segment's directory entry.
         sync_directory(self.directory)
         self._file = open_file(self._segments[-1].path, os.O_RDWR)
         self._clear_tail()
         return contents
 
     def begin(self, mark: SnapshotMark | None) -> int:
-        """Count this opening durably and return the count; note a snapshot found beside."""
+        """Durably increment and return the boot count; also record ``mark`` if it is new."""
         self._boots += 1
         records: list[Record] = [Boot(self._boots)]
         if mark is not None and mark != self._mark:
@@ -125,7 +126,7 @@ class LogFiles:
         return self._boots
 
     def sign(self, owner: Owner) -> None:
-        """Say durably whose log this is, from the segment in use on. Raises DiskFailed."""
+        """Durably record the WAL's owner, from the current segment on. Raises DiskFailed."""
         self.owner = owner
         if self._offset > OWNER_WITHIN_BYTES // 2:
             self._guard(lambda: self._roll(0))
@@ -133,7 +134,7 @@ class LogFiles:
             self._write([owner])
 
     def append(self, hard_state: HardState | None, entries: Sequence[Entry]) -> None:
-        """Write and sync one group commit. Raises DiskFailed, now and ever after."""
+        """Write and sync one group commit. Raises DiskFailed, and then on every later call too."""
         records: list[Record] = [*entries]
         if hard_state is not None:
             records.append(hard_state)
@@ -144,9 +145,9 @@ class LogFiles:
         self._hard_state = hard_state or self._hard_state
 
     def mark_snapshot(self, mark: SnapshotMark) -> None:
-        """Note a durable snapshot and remove the segments that it makes superfluous.
+        """Record a durable snapshot and delete the segments that it covers.
 
-        One that is older than the last changes nothing.
+        A mark older than the last one is ignored.
         """
         if mark.index < self._mark.index:
             return
@@ -164,7 +165,7 @@ class LogFiles:
             self._guard(lambda: sync_directory(self.directory))
 
     def close(self) -> None:
-        """Close the segment and let go of the directory; nothing is synced here."""
+        """Close the segment and unlock the directory, without syncing."""
         if self._file >= 0:
             os.close(self._file)
         if self._lock >= 0:
@@ -192,17 +193,17 @@ class LogFiles:
     def _put(self, frame: bytes) -> None:
         """Write a frame and sync it: hard state and entries are durable when this returns.
 
-        One call writes it: who is killed leaves whole pages, not half a sector.
+        It is one write call, so a killed process leaves whole pages, not half a sector.
         """
         write_all(self._file, (frame,), self._offset)
         try:
             sync_data(self._file)
         except OSError as error:
-            # Even for want of room: what the kernel shows from now on may not be on the disk.
+            # Fatal even for ENOSPC: the page cache may now differ from the disk.
             raise DiskFailed(f"{self.directory}: {error}") from error
 
     def _roll(self, size: int) -> None:
-        """Begin a new segment, which repeats what must outlive the ones before it."""
+        """Start a new segment, whose head repeats the state that must outlive older segments."""
         number = self._segments[-1].number + 1 if self._segments else 1
         path = segment_path(self.directory, number)
         room = frame_size(4096)
@@ -246,13 +247,13 @@ class LogFiles:
         self._sequence += 1
 
     def _closing(self, number: int) -> bytes:
-        """Make the frame that ends the segment in use; none if it has no room or there is none."""
+        """Build the frame that ends the current segment; empty without a segment or space."""
         if self._file < 0 or self._offset + CLOSING_BYTES > self._segments[-1].size:
             return b""
         return self._frame(b"".join(pack_records([Continued(number)])))
 
     def _clear_tail(self) -> None:
-        """Put zeros back behind the last intact frame, so that no garbage is taken for a write."""
+        """Zero everything after the last intact frame, so that garbage is not read as a write."""
         end = self._segments[-1].size
         tail = read_at(self._file, end - self._offset, self._offset)
         if tail.strip(b"\0"):
@@ -270,7 +271,7 @@ class LogFiles:
 
 
 def failure(directory: Path, error: OSError) -> DiskFailed:
-    """Say what failed when it was no sync of the log."""
+    """Convert an ``OSError`` from anything but a WAL sync to the matching ``DiskFailed`` type."""
     kind = DiskShort if shortage(error) else DiskFailed
     if error.errno in (errno.ENOSPC, errno.EDQUOT):
         kind = DiskFull
@@ -278,7 +279,7 @@ def failure(directory: Path, error: OSError) -> DiskFailed:
 
 
 def write_all(file: int, parts: Sequence[bytes], offset: int) -> None:
-    """Write parts one after another at ``offset``, however often the kernel stops short."""
+    """Write ``parts`` consecutively at ``offset``, retrying short writes."""
     for first in range(0, len(parts), IOV_MAX):
         some = parts[first : first + IOV_MAX]
         size = sum(map(len, some))
@@ -291,7 +292,7 @@ def write_all(file: int, parts: Sequence[bytes], offset: int) -> None:
 
 
 def lock_directory(directory: Path) -> int:
-    """Hold a member's directory; the kernel lets go when the process ends. Raises DiskInUse."""
+    """Lock a member's directory until it is unlocked or the process exits. Raises DiskInUse."""
     try:
         return lock_file(directory / "lock")
     except BlockingIOError as error:
@@ -299,5 +300,5 @@ def lock_directory(directory: Path) -> int:
 
 
 def unlock_directory(lock: int) -> None:
-    """Let another process have the directory."""
+    """Release a lock taken by ``lock_directory``."""
     unlock_file(lock)

@@ -1,8 +1,8 @@
-"""A disk that lives in memory: it survives its member's crash and misbehaves on demand.
+"""``MemoryDisk``: an in-memory disk that survives its member's crash and supports fault injection.
 
-What was saved and not yet synced can be lost as a power cut would lose it, and the sync can be
-made to fail or to take time. It spawns no thread and copies nothing, so a run on virtual time is
-the same every time; it holds no entry that its snapshot covers.
+Unsynced writes can be lost as in a power cut, and syncs can be made to fail or take time. It uses
+no threads and copies nothing, so runs on virtual time are deterministic. It drops the entries that
+its snapshot covers.
 """
 
 from collections.abc import Sequence
@@ -22,9 +22,12 @@ from kube_actors.store.disk.protocol import (
 
 
 class MemoryDisk:
-    """Implements ``Disk``. ``sync_s`` is how long one sync takes on the loop's clock.
+    """A ``Disk`` in memory.
 
-    ``snapshot`` and ``hard_state`` are what it holds to begin with.
+    Args:
+        sync_s: Duration of one sync on the event loop's clock.
+        snapshot: The initial snapshot.
+        hard_state: The initial Raft hard state.
     """
 
     def __init__(
@@ -50,25 +53,25 @@ class MemoryDisk:
 
     @property
     def identity(self) -> "MemoryDisk":
-        """It keeps its identity itself."""
+        """The disk itself, which also implements ``IdentityKeeper``."""
         return self
 
     def load(self) -> Identity:
-        """Return what was kept last."""
+        """Return the stored identity."""
         return self._identity
 
     def keep(self, identity: Identity) -> None:
-        """Remember it; this needs no sync."""
+        """Store the identity; no sync is needed."""
         self._identity = identity
 
     def set_aside(self) -> None:
-        """Forget the log: nobody looks for it in memory."""
+        """Discard the log and snapshot but keep the identity."""
         identity = self._identity
         self.wipe()
         self._identity = identity
 
     def draw(self, random: Random) -> int:
-        """Draw it from the actor's randomness: a run is the same every time."""
+        """Generate an incarnation ID from the actor's random generator, so that runs repeat."""
         return random.getrandbits(62) or 1
 
     def wipe(self) -> None:
@@ -83,7 +86,7 @@ class MemoryDisk:
         self._corrupt = self._failing = self._failed = False
 
     def damage(self) -> None:
-        """Let the next opening find a damaged record."""
+        """Make the next ``open`` raise CorruptLog."""
         self._corrupt = True
 
     @property
@@ -96,7 +99,7 @@ class MemoryDisk:
         self._failing = True
 
     def repair(self) -> None:
-        """Let it work again, with what was durable before it failed."""
+        """Clear an injected failure. Data that was durable before it is kept."""
         self._failing = self._failed = False
 
     async def open(self) -> Recovered:
@@ -113,7 +116,7 @@ class MemoryDisk:
         return Recovered(self._boots, self._hard_state, self._snapshot, tuple(self._entries))
 
     async def save(self, hard_state: HardState | None, entries: Sequence[Entry]) -> None:
-        """Keep it once ``sync_s`` have passed; a crash before loses it. Raises DiskFailed."""
+        """Store the data after ``sync_s``; an earlier crash loses it. Raises DiskFailed."""
         self._check()
         self._unsynced.append((hard_state, entries))
         await self._sync()
@@ -139,7 +142,7 @@ class MemoryDisk:
         self._bytes = sum(len(entry.data) for entry in kept)
 
     async def close(self) -> None:
-        """Allow another opening; what was not synced is lost."""
+        """Close the disk so that it can be reopened. Unsynced data is lost."""
         self._open = False
         self._unsynced.clear()
 

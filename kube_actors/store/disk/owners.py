@@ -1,9 +1,9 @@
-"""Whose the files of a directory say that they are, and whether its identity agrees.
+"""Ownership check: verifies that a directory's WAL and snapshot files match its identity file.
 
-Every segment and snapshot names its owner near its beginning, so a file that was carried from
-another member's directory, another cluster's, or out of ``damaged-N`` is known before anything is
-read or changed: with it a member would keep another's promises in place of its own. Files of an
-older release and restored ones name nobody; they become their member's when it starts.
+Every segment and snapshot records its owner near its start. A file copied from another member,
+another cluster or ``damaged-N`` is thus detected before anything is read or changed; with it, a
+member would adopt another's votes and acknowledgements. Files from an older release or from a
+restore have no owner and are claimed by their member when it starts.
 """
 
 from contextlib import suppress
@@ -19,7 +19,7 @@ from kube_actors.store.disk.snapshot_files import SNAPSHOT_NAME, records_in_head
 
 
 def owner_of_log(directory: Path, identity: Identity) -> Owner | None:
-    """Return whom the segments name, if anybody. Raises ForeignDisk for any file of another's."""
+    """Return the owner recorded in the segments, if any. Raises ForeignDisk for a foreign file."""
     own, found = Owner(identity.place, identity.incarnation), None
     for path in sorted(directory.iterdir()):
         is_segment = SEGMENT_NAME.fullmatch(path.name) is not None
@@ -33,7 +33,7 @@ def owner_of_log(directory: Path, identity: Identity) -> Owner | None:
 
 
 def foreign(path: Path, fact: str, identity: Identity) -> ForeignDisk:
-    """Return the refusal of a file."""
+    """Build the ForeignDisk error for a file."""
     whose = Owner(identity.place, identity.incarnation) if identity.incarnation else "nobody"
     return ForeignDisk(
         f"{path} {fact}, and {FILE_NAME} beside it is of {whose}: put log, snapshots and "
@@ -44,7 +44,7 @@ def foreign(path: Path, fact: str, identity: Identity) -> ForeignDisk:
 def _named(path: Path, *, is_segment: bool) -> Owner | None:
     with path.open("rb") as file:
         data = file.read(OWNER_WITHIN_BYTES)
-    # A frame may be cut by this reading; of damage recovery says more.
+    # This partial read may truncate a frame. Recovery reports real corruption.
     with suppress(BadFrame, BadRecord):
         for frame in read_frames(data, sequence=None, log_id=None, last=False):
             assert isinstance(frame, LogFrame)

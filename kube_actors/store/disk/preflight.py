@@ -1,4 +1,4 @@
-"""A read-only look at a member's files before a cluster starts, to find those of a newer format.
+"""Read-only preflight check for member files in a newer format, run before a cluster starts.
 
 Recovery would find them too, but by then the other members would have written to their own logs.
 """

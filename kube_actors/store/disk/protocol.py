@@ -1,9 +1,9 @@
-"""What a member asks of the place that must not forget: the ``Disk`` protocol and its errors.
+"""The ``Disk`` protocol, a member's interface to durable storage, and its errors.
 
-``save`` returns when everything it was given is durable; nothing that depends on it may be sent
-before. A failed sync is never retried: what the kernel did with the pages is unknown, so the disk
-refuses everything from then on and the member ends. A record that is damaged anywhere but at the
-torn end of the last write raises ``CorruptLog``: nothing is served from such a directory.
+``save`` returns once everything is durable; no message that depends on it may be sent earlier. A
+failed sync is never retried, because the state of the kernel's pages is unknown: the disk rejects
+all further calls and the member exits. Corruption anywhere but in the torn tail of the last write
+raises ``CorruptLog``, and nothing is served from that directory.
 """
 
 from collections.abc import Sequence
@@ -17,7 +17,7 @@ from kube_actors.store.state import FrozenState
 
 
 class DiskError(OutsideTrouble):
-    """The member cannot go on with this disk."""
+    """Base class of disk errors: the member cannot continue with this disk."""
 
 
 class DiskFailed(DiskError):
@@ -25,14 +25,14 @@ class DiskFailed(DiskError):
 
 
 class DiskShort(DiskFailed):
-    """Something was missing for a write, and no sync had failed: it can be opened again.
+    """A write failed for lack of a resource, but no sync failed, so the disk can be reopened.
 
-    What is there is read back and checked then, so nothing that was not written is taken for it.
+    Reopening reads back and verifies the data, so an incomplete write is never accepted.
     """
 
 
 class DiskFull(DiskShort):
-    """There was no room."""
+    """A write failed because the disk is full or over quota."""
 
 
 class DiskInUse(DiskError):
@@ -40,7 +40,7 @@ class DiskInUse(DiskError):
 
 
 class LostLog(DiskError):
-    """The disk is empty although its group has known this member: what it promised is lost."""
+    """The disk is empty although the group knows this member: its votes and entries are lost."""
 
 
 class ForeignDisk(DiskError):
@@ -48,7 +48,7 @@ class ForeignDisk(DiskError):
 
 
 class CorruptLog(DiskError):
-    """Something durable is damaged: ``file`` at byte ``offset``."""
+    """Durable data is corrupt in ``file`` at byte ``offset``."""
 
     def __init__(self, file: str, offset: int, reason: str) -> None:
         super().__init__(f"{file}: offset {offset}: {reason}")
@@ -77,9 +77,9 @@ class StateSnapshot:
 
 @frozen
 class Recovered:
-    """What a disk remembers. ``boots`` counts its openings, this one included.
+    """The state recovered from a disk. ``boots`` counts its openings, including this one.
 
-    ``entries`` may begin before the snapshot's index, never after the one that follows it.
+    ``entries`` may start before the snapshot's index, but never later than the index after it.
     """
 
     boots: int
@@ -89,7 +89,7 @@ class Recovered:
 
     @property
     def promised(self) -> bool:
-        """Whether the member ever voted, stored or acknowledged anything."""
+        """True if the member ever voted, stored or acknowledged anything."""
         voted = self.hard_state != HardState()
         return bool(self.entries) or self.snapshot is not None or voted
 
@@ -102,20 +102,20 @@ class Disk(Protocol):
         """Bytes of log entries that are kept since the newest snapshot."""
 
     async def open(self) -> Recovered:
-        """Recover what is durable. Raises CorruptLog or DiskInUse."""
+        """Open the disk and return its durable state. Raises CorruptLog or DiskInUse."""
 
     async def save(self, hard_state: HardState | None, entries: Sequence[Entry]) -> None:
-        """Append; return when durable. Entries replace those of the same and later indexes.
+        """Append and return once durable. Entries replace those with the same or later indexes.
 
-        A vote is in ``hard_state``, what an acknowledgement promises is in ``entries``: neither is
-        sent before this returns. Raises DiskFailed, DiskShort.
+        ``hard_state`` holds the vote and ``entries`` the data to be acknowledged: neither a vote
+        nor an acknowledgement is sent before this returns. Raises DiskFailed, DiskShort.
         """
 
     async def save_snapshot(self, snapshot: StateSnapshot) -> None:
-        """Keep a snapshot durably, then forget the log entries that it covers."""
+        """Store a snapshot durably, then drop the log entries that it covers."""
 
     async def close(self) -> None:
-        """Let go of it; whatever was not saved is lost."""
+        """Release the disk. Unsaved data is lost."""
 
 
 @runtime_checkable
@@ -127,8 +127,7 @@ class TimesSyncs(Protocol):
 
 @runtime_checkable
 class SavesAtOnce(Protocol):
-    """A disk that is sometimes quick enough not to be waited for."""
+    """A disk that can save synchronously on the event loop while it is fast enough."""
 
     def save_at_once(self, hard_state: HardState | None, entries: Sequence[Entry]) -> bool:
-        """Save as ``Disk.save`` does and return True once it is durable; or do nothing and return
-        False, if it would keep the caller too long."""
+        """Save like ``Disk.save`` and return True, or return False if that would block too long."""

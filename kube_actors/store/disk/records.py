@@ -1,4 +1,4 @@
-"""What a log frame holds: records of a few kinds, each a kind, a length and a body.
+"""WAL record format: a frame holds records, each with a kind, a length and a body.
 
 One frame is one group commit: the hard state and the entries of one save are durable together or
 not at all.
@@ -51,7 +51,7 @@ class SegmentHead:
 
 @frozen
 class SnapshotMark:
-    """A snapshot up to this entry is durable: the log before it may be gone."""
+    """Record that a snapshot up to this entry is durable, so the earlier log may be deleted."""
 
     index: int
     term: int
@@ -66,9 +66,9 @@ class Boot:
 
 @frozen
 class Continued:
-    """The last record of a segment that is full: the log goes on in segment ``number``.
+    """The last record of a full segment: the WAL continues in segment ``number``.
 
-    Without it, a log whose newest segment is lost would look like one that was never longer.
+    Without it, losing the newest segment would go undetected.
     """
 
     number: int
@@ -76,7 +76,7 @@ class Continued:
 
 @frozen
 class Owner:
-    """Whose file this is: the member's address, and its incarnation (``identity.py``)."""
+    """Record of a file's owner: the member's address and incarnation (``identity.py``)."""
 
     place: str
     incarnation: int
@@ -100,7 +100,7 @@ class BadRecord(Exception):
 
 
 def pack_records(records: Iterable[Record]) -> list[bytes]:
-    """Lay records out in parts; values are not copied."""
+    """Encode records as a list of parts, without copying values."""
     parts: list[bytes] = []
     for record in records:
         if isinstance(record, Entry):
@@ -157,7 +157,7 @@ def unpack_records(payload: bytes) -> list[Record]:
 
 
 def _unpack_entry(payload: bytes, at: int, end: int) -> Entry:
-    """Read an entry; its data is taken apart once, so that its values are shared from here on."""
+    """Decode an entry, splitting its data once so that its values are shared from here on."""
     start = at + _ENTRY.size
     if start > end:
         raise BadRecord("an entry is shorter than its head")

@@ -1,8 +1,8 @@
-"""Reads a log directory back: what is durable, and where writing goes on.
+"""WAL recovery: replays a log directory and finds the offset at which writing resumes.
 
-Every segment but the last must be whole; the last may end in one torn write, which was never
-acknowledged and is cut. Everything else that is not as it was written raises ``CorruptLog`` with
-the file and the offset: a damaged log serves nothing.
+Every segment but the last must be intact. The last may end in one torn write, which was never
+acknowledged and is truncated. Any other difference raises ``CorruptLog`` with the file and offset:
+nothing is served from a corrupt log.
 """
 
 import os
@@ -42,7 +42,7 @@ class Segment:
 
 @frozen
 class LogContents:
-    """What the segments say. Writing goes on in the last one at ``offset``."""
+    """The result of replaying the WAL. Writing resumes at ``offset`` in the last segment."""
 
     log_id: int
     sequence: int
@@ -55,7 +55,7 @@ class LogContents:
 
 
 class MissingSegment(CorruptLog):
-    """The log goes on in a segment that is not there."""
+    """The WAL continues in a segment whose file is missing."""
 
     def __init__(self, path: Path, number: int) -> None:
         super().__init__(str(path), 0, f"segment {number} is missing: the log goes on in it")
@@ -63,7 +63,7 @@ class MissingSegment(CorruptLog):
 
 
 def segment_path(directory: Path, number: int) -> Path:
-    """Return where a segment lies, by its number."""
+    """Return the path of the segment with this number."""
     return directory / f"log-{number:016d}.seg"
 
 
@@ -86,7 +86,7 @@ def read_log(directory: Path) -> LogContents | None:
 
 
 class _Replay:
-    """The log as it grows record by record."""
+    """The state accumulated while the WAL is replayed record by record."""
 
     def __init__(self) -> None:
         self.log_id: int | None = None
@@ -121,7 +121,7 @@ class _Replay:
         self.segments.append(Segment(number, path, len(data), highest))
 
     def _accept(self, frame: LogFrame, records: Iterable[Record]) -> int:
-        """Take a frame's records in; return the highest entry among them, 0 for none."""
+        """Apply a frame's records and return the highest entry index among them, 0 for none."""
         highest = 0
         for record in records:
             if isinstance(record, Entry):
@@ -179,7 +179,7 @@ class _Replay:
 
 
 def covered_by(entries: list[Entry], mark: SnapshotMark) -> list[Entry]:
-    """Return the entries that remain once a snapshot stands for those up to ``mark``."""
+    """Return the entries that remain after installing a snapshot at ``mark``."""
     same = any(entry.index == mark.index and entry.term == mark.term for entry in entries)
     return [entry for entry in entries if entry.index > mark.index] if same else []
 

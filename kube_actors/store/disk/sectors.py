@@ -1,9 +1,9 @@
-"""Keeps a written sector from looking like one that was never written. Pure.
+"""Escapes blank sectors in WAL frames, so that written sectors never look unwritten. Pure.
 
-A power cut leaves sectors of the last write as they were: zeros. A value that holds a sector of
-zeros, or of zeros and one bit that rots, would look the same, and damage to a durable frame could
-then be taken for a torn one. So such sectors are laid down inverted, and a list of them, which can
-itself not look blank, follows the payload. Hardly any frame has one.
+A power cut leaves unwritten sectors of the last write as zeros. A value that contains a sector of
+zeros, or of zeros and one bit that later flips, would look the same, and corruption of a durable
+frame could be mistaken for a torn write. Such sectors are therefore stored inverted, and a list of
+them, which cannot itself look blank, follows the payload. Very few frames need this.
 """
 
 import struct
@@ -12,24 +12,24 @@ from collections.abc import Iterator
 SECTOR = 512
 _BLANK = bytes(SECTOR)
 _RUN = bytes(SECTOR // 2)
-"""A sector with at most one byte that is not zero has so many zeros in a row."""
+"""A sector with at most one non-zero byte contains this run of zeros."""
 _LARGE = 1 << 15
-"""From so many bytes on it is quicker to look for a run first."""
+"""Payload size from which it is faster to search for ``_RUN`` first."""
 _INVERTED = bytes(255 - byte for byte in range(256))
 _GUARD = b"\xff\xff\xff\xff"
 _MARK = 0xA0000000
-"""Set in every number of the list: no piece of it may be nearly all zeros."""
+"""Bits set in every number of the list, so that no part of the list is nearly all zeros."""
 _NUMBER = struct.Struct("<I")
 
 
 class BadList(Exception):
-    """What follows the payload is no list of sectors."""
+    """The list of inverted sectors after the payload is missing or invalid."""
 
 
 def blank_sectors(payload: bytes, begin: int) -> list[int]:
-    """Return the whole sectors of a payload with at most one byte that is not zero.
+    """Return the whole sectors of a payload that have at most one non-zero byte.
 
-    ``begin`` is where it lies in the file; they are counted from the sector of ``begin`` on.
+    ``begin`` is the payload's file offset. Sectors are numbered from the one that contains it.
     """
     shift = begin % SECTOR
     size = len(payload)
@@ -45,7 +45,7 @@ def blank_sectors(payload: bytes, begin: int) -> list[int]:
 
 
 def hide(payload: bytes, begin: int, sectors: list[int]) -> bytes:
-    """Lay these sectors down inverted, and a list of them behind the payload."""
+    """Invert these sectors of the payload and append their list."""
     numbers = [*sectors, len(sectors)]
     marked = struct.pack(f"<{len(numbers)}I", *(_MARK | number for number in numbers))
     return _invert(payload, begin, sectors) + _GUARD + marked
@@ -82,7 +82,7 @@ def _invert(payload: bytes, begin: int, sectors: list[int]) -> bytes:
 
 
 def _runs(sectors: list[int]) -> Iterator[tuple[int, int]]:
-    """Yield the bounds of sectors that lie one behind another, the upper one exclusive."""
+    """Yield the half-open bounds of each run of consecutive sectors."""
     place = 0
     while place < len(sectors):
         low = high = sectors[place]

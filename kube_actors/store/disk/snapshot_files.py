@@ -1,7 +1,7 @@
-"""Snapshots as files: written aside, synced, renamed; the newest one counts, older ones go.
+"""Snapshot files: written to a temporary file, synced and renamed. Only the newest is kept.
 
-A file is made of the same frames as the log, so every bit of it is checked. A damaged or
-incomplete snapshot raises ``CorruptLog``: the log before it may be gone already.
+They use the WAL's frame format, so every bit is checksummed. A corrupt or incomplete snapshot
+raises ``CorruptLog``, because the log before it may already be deleted.
 """
 
 import os
@@ -26,7 +26,7 @@ _END = b"end of snapshot"
 
 
 def snapshot_path(directory: Path, index: int) -> Path:
-    """Return where the snapshot up to an entry lies, by that entry's index."""
+    """Return the path of the snapshot whose last entry is ``index``."""
     return directory / f"snapshot-{index:016x}.snap"
 
 

@@ -1,35 +1,38 @@
-"""Whether the next save waits for the disk in the loop or in a thread. Pure.
+"""Adaptive choice between running a WAL sync on the event loop or in a thread. Pure.
 
-A quick disk syncs in less time than it takes to wake a thread and come back, so a process that has
-only one member to run is faster without one. A disk that is slow again and again is given a thread
-for a while, twice as long each time; now and then any disk is slow, or the process is not run.
-What many clients wrote has a thread sooner: while it is written there is more to take in.
+A fast disk syncs in less time than a round trip to a thread takes, so a process that runs only one
+member is faster without the thread. A disk that is repeatedly slow is moved to a thread for a
+period that doubles each time. Occasional slow saves are tolerated: any disk stalls, or the process
+is descheduled. Large saves move to a thread sooner: they come from many clients, so the loop has
+more requests to accept meanwhile.
 """
 
 SLOW_MAX = 3
-"""Very slow saves, not offset by ``FORGIVEN_AFTER`` quick ones each, that send the next to a
-thread; those that are a little slow count less."""
+"""Number of very slow saves after which saves move to a thread.
+
+``FORGIVEN_AFTER`` fast saves offset one of them. Slightly slow saves count less.
+"""
 FORGIVEN_AFTER = 32
 VERY_SLOW = 8
-"""A save counts as very slow that takes this many times the limit longer than it may."""
+"""A save is very slow if it exceeds the limit by this multiple of the limit."""
 
 PENALTY_S = 1.0
 PENALTY_MAX_S = 60.0
 QUICK_IN_A_ROW = 1000
-"""Quick saves after which an earlier slow one is forgotten."""
+"""Number of consecutive fast saves that resets the penalty period."""
 
 SMALL_BYTES = 16 << 10
-"""More than that comes from many clients."""
+"""A save larger than this is assumed to come from many clients."""
 BRISK = 0.4
-"""The part of the limit that saves may usually take for a larger one to be done in the loop."""
+"""Large saves run on the loop only while the average save time is within this part of the limit."""
 REMEMBERED = 16
-"""Over about so many saves the usual time is taken."""
+"""Approximate window, in saves, of the moving average of save time."""
 DOUBT = 0.01
-"""What a save in a thread takes from the usual time: some day the loop is tried again."""
+"""Decay of the average for each save sent to a thread, so that the loop is eventually retried."""
 
 
 class SyncPace:
-    """``limit_s`` is how long the loop may be kept waiting; 0 always asks for a thread."""
+    """Decides where each save runs. ``limit_s`` is how long the loop may block (0: never)."""
 
     def __init__(self, limit_s: float, *, bytes_max: int = 1 << 18) -> None:
         self._limit_s = limit_s
@@ -41,7 +44,7 @@ class SyncPace:
         self._usual_s = 0.0
 
     def in_loop(self, size: int, now_s: float) -> bool:
-        """Decide for a save of ``size`` bytes."""
+        """Return whether a save of ``size`` bytes should run on the event loop."""
         if self._limit_s <= 0 or size > self._bytes_max or now_s < self._threads_until_s:
             return False
         if size > SMALL_BYTES and self._usual_s > BRISK * self._limit_s:
@@ -50,7 +53,7 @@ class SyncPace:
         return True
 
     def took(self, seconds: float, now_s: float) -> None:
-        """Learn how long a save in the loop took."""
+        """Record the duration of a save that ran on the event loop."""
         limit_s = self._limit_s
         self._usual_s += (seconds - self._usual_s) / REMEMBERED
         if seconds <= limit_s:

@@ -1,8 +1,8 @@
-"""Who belongs to the group, and what its members know about each other.
+"""Membership of the store's Raft group, and each member's knowledge of its peers.
 
-Changes of membership, greetings and addresses, the watch over the leader's process, comparing
-hashes, and coming back under a new number after a disk was lost. Each is given its ``Replica`` and
-the parts that it uses, never the member: nothing here knows ``store.member``.
+Covers membership changes, peer handshakes and addresses, leader failure detection, the corruption
+check, and rejoining under a new ID after a disk loss. Each component receives the ``Replica`` and
+the components that it uses, never the whole member: nothing here imports ``store.member``.
 """
 
 from kube_actors.store.group.address_book import AddressBook

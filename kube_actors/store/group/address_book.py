@@ -1,7 +1,7 @@
-"""Where each member is reached, by the newest configuration in the log.
+"""Address book of the members, following the newest configuration in the log.
 
-Whoever is added must be reached before that is decided, so the book follows the log as Raft does
-and not what is applied.
+A new member must be reachable before its addition commits, so the addresses follow the log, as Raft
+does, and not the applied state.
 """
 
 from kube_actors.actor import Address
@@ -11,7 +11,7 @@ from kube_actors.store.state import change_of
 
 
 class AddressBook:
-    """The addresses that members said they have, and those they were met at."""
+    """The members' registered addresses, and the addresses that their greetings came from."""
 
     def __init__(self, replica: Replica) -> None:
         self._replica = replica
@@ -19,10 +19,11 @@ class AddressBook:
         self._met_at: dict[int, Address] = {}
 
     def address(self, number: int) -> Address:
-        """Return where a member is reached.
+        """Return a member's address.
 
-        One that joins knows nobody's address before it has their state, and those that were
-        rebuilt are not where their numbers say: it answers where it is spoken to from.
+        A joining member knows no addresses until it has the group's state, and rebuilt members are
+        not at their default address. Until then it replies to the address that a greeting came
+        from.
         """
         known = self._known.get(number)
         if known is None:
@@ -32,15 +33,15 @@ class AddressBook:
 
     @property
     def met_at(self) -> tuple[Address, ...]:
-        """Where members have greeted from."""
+        """The source addresses of the greetings received."""
         return tuple(self._met_at.values())
 
     def met(self, number: int, source: Address) -> None:
-        """Note where a member greeted from."""
+        """Record the source address of a member's greeting."""
         self._met_at[number] = source
 
     def refresh(self) -> None:
-        """Read the addresses anew: from the roster, and from what the log adds to it."""
+        """Reload the addresses from the roster and from unapplied configuration entries."""
         raft, roster = self._replica.raft, self._replica.roster
         entries = raft.log.entries[max(0, self._replica.applied.index - raft.log.offset) :]
         changes = [change_of(entry)[1] for entry in entries if entry.type is EntryType.CONFIG]

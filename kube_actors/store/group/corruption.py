@@ -1,9 +1,9 @@
-"""Do all members hold the same? The leader compares hashes of one revision, now and then.
+"""Periodic corruption check: the leader compares all members' hashes at one revision.
 
-Replicas that apply the same log hold the same data unless a disk, a memory bank or a bug changed
-some of it (https://etcd.io/docs/v3.5/op-guide/data_corruption/). Hashes are compared only where
-revision and compaction agree. Whoever differs from the majority is named in a CORRUPT alarm; if
-no hash has a majority, everybody compared is. Hashing goes in slices, so nobody stops answering.
+Replicas that apply the same log hold the same data unless a disk, memory or a bug changed it
+(https://etcd.io/docs/v3.5/op-guide/data_corruption/). Hashes are compared only if revision and
+compact revision match. A member that differs from the majority gets a CORRUPT alarm; if no hash has
+a majority, all compared members do. Hashing is incremental, so members keep serving.
 """
 
 from collections.abc import Callable
@@ -26,11 +26,11 @@ from kube_actors.store.state import Applied, Keyspace, run_in_turns
 
 SLICE_KEYS = 512
 ATTEMPTS = 3
-"""How often a member that has not come as far as the leader yet is asked."""
+"""Number of hash requests sent to a member that has not yet reached the leader's revision."""
 
 
 async def hash_in_slices(keyspace: Keyspace, revision: int) -> Hashed:
-    """Hash what ``Keyspace.hash`` does, with pauses. Raises Compacted, FutureRevision."""
+    """Compute ``Keyspace.hash`` incrementally. Raises Compacted, FutureRevision."""
     keyspace.check_revision(revision)
     revision = revision or keyspace.revision
     await run_in_turns(keyspace.trimming())
@@ -46,7 +46,7 @@ async def hash_in_slices(keyspace: Keyspace, revision: int) -> Hashed:
 
 
 async def answer_hash(applied: Applied, delivery: Delivery) -> None:
-    """Answer a ``GetHash``."""
+    """Respond to a ``GetHash`` request."""
     request: GetHash = delivery.message
     for _ in range(ATTEMPTS):
         try:
@@ -74,7 +74,7 @@ def corrupt_members(hashes: dict[int, int]) -> list[int]:
 
 
 class CorruptionCheck:
-    """When this member leads: compares, soon after it began to and then every so often."""
+    """Compares the members' hashes soon after this member becomes leader, then periodically."""
 
     def __init__(
         self,

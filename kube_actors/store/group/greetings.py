@@ -1,10 +1,10 @@
-"""How members make sure of each other: who is there, who belongs, and who is whom it was.
+"""Peer handshake ("greeting"): checks liveness, membership and disk identity between members.
 
-A member listens to another's Raft, and speaks Raft to it, once that one has answered a greeting
-of this very life: it would have been told if it was removed, if its disk is new under an old
-number, a copy, or older than what it has said since. One that belongs to another group, restored
-from the same data, is not listened to. A member that has not begun (``incarnation.py``) does
-neither.
+A member exchanges Raft messages with a peer only after that peer has replied to a greeting from the
+member's current run. The reply reveals whether the member was removed, or whether its disk is new
+under an old ID, a copy, or older than what it has acknowledged. Peers of another group restored
+from the same data are ignored. A member that has not ``begun`` (``incarnation.py``) neither sends
+nor accepts Raft messages.
 """
 
 import logging
@@ -22,7 +22,7 @@ from kube_actors.store.group.replica import Replica
 logger = logging.getLogger(__name__)
 
 HELD_MAX = 256
-"""Raft's messages that wait until their sender has answered."""
+"""Maximum number of Raft messages held until their sender completes the handshake."""
 
 _OTHER = (
     "store/{} knows another incarnation of {}: this disk is a copy, or another cluster's; put the "
@@ -39,9 +39,9 @@ _SHORTER = (
 
 
 class Greetings:
-    """What one member says to the others beside Raft, and what it concludes from their answers.
+    """One member's side of the peer handshake.
 
-    ``step`` gives Raft a message that was held back, ``fail`` ends the member.
+    ``step`` passes a held message to Raft; ``fail`` stops the member with an error.
     """
 
     def __init__(
@@ -65,32 +65,32 @@ class Greetings:
         self._config = replica.raft.config_state
         self._foreign: dict[Address, None] = {}
         self._answered: dict[Address, int] = {}
-        """Who has answered a greeting of this life, and as which member."""
+        """Member IDs by address of the peers that replied to a greeting of this run."""
         self._asked: dict[Address, int] = {}
-        """At which tick a stranger that sent something was greeted."""
+        """The tick at which each unverified sender was last greeted."""
         self._held: deque[Delivery] = deque(maxlen=HELD_MAX)
         self._founding = True
-        """Nobody has led yet, as far as this member knows: its first voter need not wait."""
+        """True until a first election: the first voter may campaign without waiting."""
 
     def follow_config(self) -> None:
-        """Follow another configuration, if there is one."""
+        """Call ``refresh`` if the Raft configuration has changed."""
         if self._replica.raft.config_state is not self._config:
             self.refresh()
 
     def refresh(self) -> None:
-        """Count, greet and send by the newest configuration in the log."""
+        """Update peers and addresses from the newest configuration in the log."""
         self._config = self._replica.raft.config_state
         self._peers.follow(self._config)
         self._addresses.refresh()
 
     def talks_to(self, address: Address) -> bool:
-        """Say whether Raft's messages may go there and be taken from there."""
+        """Check whether Raft messages may be exchanged with this address."""
         return address in self._answered and self._incarnation.begun
 
     def holds_back(self, delivery: Delivery) -> bool:
-        """Keep a message of Raft's for later if it must wait; its sender is greeted first.
+        """Hold a Raft message until the handshake with its sender is done; return whether it must.
 
-        Says whether it does. To Raft that is a slow network; the oldest are lost.
+        To Raft this looks like a slow network. On overflow the oldest messages are dropped.
         """
         source = delivery.source
         if source in self._answered and self._incarnation.begun:
@@ -101,20 +101,20 @@ class Greetings:
         return True
 
     def _ask(self, source: Address) -> None:
-        """Greet one that speaks before it has answered, once a tick."""
+        """Greet a sender that has not completed the handshake, at most once per tick."""
         tick = self._peers.ticks
         if source not in self._answered and self._asked.get(source) != tick:
             self._asked[source] = tick
             self._replica.actor.tell(source, self._greeting())
 
     def release(self) -> None:
-        """Give Raft what was held back; what has still to wait is held again."""
+        """Pass the held messages to Raft. Those that must still wait are held again."""
         held, self._held = self._held, deque(maxlen=HELD_MAX)
         for delivery in held:
             self._step(delivery)
 
     def accept(self, delivery: Delivery, message: Greeting | Greeted) -> None:
-        """Take in a greeting, or the answer to one."""
+        """Handle a greeting or the reply to one."""
         if self._notes_foreign(delivery.source, message.group):
             return
         self._addresses.met(message.member, delivery.source)
@@ -127,7 +127,7 @@ class Greetings:
         self._lead_at_once()
 
     def _take_answer(self, source: Address, answer: Greeted) -> None:
-        """Conclude from an answer whether this member is the one that the group knows."""
+        """Use a reply to verify that this member's disk is the one that the group knows."""
         own, address, raft = self._incarnation, self._replica.actor.address, self._replica.raft
         if answer.removed:
             self._membership.ended = True
@@ -166,7 +166,7 @@ class Greetings:
         replica.actor.tell(source, greeted)
 
     def _notes_foreign(self, source: Address, group: int) -> bool:
-        """Note which group a sender is of; say whether it is another than this member's."""
+        """Record and return whether a sender belongs to a different group."""
         own = self._replica.roster.identity
         if -1 in (group, own) or group == own:
             self._foreign.pop(source, None)
@@ -176,9 +176,9 @@ class Greetings:
         return True
 
     def greet(self) -> None:
-        """Ask those who have been silent whether they are there."""
+        """Greet the peers that have been silent."""
         missing, config = self._incarnation.missing, self._replica.config
-        # Before it begins only the founders count, and each must answer this life.
+        # During bootstrap only the initial members count, and each must reply to this run.
         for number in missing or self._peers.to_greet():
             self._replica.actor.tell(self._addresses.address(number), self._greeting())
         if missing and 0 <= self._peers.ticks - config.election_ticks < config.heartbeat_ticks:
@@ -206,7 +206,7 @@ class Greetings:
             self._founding = False
 
     def _lead_at_once(self) -> None:
-        """Found the group at once, or a restarted one: nobody leads and its first voter knows."""
+        """Campaign at once after startup if this is the first voter and no peer knows a leader."""
         peers, raft = self._peers, self._replica.raft
         if (
             self._founding

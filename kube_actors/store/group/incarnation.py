@@ -1,12 +1,13 @@
-"""Whether a member may speak: the one that its disk says, and the one that its group knows.
+"""Incarnation check: keeps a member that lost its disk from rejoining Raft under its old ID.
 
-Nothing here measures time. A place that begins empty draws an incarnation and keeps it before it
-says a word. A founder founds when every other founder has said, to this very life of it, that it
-has not begun, or that it founded with this incarnation; it keeps with whom before it votes. Whoever
-joins later has its incarnation committed by the group it joins, which must do that without it. So
-an empty disk under a number that ever voted meets a member that knows the other incarnation: of
-the majority that was needed for anything, one that kept its disk had this incarnation's word
-before it began itself (Ongaro's thesis, 3.8 and 4.1, for why no wait can repair it).
+No timeouts are involved. A member that starts empty generates an incarnation ID and persists it
+before sending anything. An initial member (founder) bootstraps only after every other one has
+replied, to its current run, that it has not started or that it bootstrapped with this incarnation.
+It persists their incarnations before it votes. A member that joins later has its incarnation
+committed by the group, without its own vote. So an empty disk under an ID that ever voted meets a
+member that knows the old incarnation: any majority includes a member that kept its disk and learned
+that incarnation before it started. See Ongaro's thesis, 3.8 and 4.1, for why waiting cannot fix a
+lost disk.
 """
 
 import logging
@@ -41,21 +42,21 @@ LIFE_BITS = 24
 
 
 def life_of(actor: Actor, recovered: Recovered) -> int:
-    """Name one run of a member: greater than all before it on the same disk, and like no other."""
+    """Return a unique ID for this run of a member, greater than all earlier ones on this disk."""
     return recovered.boots << LIFE_BITS | actor.random.getrandbits(LIFE_BITS)
 
 
 def is_restored(own: int, lived: int) -> bool:
-    """Say whether a life that was heard of comes after ``own`` began, so that it is a copy's."""
+    """Check whether run ID ``lived`` is another run at least as new as ``own``: a copied disk."""
     return lived != own and lived >> LIFE_BITS >= own >> LIFE_BITS
 
 
 def resume(
     actor: Actor, config: MemberConfig, keeper: IdentityKeeper, recovered: Recovered
 ) -> Identity:
-    """Return the identity with which this disk goes on, kept durably.
+    """Load, update and persist the identity under which this disk runs.
 
-    Raises ForeignDisk for another place's disk, LostLog when the log is gone from beside it.
+    Raises ForeignDisk for another member's disk, LostLog if the identity has lost its log.
     """
     before = identity = keeper.load()
     place = str(actor.address)
@@ -79,14 +80,14 @@ def resume(
 
 
 async def signed(disk: Disk, identity: Identity) -> Identity:
-    """Return the identity once the disk's files name it, if it has any. Raises DiskFailed."""
+    """Record the owner in the disk's files, if any, and return the identity. Raises DiskFailed."""
     return await disk.sign(identity) if isinstance(disk, SignsFiles) else identity
 
 
 class Incarnation:
-    """Which incarnation this member is, and with whom it founds while it has not begun.
+    """This member's incarnation, and the state of the bootstrap with the other initial members.
 
-    ``life`` names this run of it. ``keeper`` makes durable what it may rely on.
+    ``life`` is the ID of this run. ``keeper`` persists the identity.
     """
 
     def __init__(
@@ -101,35 +102,35 @@ class Incarnation:
 
     @property
     def number(self) -> int:
-        """The incarnation."""
+        """The incarnation ID."""
         return self._identity.incarnation
 
     @property
     def begun(self) -> bool:
-        """Whether it may vote and acknowledge."""
+        """True if the member may vote and acknowledge entries."""
         return self._identity.begun
 
     @property
     def missing(self) -> tuple[int, ...]:
-        """Return the founders that have not said yet that it may begin."""
+        """Return the initial members that have not yet confirmed that this one may start."""
         if self.begun:
             return ()
         return tuple(one for one in self.founders if one not in (*self._said, self._member))
 
     def known(self, member: int, started: int) -> int:
-        """Return what ``Greeted.known`` says of a member, of whom the roster has ``started``."""
+        """Return ``Greeted.known`` for a member whose incarnation in the roster is ``started``."""
         if not self.begun:
             return 0
         founders = self._identity.founders
         return started or (founders[member - 1] if 0 < member <= len(founders) else 0) or -1
 
     def knows_otherwise(self, known: int) -> bool:
-        """Say whether a member that answered knows another incarnation in this one's place."""
+        """Check whether a peer's reply reports a different incarnation for this member."""
         founding = bool(self.founders) and not self.begun
         return known not in (0, self.number) and (known > 0 or founding)
 
     def agreed(self, founder: int, incarnation: int) -> None:
-        """Note that a founder knows of no other incarnation; begin when all have said so."""
+        """Record an initial member's confirmation, and start once all have confirmed."""
         if self.begun or founder not in self.founders:
             return
         self._said[founder] = incarnation
@@ -140,16 +141,16 @@ class Incarnation:
             self._keeper.keep(self._identity)
 
     def let_in(self) -> None:
-        """Begin: the group has noted this incarnation."""
+        """Mark the member as started: the group has committed its incarnation."""
         self._identity = attrs.evolve(self._identity, begun=True)
         self._keeper.keep(self._identity)
 
 
 async def join(replica: Replica, addresses: AddressBook, incarnation: Incarnation) -> bool:
-    """Have the group note the incarnation of a member that was added to it; False if removed.
+    """Have the group commit a newly added member's incarnation; return False if it was removed.
 
-    Asks those it was told of, and those it has met since. Waits for as long as nobody can commit
-    that, or until the member is added. Raises LostLog.
+    Contacts the configured members and those met since. Retries until the member has been added and
+    the group can commit. Raises LostLog.
     """
     actor, config = replica.actor, replica.config
     told = peers_of(actor, config).known

@@ -1,11 +1,10 @@
-"""Whether the leader's process still lives, known at once and not an election timeout later.
+"""Fast leader failure detection: notices a dead leader process without an election timeout.
 
-A follower keeps a call open at its leader, which never answers it. The network ends such a call
-when the other end goes away: a process that was killed, an actor that ended. Then the follower
-takes its leader for gone and soon stands for election. Silence says nothing here: who is cut off
-hears of it, as ever, from Raft's clock. If only this member lost its connection the others still
-hear the leader and refuse it their votes beforehand, so nothing happens; and where leases are
-trusted (``ReadOnly.LEASE``) Raft forgets nobody.
+A follower keeps a call open to its leader, which never replies. The network fails the call when the
+leader's process is killed or its actor exits. The follower then forgets the leader and soon
+campaigns. A partition is not detected here; Raft's election timeout handles that. If only this
+member lost its connection, the others still hear the leader and reject its pre-vote, so nothing
+changes. With lease reads (``ReadOnly.LEASE``) Raft never forgets the leader.
 """
 
 from collections.abc import Callable
@@ -17,22 +16,21 @@ from kube_actors.store.group.address_book import AddressBook
 from kube_actors.store.group.replica import Replica
 
 CALL_S = 3600.0
-"""How long one call is kept open; then comes the next."""
+"""Timeout of one long-poll call, after which the next is made."""
 
 HASTE = 0.25
-"""The longest wait before standing for election, in election timeouts: drawn by each, lest two
-followers who learn of it in the same moment divide the votes."""
+"""Maximum delay before campaigning, in election timeouts. It is random to avoid split votes."""
 
 
 @message("store.vigil")
 class WatchLeader:
-    """``member`` wants to know when its leader ends. Called, and never answered."""
+    """Long-poll call by which ``member`` learns that its leader exited. It never gets a reply."""
 
     member: int
 
 
 class LeaderWatch:
-    """The call that one member keeps open at its leader; ``pump`` carries out what follows."""
+    """Keeps a call open to the leader. ``pump`` processes Raft's resulting output."""
 
     def __init__(self, replica: Replica, addresses: AddressBook, pump: Callable[[], None]) -> None:
         self._replica = replica
@@ -41,7 +39,7 @@ class LeaderWatch:
         self._scope: anyio.CancelScope | None = None
 
     def follow(self) -> None:
-        """Watch over the leader of the day, and no longer over the one before."""
+        """Watch the current leader and stop watching the previous one."""
         scope, self._scope = self._scope, None
         if scope is not None:
             scope.cancel()
@@ -68,7 +66,7 @@ class LeaderWatch:
             await self._succeed(leader)
 
     async def _succeed(self, leader: int) -> None:
-        """Forget a leader that is gone, and after a moment try to take its place."""
+        """Forget a dead leader and campaign after a short random delay."""
         raft, config = self._replica.raft, self._replica.config
         if raft.leader != leader or not raft.forget_leader():
             return

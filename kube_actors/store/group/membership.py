@@ -1,9 +1,9 @@
-"""Changes of the membership, made by the leader one at a time, each of them one log entry.
+"""Membership changes and leader transfer. The leader makes one change at a time, as one log entry.
 
-Any member takes a request and passes it to the leader, which checks it against what it alone
-knows: who answers, how far a learner is. A change that the group refuses leaves no trace; one that
-entered the log is answered when it is applied. Nothing is ever proposed twice, so a leader that
-dies leaves the asker with ``OutcomeUnknown`` and the group with one configuration.
+Any member accepts a request and forwards it to the leader, which alone knows which members respond
+and how far a learner has caught up. A rejected change leaves no trace; a proposed one gets its
+response when it is applied. Nothing is proposed twice, so if the leader dies the client gets
+``OutcomeUnknown`` and the group still has one configuration.
 """
 
 from collections import deque
@@ -49,7 +49,7 @@ Change = AddMember | RemoveMember | PromoteMember | MoveLeader
 
 @message("store.relayed")
 class Relayed:
-    """A change that a member passes on; answered by ``NotLeader`` rather than passed on again."""
+    """A forwarded membership request. A non-leader replies ``NotLeader`` instead of forwarding."""
 
     request: AddMember | RemoveMember | PromoteMember | MoveLeader
 
@@ -63,9 +63,9 @@ class _Asked:
 
 
 class Membership:
-    """What one member does about changes; ``ended`` once it learns that it was removed.
+    """Handles membership requests on one member. ``ended`` is set once this member was removed.
 
-    ``status`` describes this member, to answer who moved the leadership.
+    ``status`` returns this member's status, which is the response to ``MoveLeader``.
     """
 
     def __init__(
@@ -85,7 +85,7 @@ class Membership:
         self.ended = False
 
     def accept(self, delivery: Delivery, request: Change | Relayed) -> None:
-        """Take in a request for a change."""
+        """Queue a membership request, or forward it to the leader."""
         replica = self._replica
         relayed = isinstance(request, Relayed)
         change = request.request if isinstance(request, Relayed) else request
@@ -98,7 +98,7 @@ class Membership:
             replica.spawn(self._relay, asked)
 
     def advance(self) -> None:
-        """Do what can be done now; called whenever something may have changed."""
+        """Process the queued requests as far as possible. Called after every state change."""
         if self._moving:
             self._moving = [one for one in self._moving if not self._has_moved(one)]
         while self._waiting:
@@ -114,7 +114,7 @@ class Membership:
             self._waiting.popleft()
 
     def tick(self) -> None:
-        """Promote who was added to vote and may by now; give up what takes too long."""
+        """Auto-promote learners that have caught up, and time out old requests."""
         self._promote_ready()
         if not self._waiting and not self._proposed:
             return
@@ -128,7 +128,7 @@ class Membership:
             asked.delivery.fail(OutcomeUnknown("the change was not decided in time"))
 
     def applied(self, entry: Entry) -> None:
-        """Follow a configuration that was just applied, and answer who asked for it."""
+        """Handle an applied configuration entry and respond to the client that requested it."""
         replica = self._replica
         roster = replica.roster
         term, asked = self._proposed.pop(entry.index, (0, None))
@@ -141,7 +141,7 @@ class Membership:
         self.check()
 
     def check(self) -> None:
-        """End if the state that is applied says that this member was removed."""
+        """Set ``ended`` if the applied state shows that this member was removed."""
         replica = self._replica
         if replica.roster.was_removed(replica.number):
             self.ended = True
@@ -153,7 +153,7 @@ class Membership:
             self._replica.spawn(self._relay, asked)
 
     async def _relay(self, asked: _Asked) -> None:
-        """Ask the leader, whoever that is by the time; only what surely did nothing is repeated."""
+        """Forward a request to the current leader. Retry only if it certainly had no effect."""
         replica = self._replica
         timeout_s = replica.config.request_timeout_ticks * replica.config.tick_s
         while self._peers.ticks - asked.tick < replica.config.request_timeout_ticks:
@@ -187,12 +187,12 @@ class Membership:
     # -- at the leader
 
     def _is_settled(self) -> bool:
-        """Say whether no other change is under way."""
+        """Check that no other membership change is in progress."""
         config = self._replica.roster.config
         return config == self._replica.raft.config_state and not config.voters_outgoing
 
     def _begin(self, asked: _Asked) -> bool:
-        """Propose the change; False if another one must be decided first. Raises ActorError."""
+        """Propose the change; return False if another must commit first. Raises ActorError."""
         replica = self._replica
         request = asked.request
         if not self._peers.has_quorum:
@@ -243,8 +243,8 @@ class Membership:
             learner=request.learner,
             address=request.address,
         )
-        # A member that is to vote learns first: a vote that nobody can give yet endangers the
-        # group, and it must have begun before it counts.
+        # A future voter starts as a learner: a voter that cannot vote yet endangers the
+        # quorum, and its incarnation must be registered before it counts.
         return MemberChange(ChangeType.ADD_LEARNER, number), RosterChange(number, info)
 
     def _remove(self, request: RemoveMember) -> tuple[MemberChange, RosterChange]:
@@ -262,7 +262,7 @@ class Membership:
         if not raft.is_leader or not roster.to_promote or not self._is_settled():
             return
         for number in roster.to_promote:
-            # Nobody waits for an answer: what is refused now is tried again.
+            # No client is waiting: a rejected promotion is retried at a later tick.
             with suppress(ActorError, InvalidChange, ProposalDropped):
                 change, context = self._promote(PromoteMember(number))
                 raft.propose_change(ConfigChange((change,), context=encode_change(context)))
@@ -288,7 +288,7 @@ class Membership:
         return MemberChange(ChangeType.ADD_VOTER, request.id), RosterChange(roster.highest)
 
     def _keep_quorum(self, voters: tuple[int, ...]) -> None:
-        """Refuse voters of whom no majority answers: such a group would stand still."""
+        """Reject a voter set without a responsive majority: the group would be unavailable."""
         peers = self._peers
         answering = sum(1 for voter in voters if peers.answers(voter))
         if answering <= len(voters) // 2:
@@ -309,7 +309,7 @@ class Membership:
         self._moving.append(asked)
 
     def _has_moved(self, asked: _Asked) -> bool:
-        """Answer a transfer that is over, one way or the other."""
+        """Respond to a leader transfer that succeeded or timed out; return whether it is over."""
         replica = self._replica
         assert isinstance(asked.request, MoveLeader)
         if replica.raft.leader == asked.request.target:

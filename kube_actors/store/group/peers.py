@@ -1,9 +1,9 @@
-"""Who answers: what a member knows about the others between elections.
+"""Peer liveness tracking, by which every member knows whether a quorum is reachable.
 
-Raft's followers hear only their leader, yet each member must know within one election timeout
-whether a majority is there. So members greet those they have not heard from lately. Whom it counts
-follows the configuration in the log. Pure: time is the member's own ticks, of which a stalled loop
-makes few, so a stall never looks like a loss.
+Raft followers hear only from their leader, yet each member must detect loss of quorum within one
+election timeout. So members send a ``Greeting`` to peers they have not heard from recently. The
+peer set follows the configuration in the log. Pure: time is the member's own ticks, and a stalled
+event loop produces few ticks, so a stall never looks like a lost peer.
 """
 
 from collections.abc import Iterable
@@ -15,10 +15,10 @@ from kube_actors.store.state import belonging
 
 @message("store.greeting")
 class Greeting:
-    """Are you there, and am I whom you know? Answered by a ``Greeted``.
+    """Liveness probe and identity check sent to a peer. The reply is ``Greeted``.
 
-    ``leader`` is whom the sender follows, or 0; ``group`` the identity of its group, -1 while it
-    does not know it; ``life`` tells this run of it from all others.
+    ``leader`` is the sender's leader, or 0. ``group`` is its group's ID, -1 if not yet known.
+    ``life`` is the ID of the sender's current run.
     """
 
     member: int
@@ -30,13 +30,18 @@ class Greeting:
 
 @message("store.greeted")
 class Greeted:
-    """The answer to the ``asker``, a number, in its ``life``: another may live there by now.
+    """Reply to a ``Greeting``.
 
-    ``incarnation`` is the answering member's, ``known`` the asker's as this member has it: 0
-    while it has not begun itself, -1 when it does not know. ``lived``: the newest life of the
-    asker that has proposed anything. ``removed``: the group has removed the asker.
-    ``acknowledged``: how far the asker has said in ``term`` that its log is durable; 0 from who
-    does not lead.
+    Attributes:
+        asker: ID of the member that sent the greeting.
+        life: The asker's run ID; another run may have taken over its address by now.
+        incarnation: The responder's incarnation.
+        known: The asker's incarnation as the responder knows it; -1 if unknown, 0 if the responder
+            has not started.
+        lived: The asker's newest run ID that has proposed anything.
+        removed: The group has removed the asker.
+        acknowledged: The highest index that the asker acknowledged in ``term``; 0 from a
+            non-leader.
     """
 
     member: int
@@ -67,11 +72,11 @@ class Peers:
         self.follow(config)
 
     def follow(self, config: ConfigState) -> None:
-        """Count by another configuration."""
+        """Switch to a new configuration."""
         self._quorum = Quorum.of(config)
         self._met_until_tick = -1
         others = [member for member in belonging(config) if member != self._member]
-        # Nobody is missed before they had the time to answer once.
+        # A new peer counts as reachable until it has had time to reply once.
         self._heard = {member: self._heard.get(member, self.ticks) for member in others}
         self._asked = {member: self._asked.get(member, -self._greet_ticks) for member in others}
         self._greeted = {
@@ -79,30 +84,30 @@ class Peers:
         }
 
     def tick(self) -> None:
-        """Let a tick pass: who was not heard for ``lost_ticks`` no longer answers."""
+        """Advance one tick. A peer that was silent for ``lost_ticks`` counts as unreachable."""
         self.ticks += 1
 
     @property
     def voters(self) -> int:
-        """Count those who vote."""
+        """The number of voters."""
         return len(self._quorum.members)
 
     def hear(self, member: int) -> None:
-        """Note that a member was heard just now; no-op for one that does not belong."""
+        """Record that a member was just heard from. Non-members are ignored."""
         if member in self._heard:
             self._heard[member] = self.ticks
 
     def greeted(self, member: int, leader: int) -> None:
-        """Note what a member said about the leader."""
+        """Record which leader a member reported."""
         self.hear(member)
         if member in self._heard:
             self._greeted[member] = leader
 
     def to_greet(self) -> list[int]:
-        """Return who has been silent for a while, and count them as asked.
+        """Return the peers that are due for a greeting, and mark them as greeted.
 
-        Without a majority they are asked all the time, for every moment of it refuses writes.
-        Of two members the smaller number asks first: who is asked has heard from the other.
+        Without a quorum, silent peers are greeted continuously, because writes are being rejected.
+        Of two members the lower ID greets first, which also shows the other that it is alive.
         """
         wait = self._greet_ticks if self.has_quorum else 1
         due = [
@@ -117,7 +122,7 @@ class Peers:
         return due
 
     def answers(self, member: int) -> bool:
-        """Say whether a member was heard within an election timeout; this one always is."""
+        """Check whether a member was heard within an election timeout. Always true for this one."""
         if member == self._member:
             return True
         heard = self._heard.get(member)
@@ -125,27 +130,27 @@ class Peers:
 
     @property
     def answering(self) -> int:
-        """Count the voters that answer."""
+        """The number of reachable voters."""
         return sum(1 for voter in self._quorum.members if self.answers(voter))
 
     @property
     def has_quorum(self) -> bool:
-        """Say whether a majority of the voters answers; of both groups in a joint configuration."""
+        """True if a majority of voters is reachable (of both sets in a joint configuration)."""
         if self._met_until_tick < self.ticks:
             since = self.ticks - self._lost_ticks
             answering = {member: heard for member, heard in self._heard.items() if heard >= since}
             answering[self._member] = self.ticks
             if not self._quorum.members or not self._quorum.is_met(answering):
                 return False
-            # Nothing changes for the worse before the first of them is missed.
+            # The quorum holds at least until the first of these peers times out.
             self._met_until_tick = min(answering.values()) + self._lost_ticks
         return True
 
     def quorum_without_leader(self, answered: Iterable[int]) -> bool:
-        """Say whether nobody heard follows anybody, and a majority would answer a candidate."""
+        """Check that no peer reports a leader and that a quorum has completed the handshake."""
         return not any(self._greeted.values()) and self._quorum.is_met([self._member, *answered])
 
     @property
     def is_first(self) -> bool:
-        """Say whether this member is the voter with the lowest number."""
+        """True if this member is the voter with the lowest ID."""
         return self._quorum.members[:1] == (self._member,)

@@ -1,7 +1,7 @@
-"""A place whose log is lost joins its group again, under a number that has promised nothing.
+"""Rebuilds a member that lost its log: it rejoins its group under a new member ID.
 
-``disk/identity.py`` says why it cannot simply begin anew. The group needs a majority without it;
-while there is none the place waits, for it has nothing to contribute that could be trusted.
+``disk/identity.py`` explains why it cannot reuse the old ID. The other members must form a quorum
+without it. Until they do, it waits, because it has no trustworthy state to contribute.
 """
 
 import logging
@@ -25,14 +25,14 @@ ATTEMPT_S = 5.0
 
 
 class CannotRebuild(DiskError):
-    """There is nobody to be rebuilt from; the message says what to do."""
+    """There is no other member to rebuild from. The message gives the remedy."""
 
 
 async def assume_number(actor: Actor, config: MemberConfig, keeper: IdentityKeeper) -> MemberConfig:
-    """Return the configuration of the member that this disk is.
+    """Return ``config`` with the member ID that this disk has.
 
-    Gets a new number from the others first if it has to; that may take as long as they are away.
-    Raises CorruptLog, CannotRebuild.
+    If a rebuild is pending, first obtains a new ID, waiting while the other members are
+    unavailable. Raises CorruptLog, CannotRebuild.
     """
     identity = keeper.load()
     if identity.replacing or identity.rebuild:
@@ -46,7 +46,7 @@ async def assume_number(actor: Actor, config: MemberConfig, keeper: IdentityKeep
 
 
 def peers_of(actor: Actor, config: MemberConfig) -> StoreClient:
-    """Return a client of everybody else that the configuration knows: founders, and by address."""
+    """Return a client for all other configured members: the initial ones and ``addresses``."""
     numbers = dict.fromkeys((*range(1, config.members + 1), *config.addresses))
     everybody = (config.address(number) for number in numbers)
     others = [address for address in everybody if address != actor.address]
@@ -65,7 +65,7 @@ async def _replace(actor: Actor, config: MemberConfig, old: int) -> int:
         try:
             return await _replaced(actor, config, client, old)
         except ActorError as error:
-            # What was asked for may have happened: the next attempt looks first.
+            # The change may have been applied, so the next attempt lists the members first.
             if str(error) != said:
                 said = str(error)
                 logger.warning("%s waits to be rebuilt: %s", actor.address, error)
@@ -73,7 +73,7 @@ async def _replace(actor: Actor, config: MemberConfig, old: int) -> int:
 
 
 async def _replaced(actor: Actor, config: MemberConfig, client: StoreClient, old: int) -> int:
-    """Remove every number that this place had or may have been given, and get a new one."""
+    """Remove every member ID registered for this address, then add and return a new one."""
     before = MemberInfo(old)
     for info in await client.members():
         address = info.address or str(config.address(info.id))
@@ -95,7 +95,7 @@ async def _replaced(actor: Actor, config: MemberConfig, client: StoreClient, old
 
 
 async def seek_promotion(replica: Replica, addresses: AddressBook, keeper: IdentityKeeper) -> None:
-    """Ask to vote, until it is granted; only then the place is rebuilt, and its disk says so."""
+    """Request promotion to voter until it succeeds, then record that the rebuild is complete."""
     number, raft = replica.number, replica.raft
     while number not in (config := replica.roster.config).voters:
         await anyio.sleep(AGAIN_S)

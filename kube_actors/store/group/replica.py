@@ -1,7 +1,7 @@
-"""What every part of a member stands on: its actor, its Raft, and the state that it has applied.
+"""``Replica``: the core that a member's components share: actor, Raft node and applied state.
 
-None of these knows the parts, so each part may be given all of them and nobody is given the whole
-member. What a part asks of another one it is given beside this, by name.
+None of these refers back to the components, so every component can hold them and none needs the
+whole member. Dependencies between components are passed explicitly.
 """
 
 from collections.abc import Callable
@@ -18,7 +18,7 @@ from kube_actors.store.state import Applied, Roster, Steps
 
 @frozen(eq=False)
 class Replica:
-    """One member's ground. ``spawn`` starts a task that ends with the member."""
+    """The shared core of one member. ``spawn`` starts a task that ends with the member."""
 
     actor: Actor
     config: MemberConfig
@@ -28,23 +28,23 @@ class Replica:
 
     @property
     def number(self) -> int:
-        """The number under which this member belongs to its group."""
+        """This member's ID."""
         return self.config.member
 
     @property
     def roster(self) -> Roster:
-        """Who belongs, as far as it is applied."""
+        """The membership as of the applied index."""
         return self.applied.state.roster
 
     @property
     def knows_group(self) -> bool:
-        """Say whether who belongs is applied; one that joined learns it from the log first."""
+        """True once a membership is applied. A joining member first learns it from the log."""
         return bool(self.raft.config_as_of(self.applied.index).voters)
 
     def freezing(self) -> Steps[StateSnapshot]:
-        """Freeze the state with the configuration in force at its last entry.
+        """Take a snapshot of the state, with the configuration as of its last entry.
 
-        In steps, between which nothing may be applied.
+        Runs in steps, between which nothing may be applied.
         """
         applied = self.applied
         config = self.raft.config_as_of(applied.index)

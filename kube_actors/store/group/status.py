@@ -1,4 +1,4 @@
-"""What a member says about itself when it is asked how it is."""
+"""Builds a member's ``MemberStatus`` response."""
 
 from kube_actors.store.disk import Disk
 from kube_actors.store.group.peers import Peers
@@ -7,7 +7,7 @@ from kube_actors.store.messages import MemberStatus
 
 
 def describe_member(replica: Replica, peers: Peers, disk: Disk) -> MemberStatus:
-    """Answer from what is known here, without asking anybody."""
+    """Return this member's status from local state, without contacting any peer."""
     raft, state, number = replica.raft, replica.applied.state, replica.number
     keyspace = state.keyspace
     return MemberStatus(

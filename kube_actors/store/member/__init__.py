@@ -1,8 +1,8 @@
-"""One member of the store: an actor around Raft, a disk and the replicated state.
+"""One store member (etcd's server): an actor around Raft, a disk and the replicated state.
 
-``run_member`` is the actor. Beside it stand the parts that only it uses: who writes to the disk,
-who applies what is decided, the proposals that wait, reads, leases' deadlines and snapshots on
-their way. Nothing is sent or acknowledged before what it promises is on disk.
+``run_member`` is the actor. The other modules are its components: the WAL writer, the apply loop,
+pending proposals, linearizable reads, the lessor and snapshot transfers. No vote or acknowledgement
+is sent before the data behind it is durable.
 """
 
 from kube_actors.store.member.member import run_member

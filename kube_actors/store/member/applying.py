@@ -1,12 +1,11 @@
-"""Applies what the group has decided, at one member: state, answers, watches.
+"""The apply loop: applies committed entries to the state, responds to clients and feeds watches.
 
-Between an entry and the state stands nothing that could differ from member to member. What does
-differ comes after: the member that took a request answers it, the leader minds the leases, and
-each feeds its own watchers.
+Applying an entry is deterministic across members. Member-specific work follows it: the member that
+accepted a request responds, the leader updates lease deadlines, and each notifies its own watchers.
 
-What is more than one step of the loop (a deletion of very many keys, a log to catch up with, a
-state to be frozen) goes on in a task, and whatever must come after it waits in one queue. Raft
-goes on meanwhile, and so do reads of what is committed.
+Work that exceeds one event loop step (deleting very many keys, catching up on the log, taking a
+snapshot) continues in a task, and later work waits in one queue. Raft and reads of committed data
+continue meanwhile.
 """
 
 from collections import deque
@@ -55,10 +54,10 @@ ReadRequest = (
     | Question
     | IssueToken
 )
-"""What is answered from the state, once it is known to be new enough."""
+"""Requests that are served from the local state once it is known to be recent enough."""
 
 MANY_ENTRIES = 16
-"""So many at once are applied without the garbage collector, which costs something to stop."""
+"""Queue length from which the garbage collector is paused while applying; pausing has a cost."""
 
 
 @frozen(eq=False)
@@ -74,11 +73,11 @@ class _Freezing:
 
 
 class Applier:
-    """Changes ``applied`` entry by entry, and serves those who wait for it.
+    """Applies entries to ``applied`` in order and serves the requests that wait for them.
 
-    ``freezing`` makes a snapshot of it, ``config_applied`` is told of each configuration entry,
-    ``spawn`` starts a task that belongs to the member, ``now_s`` is the loop's clock, and ``pump``
-    lets the member carry out what waited for entries that took more than one step.
+    ``freezing`` takes a snapshot of the state, ``config_applied`` is called for each configuration
+    entry, ``spawn`` starts a task owned by the member, ``now_s`` is the loop's clock, and ``pump``
+    lets the member resume work that waited for a multi-step apply.
     """
 
     def __init__(
@@ -100,7 +99,7 @@ class Applier:
             lambda: applied.state.leases, proposals, now_s, config.lease_checkpoint_s
         )
         self.elsewhere: dict[int, None] = {}
-        """Who passed on what was applied since they were last told, while this member leads."""
+        """On the leader: members whose forwarded commands were applied but not yet notified."""
         self._config = config
         self._config_applied = config_applied
         self._proposals = proposals
@@ -114,19 +113,19 @@ class Applier:
         self._reads: deque[_Read] = deque()
 
     def proposed(self, index: int, term: int, batch: Batch) -> None:
-        """Remember what this member has just proposed, to be spared from decoding it."""
+        """Cache a batch that this member just proposed, so that applying it needs no decoding."""
         self._own[index] = (term, batch)
 
     def apply(self, entries: Sequence[Entry]) -> None:
-        """Apply committed entries, answer those who wait, and feed the watchers.
+        """Apply committed entries, respond to waiting clients and notify watchers.
 
-        What is more than one step is done later; ``applied`` says how far it is.
+        Work beyond one step continues in the background; ``applied`` shows the progress.
         """
         self._queue.extend(entries)
         self._begin()
 
     async def freeze(self) -> StateSnapshot:
-        """Return the state as it is between two entries."""
+        """Return a consistent snapshot of the state, taken between two entries."""
         freezing = _Freezing()
         self._queue.append(freezing)
         self._begin()
@@ -135,11 +134,11 @@ class Applier:
         return freezing.snapshot
 
     def rested(self) -> None:
-        """Take note that others had their turn since anything was done."""
+        """Reset the work budget after other tasks have had a chance to run."""
         self.applied.state.keyspace.pace.begin()
 
     def _begin(self) -> None:
-        """Work off the queue, unless that is under way."""
+        """Start draining the queue, unless that is already in progress."""
         if self._working is None:
             self._working = working = self._work_off()
             if self._step(working):
@@ -154,7 +153,7 @@ class Applier:
             self._pump()
 
     def _step(self, working: Steps[None]) -> bool:
-        """Do one step; say whether there is more."""
+        """Run one step and return whether work remains."""
         if len(self._queue) < MANY_ENTRIES:
             goes_on = next(working, self) is not self
         else:
@@ -183,7 +182,7 @@ class Applier:
                 self._reply(next_one)
 
     def tick(self, tick: int) -> None:
-        """Tell watchers now and then how far they are, and give back what was compacted."""
+        """Send periodic watch progress notifications and free compacted history."""
         if self._config.comes_round(self._config.progress_ticks, tick):
             self.watches.progress()
         self._trim()
@@ -210,7 +209,7 @@ class Applier:
         applied.term = entry.term
 
     def _applied(self, command: Command, answer: object) -> None:
-        """Tell who waits for a command what came of it."""
+        """Send a command's result to the client that waits for it, if any."""
         if self._leads:
             self.keeper.applied(command, answer)
             if command.member != self._config.member:
@@ -226,7 +225,7 @@ class Applier:
             pending.delivery.reply(answer)
 
     def lead(self, leads: bool) -> list[Delivery]:
-        """Begin or cease to lead; return keep-alives that this member did not get to answer."""
+        """Handle gaining or losing leadership. Return the keep-alives that were left unanswered."""
         self._leads = leads
         self.elsewhere.clear()
         self._own.clear()
@@ -234,11 +233,11 @@ class Applier:
 
     @property
     def leads(self) -> bool:
-        """Say whether ``lead`` was told so: answers about leases are this member's to give."""
+        """True if ``lead(True)`` was called last, so this member serves lease requests."""
         return self._leads
 
     def answer(self, delivery: Delivery, request: ReadRequest) -> None:
-        """Answer a read from the state as it is; of what has many versions, as it is committed."""
+        """Serve a read from the current state. Key reads see only committed revisions."""
         read = _Read(delivery, request)
         if self._working is not None and isinstance(request, LeaseTimeToLive | ListLeases):
             self._queue.append(read)
@@ -282,9 +281,9 @@ class Applier:
         return state.time_to_live(request, self.keeper.remaining_s(request))
 
     def restore(self, snapshot: StateSnapshot, ready: State | None = None) -> None:
-        """Replace the state by a newer one; watchers go on from where they were.
+        """Replace the state with a newer snapshot. Watchers resume from their current revision.
 
-        ``ready`` is what was made of the snapshot already, for this member alone.
+        ``ready`` is a state already built from the snapshot for this member's exclusive use.
         """
         state = ready or State.restore(snapshot.state)
         if self._working is not None:
@@ -292,7 +291,7 @@ class Applier:
             self._working = None
         self._spawn(run_in_turns, self.applied.state.keyspace.discarding())
         self.applied.replace(state, snapshot.metadata)
-        # Entries that were not applied yet are in it.
+        # The snapshot covers the entries that are still queued.
         self._queue = deque(one for one in self._queue if not isinstance(one, Entry))
         self._own.clear()
         self._proposals.settle(state.sessions.has_applied)

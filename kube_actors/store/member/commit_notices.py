@@ -1,8 +1,8 @@
-"""When a leader tells the others what is committed: with the next entry, or a moment later.
+"""Delayed commit notifications: the leader piggybacks the commit index on the next entry.
 
-A message of its own for each commit would be half of all messages, and cost the leader and every
-follower as much again as the entry did. A member that waits for a commit, because it passed the
-request on, is told at once; the others' watchers wait for a quiet moment, if no entry comes first.
+A separate message per commit would make up half of all messages and double the cost of an entry for
+the leader and every follower. A member that forwarded the request is notified at once. The others
+are notified by the next entry, or after a short idle period.
 """
 
 from collections.abc import Callable
@@ -13,9 +13,9 @@ from kube_actors.raft import Raft
 
 
 class CommitNotices:
-    """Tells of a commit after one to two times ``wait_s`` at the latest.
+    """Notifies followers of a commit after one to two times ``wait_s`` at the latest.
 
-    ``pump`` sends what Raft wants to be sent.
+    ``pump`` sends Raft's outgoing messages.
     """
 
     def __init__(self, raft: Raft, wait_s: float, pump: Callable[[], None]) -> None:
@@ -27,10 +27,7 @@ class CommitNotices:
         self._news = anyio.Event()
 
     def committed(self, waiting: dict[int, None]) -> None:
-        """Note that this leader has applied something, and tell the members ``waiting`` for it.
-
-        They are told, and ``waiting`` is empty afterwards.
-        """
+        """Record a commit, notify the members in ``waiting`` at once, and clear ``waiting``."""
         if waiting:
             for number in waiting:
                 self._raft.tell_commit(number)
@@ -41,7 +38,7 @@ class CommitNotices:
             self._news.set()
 
     async def run(self) -> None:
-        """Tell the others whenever there was something and nothing came after it."""
+        """Notify all followers whenever commits are followed by an idle period."""
         while True:
             self._quiet = True
             self._news = anyio.Event()

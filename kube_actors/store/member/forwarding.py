@@ -1,4 +1,4 @@
-"""What a member passes on to the leader, and what the leader has been passed."""
+"""Forwarding of proposals and lease requests from followers to the leader."""
 
 from collections.abc import Callable, Sequence
 
@@ -17,21 +17,21 @@ from kube_actors.store.messages import Command, LeaseKeepAlive, LeaseTimeToLive,
 
 FORWARD_TIMEOUT_S = 5.0
 _SWEPT_MIN = 64
-"""So many names of commands are not worth looking through for those that were applied."""
+"""Minimum number of tracked command IDs before applied ones are swept."""
 
 
 @message("store.forward")
 class Forward:
-    """Propose these. Lost, repeated or late, each is applied at most once."""
+    """Commands for the leader to propose. Each applies at most once, even if resent or delayed."""
 
     commands: tuple[Command, ...]
 
 
 class Forwarded:
-    """The commands that a leader has still to propose, its own and others'.
+    """The leader's queue of commands that it has yet to propose.
 
-    What others repeat because it is slow is taken once: on a slow disk it would otherwise pile up
-    in the log, and make it slower yet. ``has_applied`` asks the sessions of the day.
+    Resent commands are deduplicated: on a slow disk they would pile up in the log and slow it
+    further. ``has_applied`` checks the current session table.
     """
 
     def __init__(self, commands_max: int, has_applied: Callable[[int, int, int], bool]) -> None:
@@ -42,7 +42,7 @@ class Forwarded:
         self._sweep_at = _SWEPT_MIN
 
     def accept(self, commands: Sequence[Command]) -> None:
-        """Take what is new, unless too much waits already."""
+        """Queue the commands not seen before, unless the queue is full."""
         if len(self.commands) >= self._commands_max:
             return
         for command in commands:
@@ -55,7 +55,7 @@ class Forwarded:
             self._sweep_at = 2 * len(self._taken) + _SWEPT_MIN
 
     def next_batch(self, count_max: int, bytes_max: int) -> list[Command]:
-        """Remove and return what may travel together, at least one if there is any."""
+        """Remove and return the next batch: at least one command unless the queue is empty."""
         count = size = 0
         for command in self.commands[:count_max]:
             if count and size >= bytes_max:
@@ -67,7 +67,7 @@ class Forwarded:
         return batch
 
     def clear(self) -> None:
-        """Somebody else leads, or this member anew: everything is sent again."""
+        """Drop everything after a leader change; the senders will resend it."""
         self.commands.clear()
         self._taken.clear()
 
@@ -75,7 +75,7 @@ class Forwarded:
 async def forward_call(
     actor: Actor, leader: Address, delivery: Delivery, request: LeaseKeepAlive | LeaseTimeToLive
 ) -> None:
-    """Ask the leader what only it knows, and pass its answer or its refusal on."""
+    """Forward a lease request to the leader and relay its response or error."""
     try:
         answer = await actor.call(leader, request, timeout_s=FORWARD_TIMEOUT_S)
     except (Unreachable, DeadlineExceeded, ActorCrashed) as error:

@@ -1,9 +1,9 @@
-"""One member of the store: an actor around Raft, a disk and the replicated state.
+"""The store member actor: wires Raft, a disk and the replicated state together.
 
-Its receive loop drains the mailbox in batches and never waits for anything else. What Raft wants
-done goes out at once where it promises nothing; the rest follows when one writer task has made it
-durable, many rounds at a time. ``Member`` makes the parts in the order in which they need each
-other, gives each message to the part it is for, and pumps: carries out whatever can be by now.
+Its receive loop drains the mailbox in batches and never blocks on anything else. Raft messages that
+do not depend on durability are sent at once. The rest follow after a single writer task has
+persisted their data, many rounds per sync. ``Member`` builds the components in dependency order,
+dispatches each message to its component, and processes all pending work in ``pump``.
 """
 
 import logging
@@ -72,22 +72,30 @@ from kube_actors.store.state import Applied, State
 logger = logging.getLogger(__name__)
 
 WRITES = frozenset((*get_args(Request), MemberStarted))
-"""Many classes: to ask an instance for each of them takes longer than the rest of its reception."""
+"""The write request types, as a set: ``isinstance`` against so many would dominate dispatch."""
 
 RECEIVE_MAX = 256
-"""Messages taken from the mailbox before what they caused is carried out, and others run."""
+"""Maximum number of messages received before their effects are processed and other tasks run."""
 
 
 async def run_member(actor: Actor, config: MemberConfig, disk: Disk) -> None:
-    """Be the member ``config.member`` of the store until cancelled.
+    """Run a store member until it is cancelled or removed from its group.
 
-    Raises DiskError when the disk cannot be trusted and RaftError when a promise was broken; what
-    was acknowledged is on the disks of a majority either way. Returns when the group has removed
-    this member. A disk that keeps an identity decides which member it is (``disk/identity.py``).
+    Acknowledged writes are on the disks of a majority even if this raises.
+
+    Args:
+        actor: The actor to run as.
+        config: The member's configuration.
+        disk: Its storage. An identity stored on the disk overrides ``config.member``
+            (``disk/identity.py``).
+
+    Raises:
+        DiskError: The disk cannot be trusted.
+        RaftError: A Raft invariant was violated.
     """
     keeper = disk.identity if isinstance(disk, KeepsIdentity) else ForgetfulKeeper()
     config = await assume_number(actor, config, keeper)
-    # Not cancellable: whoever opened it must know, or nobody would close it.
+    # Shielded: if the open were cancelled halfway, the disk would never be closed.
     with anyio.CancelScope(shield=True):
         recovered = await disk.open()
     failure: BaseException | None = None
@@ -97,7 +105,7 @@ async def run_member(actor: Actor, config: MemberConfig, disk: Disk) -> None:
         incarnation = Incarnation(config, keeper, identity, life_of(actor, recovered))
         async with anyio.create_task_group() as tasks:
             member = Member(actor, config, disk, recovered, incarnation, tasks)
-            # Or the snapshot and the log that it began with would be held for all its life.
+            # Otherwise the recovered snapshot and log would stay in memory for the whole run.
             del recovered
             tasks.start_soon(member.writer.run)
             tasks.start_soon(member.ticker.run)
@@ -124,7 +132,7 @@ async def run_member(actor: Actor, config: MemberConfig, disk: Disk) -> None:
 
 
 def recovered_state(config: MemberConfig, recovered: Recovered) -> Applied:
-    """Return the state that a disk's snapshot holds, or the one in which the group was founded."""
+    """Return the state from the disk's snapshot, or the group's initial state if there is none."""
     applied = Applied(ConfigState(config.founders))
     if recovered.snapshot is not None:
         snapshot = recovered.snapshot
@@ -133,7 +141,7 @@ def recovered_state(config: MemberConfig, recovered: Recovered) -> Applied:
 
 
 def recovered_raft(actor: Actor, config: MemberConfig, recovered: Recovered) -> Raft:
-    """Make Raft's side of a member from everything durable that it has promised."""
+    """Build the member's Raft node from the recovered hard state, snapshot and entries."""
     snapshot = recovered.snapshot
     return Raft(
         RaftConfig(
@@ -152,7 +160,7 @@ def recovered_raft(actor: Actor, config: MemberConfig, recovered: Recovered) -> 
 
 
 class Member:
-    """What one incarnation of a member knows and does; all but its loops is synchronous."""
+    """The components and main loop of one running member. All but its loops is synchronous."""
 
     def __init__(
         self,
@@ -163,17 +171,17 @@ class Member:
         incarnation: Incarnation,
         tasks: TaskGroup,
     ) -> None:
-        """Make the parts, each after those that it is given.
+        """Build the components in dependency order.
 
-        ``pump``, ``step``, ``fail``, ``send`` and ``restored`` are given before the rest exists:
-        no part calls them while it is made.
+        ``pump``, ``step``, ``fail``, ``send`` and ``restored`` are passed before the member is
+        complete, so no component may call them from its constructor.
         """
         self._tasks = tasks
         self.failure: DiskError | None = None
         self.incarnation = incarnation
         self._seen = (0, 0)
         self._ended = False
-        # What all stand on, and whom they know.
+        # The shared core, and the peers.
         applied = recovered_state(config, recovered)
         self._raft = recovered_raft(actor, config, recovered)
         self.replica = replica = Replica(actor, config, self._raft, applied, tasks.start_soon)
@@ -192,7 +200,7 @@ class Member:
             fail=self.fail,
         )
         self.leader_watch = LeaderWatch(replica, addresses, self.pump)
-        # What waits, and what is applied and made durable.
+        # Pending requests, the applier and the writer.
         life = incarnation.life
         self.proposals = Proposals(config.member, life, config.pending_max)
         self.reads = Reads(life)
@@ -212,7 +220,7 @@ class Member:
         self.notices: CommitNotices | None = None
         if config.commit_notice_s:
             self.notices = CommitNotices(self._raft, config.commit_notice_s, self.pump)
-        # What comes in from clients, and what is made of it.
+        # Client request handling.
         waiting = (self.proposals, self.reads, self.applier)
         self.upkeep = Upkeep(
             replica, peers, addresses, incarnation, self.proposals, self.writer, self._status
@@ -225,7 +233,7 @@ class Member:
         self.restored()
 
     def _at_each_beat(self) -> Sequence[Callable[[], None]]:
-        """Return what time means to each part, in the order in which it is done."""
+        """Return the components' periodic callbacks, in the order they run at each heartbeat."""
         return (
             self.applier.rested,
             self.greetings.greet,
@@ -241,7 +249,7 @@ class Member:
     # -- what comes in
 
     async def receive(self) -> None:
-        """Take in messages, many at a time."""
+        """Receive and dispatch messages in batches, forever."""
         actor = self.replica.actor
         self.greetings.greet()
         if self.incarnation.begun and self._raft.config_state.voters == (self.replica.number,):
@@ -263,7 +271,7 @@ class Member:
             self.applier.rested()
 
     async def join(self) -> None:
-        """Have the group note which incarnation joins it; only then it hears of Raft."""
+        """Register this incarnation with the group, and only then accept Raft messages."""
         try:
             self.membership.ended = not await join(self.replica, self.addresses, self.incarnation)
         except DiskError as error:
@@ -306,7 +314,7 @@ class Member:
             self._step(delivery)
 
     def _step(self, delivery: Delivery) -> None:
-        """Give Raft a message that is its own."""
+        """Pass a Raft message to the Raft node; reject any other message."""
         message = delivery.message
         found = received(message)
         if found is None:
@@ -323,7 +331,7 @@ class Member:
     # -- what goes out
 
     def pump(self) -> None:
-        """Carry out everything that can be carried out now."""
+        """Process all pending work: submit proposals, handle Raft's Readys and serve reads."""
         own = self._raft
         while True:
             if (own.leader, own.term) != self._seen:
@@ -350,7 +358,7 @@ class Member:
             self._tasks.cancel_scope.cancel()
 
     def send(self, messages: Sequence[raft.Message]) -> None:
-        """Send Raft's messages to their members; a snapshot goes in chunks, beside the others."""
+        """Send Raft messages to their targets. Snapshots use a separate chunked transfer."""
         tell, address = self.replica.actor.tell, self.addresses.address
         for message in carry(messages):
             target = address(message.target)
@@ -362,26 +370,27 @@ class Member:
                 tell(target, message)
 
     def restored(self) -> None:
-        """Take note that the state was replaced by another: at the start, or by a snapshot."""
+        """Refresh peers and membership at startup or after a snapshot was installed."""
         self.greetings.refresh()
         self.membership.check()
 
     def fail(self, error: DiskError) -> None:
-        """End with an error."""
+        """Stop the member with an error."""
         self.failure = error
         self._tasks.cancel_scope.cancel()
 
     def release(self) -> None:
-        """Let go of log and history, once all its tasks have ended.
+        """Free the log and history after all of the member's tasks have ended.
 
-        Its parts and the tracebacks of those tasks are circles, and a full collection is rare.
+        The components and the tasks' tracebacks form reference cycles, and full collections are
+        rare.
         """
         vars(self.replica.applied.state.keyspace).clear()
         with suppress(raft.RaftError):
             self._raft.compact(raft.Snapshot(self._raft.snapshot_metadata()))
 
     def _leader_changed(self) -> None:
-        """Send again what the last leader was told: it is applied once all the same."""
+        """Handle a new leader or term: resend pending requests, which still apply only once."""
         own, now = self._raft, self.peers.ticks
         self.numbers.follow(own.leader, self._seen[0])
         self._seen = (own.leader, own.term)

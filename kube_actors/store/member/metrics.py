@@ -1,4 +1,4 @@
-"""What a member tells Prometheus, by etcd's names; read from what it knows anyway when asked."""
+"""A member's Prometheus metrics, under etcd's names, computed from its state on each scrape."""
 
 from collections.abc import Callable
 
@@ -25,7 +25,7 @@ etcd_server_quota_backend_bytes What the member may keep before it refuses write
 
 
 class MemberNumbers:
-    """What a member tells of itself when asked, and what it must count for that."""
+    """Collects a member's metrics and counts leader changes."""
 
     def __init__(
         self, status: Callable[[], MemberStatus], proposals: Proposals, disk: Disk
@@ -36,11 +36,11 @@ class MemberNumbers:
         self._leaders_seen = 0
 
     def follow(self, leader: int, before: int) -> None:
-        """Take note that the member knows another leader, or none: 0."""
+        """Count a leader change from ``before`` to ``leader`` (0: no leader)."""
         self._leaders_seen += leader not in (0, before)
 
     def read(self) -> MetricsText:
-        """Answer ``ReadMetrics``."""
+        """Build the response to ``ReadMetrics``."""
         metrics, status = Metrics(MEANINGS), self._status()
         metrics.gauge("etcd_server_has_leader", int(bool(status.leader)))
         metrics.gauge("etcd_server_is_leader", int(status.leader == status.member))

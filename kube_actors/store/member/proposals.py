@@ -1,8 +1,8 @@
-"""The requests that this member took and that are not applied yet.
+"""Pending proposals: write requests that this member accepted and that are not yet applied.
 
-Each has a sequence number, under which every member applies it at most once however often it is
-sent: to the leader of the day, again to its successor, again after a silence. So a change of
-leader costs a request nothing but time. Pure bookkeeping: time is the member's ticks.
+Each has a sequence number, so every member applies it at most once however often it is resent (to a
+new leader, or after a timeout). A leader change therefore only delays a request. Pure bookkeeping:
+time is the member's ticks.
 """
 
 from collections import deque
@@ -25,7 +25,7 @@ from kube_actors.store.messages import (
 
 @define(eq=False)
 class Pending:
-    """One request; ``delivery`` is None for the member's own. ``sent_tick`` -1: never sent."""
+    """A pending proposal. ``delivery`` is None if internal; ``sent_tick`` is -1 until sent."""
 
     sequence: int
     request: Proposal
@@ -37,7 +37,7 @@ class Pending:
 
 
 class Proposals:
-    """Requests by sequence, and the queue of those to be sent (again)."""
+    """Pending proposals by sequence number, and the queue of those to send or resend."""
 
     def __init__(self, member: int, incarnation: int, pending_max: int) -> None:
         self._member = member
@@ -47,19 +47,19 @@ class Proposals:
         self._pending: dict[int, Pending] = {}
         self._queue: deque[Pending] = deque()
         self.failed = 0
-        """How many were given up."""
+        """The number of proposals that timed out or lost the quorum."""
 
     def __len__(self) -> int:
         return len(self._pending)
 
     @property
     def full(self) -> bool:
-        """Say whether no more may be added: ``pending_max`` are awaited."""
+        """True if ``pending_max`` proposals are pending, so no more may be added."""
         return len(self._pending) >= self._pending_max
 
     @property
     def queued(self) -> bool:
-        """Say whether anything waits to be sent, for the first time or again."""
+        """True if any proposal waits to be sent or resent."""
         return bool(self._queue)
 
     def add(self, request: Proposal, delivery: Delivery | None, tick: int) -> Pending:
@@ -72,17 +72,17 @@ class Proposals:
         return pending
 
     def awaits(self, pending: Pending) -> bool:
-        """Say whether a request is neither applied nor given up."""
+        """Check whether a proposal is still pending: neither applied nor abandoned."""
         return pending.sequence in self._pending
 
     def withdraw(self, pending: Pending) -> bool:
-        """Do not send a request (again); say whether it was still awaited. It is not answered."""
+        """Drop a proposal without responding to it, and return whether it was still pending."""
         return self._pending.pop(pending.sequence, None) is not None
 
     def next_batch(self, count_max: int, bytes_max: int, tick: int) -> tuple[Command, ...]:
-        """Remove from the queue what may travel together; it counts as sent, and is awaited.
+        """Dequeue the next batch and mark it as sent. Its proposals stay pending.
 
-        At least one request if there is any, else none after ``bytes_max`` bytes.
+        The batch has at least one request if any is queued, and ends once it reaches ``bytes_max``.
         """
         floor = next(iter(self._pending), self._sequence + 1)
         commands: list[Command] = []
@@ -105,13 +105,13 @@ class Proposals:
         return tuple(commands)
 
     def resolve(self, command: Command) -> Pending | None:
-        """Return who waits for a command that was just applied, if it is one of ours."""
+        """Remove and return the pending proposal for a command just applied, if it is ours."""
         if command.member != self._member or command.incarnation != self._incarnation:
             return None
         return self._pending.pop(command.sequence, None)
 
     def settle(self, has_applied: Callable[[int, int, int], bool]) -> None:
-        """Give up what a snapshot from the leader has applied: its answer is not in there."""
+        """Fail proposals that an installed snapshot already contains: their results are unknown."""
         member, incarnation = self._member, self._incarnation
         applied = [one for one in self._pending if has_applied(member, incarnation, one)]
         for sequence in applied:
@@ -120,14 +120,14 @@ class Proposals:
                 delivery.fail(OutcomeUnknown("the request was decided while this member lagged"))
 
     def resend(self, sent_before: int) -> None:
-        """Queue again what was sent at or before a tick: it is applied once all the same."""
+        """Requeue the proposals sent at or before a tick. Each still applies only once."""
         for pending in self._pending.values():
             if 0 <= pending.sent_tick <= sent_before and not pending.queued:
                 pending.queued = True
                 self._queue.append(pending)
 
     def expire(self, taken_before: int) -> Iterator[tuple[Pending, bool]]:
-        """Give up what was taken at or before a tick; with each, whether it was ever sent."""
+        """Remove and yield proposals accepted at or before a tick, with whether each was sent."""
         while self._pending:
             pending = next(iter(self._pending.values()))
             if pending.taken_tick > taken_before:
@@ -137,7 +137,7 @@ class Proposals:
             yield pending, pending.sent_tick >= 0
 
     def give_up(self, taken_before: int, answering: int, members: int) -> None:
-        """Fail what was taken at or before a tick: unknown if it was sent, else not written."""
+        """Fail proposals accepted at or before a tick: OutcomeUnknown if sent, else NoQuorum."""
         for pending, sent in self.expire(taken_before):
             if pending.delivery is None:
                 continue

@@ -1,8 +1,8 @@
-"""What a member hands to Raft, or to the leader: its requests, and what others passed on to it.
+"""Batches local and forwarded requests into Raft proposals, or forwards them to the leader.
 
-Requests become few entries: at the leader, whatever comes while the disk is busy waits and travels
-together. What was sent and not decided is sent again, to the leader of the day; its sequence number
-lets it be applied once all the same.
+On the leader, requests that arrive while the disk is busy are combined into one entry (group
+commit). Requests that were sent but not committed are resent to the current leader; their sequence
+numbers ensure that each applies only once.
 """
 
 from kube_actors.raft import ProposalDropped, ReadDropped
@@ -17,7 +17,7 @@ from kube_actors.store.messages import Batch, Command, Compact, encode_batch
 
 
 class Proposer:
-    """Empties the queues of ``proposals`` and ``reads`` whenever it can."""
+    """Drains the queues of ``proposals`` and ``reads`` into Raft whenever possible."""
 
     def __init__(
         self,
@@ -44,16 +44,16 @@ class Proposer:
         return sessions.has_applied(member, incarnation, sequence)
 
     def accept(self, forward: Forward) -> None:
-        """Take in what a follower passes on; nobody's business unless this member leads."""
+        """Queue commands forwarded by a follower. Ignored unless this member is the leader."""
         if self._replica.raft.is_leader:
             self._forwarded.accept(forward.commands)
 
     def forget_forwarded(self) -> None:
-        """Drop what was passed on to this member: another leads, and its authors send it again."""
+        """Drop the forwarded commands after a leader change; their senders will resend them."""
         self._forwarded.clear()
 
     def submit(self) -> None:
-        """Hand requests to Raft, or to the leader; nothing while nobody leads."""
+        """Submit queued requests to Raft or to the leader. Does nothing without a leader."""
         if not (self._proposals.queued or self._forwarded.commands or self._reads.unasked):
             return
         leader = self._replica.raft.leader
@@ -85,7 +85,7 @@ class Proposer:
             replica.actor.tell(self._addresses.address(leader), Forward(commands))
 
     def _propose(self) -> bool:
-        """Propose one entry; False if there is nothing, or if Raft takes none now."""
+        """Propose one entry. Return False if nothing is queued or Raft drops the proposal."""
         raft, commands = self._replica.raft, self._next_batch()
         if not commands:
             return False
@@ -108,7 +108,7 @@ class Proposer:
         return commands
 
     def tick(self) -> None:
-        """Propose what is due by itself while this member leads; else send again what is late."""
+        """Run the periodic leader duties or, on a follower, resend overdue proposals."""
         replica, now = self._replica, self._peers.ticks
         compacted_at = self._retention.due(replica.applied.state.keyspace, now)
         if replica.raft.is_leader:
@@ -117,7 +117,7 @@ class Proposer:
             self._proposals.resend(now - replica.config.election_ticks)
 
     def _lead(self, compacted_at: int) -> None:
-        """What only the leader does: end leases, and compact where history is too long."""
+        """Run the leader's duties: expire leases and auto-compact history."""
         replica, now = self._replica, self._peers.ticks
         if replica.applied.term == replica.raft.term:
             self._applier.keeper.begin()

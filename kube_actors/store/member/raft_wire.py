@@ -1,7 +1,7 @@
-"""Raft's messages as the members of the store send them to each other.
+"""Wire format of Raft messages between store members.
 
-Most cross as they are. An append carries its entries in parts, so that members in one process
-share the values; a snapshot goes in chunks (``snapshot_transfers.py``).
+Most are sent unchanged. An append carries its entries in parts, so that members in one process
+share the values. Snapshots are sent in chunks (``snapshot_transfers.py``).
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -51,7 +51,7 @@ _PLAIN = frozenset(get_args(PlainMessage))
 @quickly
 @message("raft.entry")
 class CarriedEntry:
-    """``values`` are the blobs of a batch; a configuration change has only a ``header``.
+    """A log entry on the wire: a batch's ``header`` and ``values``, or a config change's header.
 
     The header is a blob too, so that the logs of members in one process share it.
     """
@@ -79,9 +79,9 @@ class CarriedAppend:
 
 @frozen
 class SnapshotData:
-    """The data of a received snapshot, decoded. Raft takes it for bytes and never looks.
+    """A received snapshot, already decoded. Raft treats it as opaque bytes.
 
-    ``ready`` is the state made of it, to be used by one member.
+    ``ready`` is the state built from it, for use by one member only.
     """
 
     state: FrozenState = field(repr=False)
@@ -93,9 +93,9 @@ class SnapshotData:
 
 
 def carry(messages: Iterable[raft.Message]) -> Iterator[Any]:
-    """Turn Raft's messages into what crosses the wire; what several members get is made once.
+    """Convert Raft messages to wire messages. Entries for several members are converted once.
 
-    A snapshot is not for the wire, and given as it is.
+    ``InstallSnapshot`` has no wire form and is yielded unchanged.
     """
     entries: Sequence[Entry] = ()
     carried: tuple[CarriedEntry, ...] = ()
@@ -126,12 +126,12 @@ def _carry(entry: Entry) -> CarriedEntry:
 
 
 def is_rafts(message: object) -> bool:
-    """Say whether a message is for Raft to take."""
+    """Check whether a wire message is a Raft message."""
     return type(message) in _RAFTS
 
 
 def received(carried: object) -> raft.Message | None:
-    """Turn what crossed the wire into Raft's message; None if it is none."""
+    """Convert a wire message to a Raft message, or return None if it is not one."""
     if isinstance(carried, CarriedAppend):
         return raft.Append(
             carried.source,

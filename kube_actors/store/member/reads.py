@@ -1,7 +1,7 @@
-"""Linearizable reads that wait: for the leader's word first, then for the log to be applied.
+"""Pending linearizable reads (ReadIndex): each waits for the leader's index, then for its apply.
 
-Reads that arrive together share one round of ReadIndex. A round that is not answered in time is
-asked again under a new name; nothing is served on an old answer.
+Reads that arrive together share one ReadIndex round. A round that times out is retried under a new
+context, and late replies to the old one are ignored.
 """
 
 from collections.abc import Iterator
@@ -13,7 +13,7 @@ from kube_actors.actor import ActorError, Delivery
 
 @define(eq=False)
 class WaitingRead:
-    """A request to be answered from the state; it gives up at ``taken_tick`` + the timeout."""
+    """A pending read. It times out at ``taken_tick`` plus the request timeout."""
 
     delivery: Delivery
     taken_tick: int
@@ -26,7 +26,7 @@ class _Round:
 
 
 class Reads:
-    """Reads by what they wait for: to be asked, to be answered, to be applied."""
+    """Pending reads by stage: new, awaiting the ReadIndex reply, and awaiting apply."""
 
     def __init__(self, incarnation: int) -> None:
         self._incarnation = incarnation
@@ -37,17 +37,17 @@ class Reads:
         self.count = 0
 
     def add(self, delivery: Delivery, tick: int) -> None:
-        """Let a read wait for the next round; ``tick`` is when it began to wait."""
+        """Queue a read for the next ReadIndex round; ``tick`` is when it started waiting."""
         self._new.append(WaitingRead(delivery, tick))
         self.count += 1
 
     @property
     def unasked(self) -> bool:
-        """Say whether any read waits for a round to begin."""
+        """True if any read waits for a ReadIndex round to start."""
         return bool(self._new)
 
     def begin(self, tick: int) -> bytes:
-        """Begin a round for all that are new; return the context to ask with."""
+        """Start a round for all new reads and return its ReadIndex context."""
         self._round += 1
         context = b"%d.%d" % (self._incarnation, self._round)
         self._asked[context] = _Round(self._new, tick)
@@ -55,22 +55,22 @@ class Reads:
         return context
 
     def abandon(self, context: bytes) -> None:
-        """The round could not be asked: its reads are new again."""
+        """Cancel a round and requeue its reads."""
         self._new = self._asked.pop(context).reads + self._new
 
     def ask_again(self, asked_before: int) -> None:
-        """Make the reads of rounds asked at or before a tick new again."""
+        """Requeue the reads of the rounds started at or before a tick."""
         for context in [c for c, one in self._asked.items() if one.asked_tick <= asked_before]:
             self.abandon(context)
 
     def confirm(self, context: bytes, index: int) -> None:
-        """The leader says: whatever has applied ``index`` may answer this round."""
+        """Record the leader's reply: this round can be served once ``index`` is applied."""
         found = self._asked.pop(context, None)
         if found is not None:
             self._confirmed.append((index, found.reads))
 
     def ready(self, applied: int) -> Iterator[Delivery]:
-        """Remove and yield what can be answered now that ``applied`` is applied."""
+        """Remove and yield the reads whose read index is at most ``applied``."""
         if not self._confirmed:
             return
         due = [reads for index, reads in self._confirmed if index <= applied]
@@ -81,7 +81,7 @@ class Reads:
                 yield read.delivery
 
     def fail(self, taken_before: int, error: ActorError) -> None:
-        """Fail what was taken at or before a tick."""
+        """Fail the reads accepted at or before a tick."""
         for reads in self._groups():
             late = [read for read in reads if read.taken_tick <= taken_before]
             if late:

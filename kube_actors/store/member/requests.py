@@ -1,9 +1,8 @@
-"""What clients ask of a member: refused at once where it must be, else kept until it is decided.
+"""Client request handling: validates each request, then rejects, serves or queues it.
 
-A write waits among the proposals, a linearizable read for the leader's word; a serializable read
-and a watch are served from the state as it is. Without a majority writes and linearizable reads
-are refused at once, and what waits is given up: whether a write was sent decides what its author
-is told.
+A write is queued as a proposal and a linearizable read waits for ReadIndex. Serializable reads and
+watches are served from local state. Without a quorum, writes and linearizable reads are rejected at
+once and pending ones fail; a write's error depends on whether it was already sent.
 """
 
 from kube_actors.actor import ActorError, Delivery, Overloaded, Unreachable
@@ -37,11 +36,12 @@ from kube_actors.store.messages import (
 from kube_actors.store.state import check_grant, check_range, check_txn, check_watch
 
 AT_ONCE = (MayRead, MayEnter, MayAdminister)
-"""Asked before something that may need no majority: a watch, the status of a member."""
+"""Permission checks served locally, because a watch or status request must work without a quorum.
+"""
 
 
 class Requests:
-    """The door of one member for its clients; ``proposals`` and ``reads`` hold what waits."""
+    """A member's entry point for client requests. ``proposals`` and ``reads`` hold pending ones."""
 
     def __init__(
         self,
@@ -63,7 +63,7 @@ class Requests:
         self._tokens = Tokens()
 
     def on_behalf(self, delivery: Delivery, message: OnBehalf) -> None:
-        """Take in what a user asks. A write is judged where it is applied, a read when answered."""
+        """Handle a user's request. Writes are authorized when applied, reads when served."""
         if not isinstance(message.request, Request):
             self.read(delivery, message.request)
             return
@@ -86,9 +86,9 @@ class Requests:
         *,
         by: tuple[str, int] | None = None,
     ) -> None:
-        """Queue a write to be proposed, or fail it: what may never succeed costs no log entry.
+        """Validate a write and queue it as a proposal. An invalid one fails without a log entry.
 
-        ``by`` is the user who asks, and the auth revision at which he is known.
+        ``by`` is the requesting user and the auth revision at which they were authenticated.
         """
         config = self._replica.config
         try:
@@ -112,7 +112,7 @@ class Requests:
             self._proposals.add(proposal, delivery, self._peers.ticks)
 
     def read(self, delivery: Delivery, request: ReadRequest) -> None:
-        """Answer a serializable read; let any other wait for the leader's word, or fail it."""
+        """Serve a serializable read at once; queue any other read for ReadIndex, or reject it."""
         try:
             if isinstance(request, Range):
                 check_range(request)
@@ -133,7 +133,7 @@ class Requests:
             self._reads.add(delivery, self._peers.ticks)
 
     def watch(self, delivery: Delivery, request: Watch) -> None:
-        """Begin to serve a watch from the state as it is; it needs no majority."""
+        """Start serving a watch from local state. No quorum is needed."""
         try:
             check_watch(request)
             self._check_joined()
@@ -144,7 +144,7 @@ class Requests:
 
     def _check_joined(self) -> None:
         if not self._peers.voters:
-            # Added, and nobody has told it anything yet: the next member is to be asked.
+            # Newly added and without a configuration yet: the client should try the next member.
             raise Unreachable(self._replica.actor.address)
 
     def _check_quorum(self) -> None:
@@ -153,7 +153,7 @@ class Requests:
             raise NoQuorum(self._peers.answering, self._peers.voters)
 
     def serve(self) -> None:
-        """Answer the reads whose index is applied by now."""
+        """Serve the reads whose read index has been applied."""
         for delivery in self._reads.ready(self._replica.applied.index):
             self._serve(delivery)
 
@@ -188,7 +188,7 @@ class Requests:
             delivery.reply(Token(token))
 
     def _judged(self, message: ReadRequest | OnBehalf) -> ReadRequest:
-        """Return what is asked. Raises AccessRefused if a user asks who may not."""
+        """Unwrap an ``OnBehalf`` read and authorize it. Raises AccessRefused."""
         if not isinstance(message, OnBehalf):
             return message
         request, state = message.request, self._replica.applied.state
@@ -198,7 +198,7 @@ class Requests:
         return request
 
     def tick(self) -> None:
-        """Give up what has waited too long, or all of it without a majority; ask again."""
+        """Fail timed-out requests, or all without a quorum, and retry slow ReadIndex calls."""
         if not len(self._proposals) and not self._reads.count:
             return
         config, now = self._replica.config, self._peers.ticks

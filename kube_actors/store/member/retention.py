@@ -1,30 +1,31 @@
-"""How much history the group keeps: when it is compacted without anybody's asking, and at which
-revision. It counts bytes, not time: what watchers and old lists can go back to is never less than
-half of what is allowed.
+"""Auto-compaction policy: decides when to compact the history, and at which revision.
+
+The limit is in bytes, not time. Size-based compaction always leaves watchers and paginated lists at
+least half of the allowed history.
 """
 
 from kube_actors.store.config import MemberConfig
 from kube_actors.store.state import Keyspace
 
 REVISION_BYTES = 256
-"""What a past revision takes beside its key and value, about."""
+"""Approximate memory overhead of one past revision, apart from its key and value."""
 
 
 def history_bytes(keyspace: Keyspace) -> int:
-    """Estimate what the past of a keyspace takes in memory."""
+    """Estimate the memory used by a keyspace's history."""
     revisions = keyspace.revision + 1 - keyspace.first_change
     return keyspace.size_bytes - keyspace.live_bytes + revisions * REVISION_BYTES
 
 
 class Retention:
-    """Every member watches the history grow, so that a new leader knows where its half begins."""
+    """Tracks history growth. Runs on every member, so that a new leader knows where to compact."""
 
     def __init__(self, config: MemberConfig) -> None:
         self._half_bytes = config.history_bytes_max // 2
         self._revisions = config.retention_revisions
         self._config = config
         self._mark = self._marked_bytes = 0
-        """Where the half to keep begins, and how much history there was then."""
+        """The revision at which the half to keep starts, and the history's size at that time."""
         self._asked = 0
 
     def due(self, keyspace: Keyspace, tick: int) -> int:
@@ -39,7 +40,7 @@ class Retention:
 
     def _too_large(self, keyspace: Keyspace) -> int:
         if keyspace.untrimmed:
-            # What was compacted still counts.
+            # Compacted history that is not yet freed would inflate the size.
             return 0
         size = history_bytes(keyspace)
         if self._mark <= keyspace.compact_revision:
@@ -49,7 +50,7 @@ class Retention:
         return self._mark if size - self._marked_bytes >= self._half_bytes else 0
 
     def asked(self, revision: int) -> bool:
-        """Note that the group is asked to compact at a revision; False if it was already."""
+        """Record a compaction proposal at a revision; return False if it was already proposed."""
         if revision <= self._asked:
             return False
         self._asked = revision

@@ -1,8 +1,8 @@
-"""The state on its way to a member whose log is too far behind: in chunks, beside Raft.
+"""Chunked snapshot transfer to a follower that is too far behind, outside the Raft node.
 
-Freezing only collects references; encoding, decoding and rebuilding go in steps between which the
-member answers everybody else. A chunk that is lost is sent again within a few ticks, and a
-transfer that broke off goes on where it was when the same bytes are offered again.
+Taking the snapshot only collects references. Encoding, decoding and restoring are incremental, so
+the member keeps serving. A lost chunk is resent within a few ticks, and an interrupted transfer
+resumes if the same bytes are offered again.
 """
 
 import hashlib
@@ -48,7 +48,7 @@ class EncodedState:
 
     @property
     def total_bytes(self) -> int:
-        """How long all blocks are together."""
+        """The total size of all blocks."""
         return self.ends[-1]
 
     def read(self, offset: int, bytes_max: int) -> bytes:
@@ -65,10 +65,10 @@ class _Outgoing:
 
 
 class SnapshotTransfers:
-    """What one member sends while it leads, and receives while it follows.
+    """A member's outgoing snapshot transfers (as leader) and incoming one (as follower).
 
-    ``freeze`` gives the state as it is; ``pump`` carries out what Raft wants once it was given a
-    whole snapshot.
+    ``freeze`` returns a snapshot of the current state. ``pump`` processes Raft's output after a
+    complete snapshot was passed to it.
     """
 
     def __init__(
@@ -95,7 +95,7 @@ class SnapshotTransfers:
         self._decoding = False
 
     def accept(self, message: SnapshotChunk | SnapshotChunkReply) -> None:
-        """Take in a message of a transfer."""
+        """Handle a snapshot chunk or a reply to one."""
         if isinstance(message, SnapshotChunk):
             self._arrived(message)
         else:
@@ -104,12 +104,12 @@ class SnapshotTransfers:
     # -- sending
 
     def begin(self, install: InstallSnapshot) -> None:
-        """Send what Raft wants to be sent."""
+        """Start the snapshot transfer that Raft requested."""
         self._replica.spawn(self._begin, install)
 
     async def _begin(self, install: InstallSnapshot) -> None:
         if not self._replica.knows_group:
-            # It leads before it has applied again what it had: the follower is asked once more.
+            # This leader has not yet reapplied its log. Raft will probe the follower again.
             self._replica.raft.report_snapshot_failed(install.target)
             return
         async with self._encoding:
@@ -119,7 +119,7 @@ class SnapshotTransfers:
                 encoded = self._encoded = await self._encode()
         replica = self._replica
         if not replica.raft.is_leader or replica.raft.term != install.term:
-            return  # Nobody would take it, and what leads now may be replacing this very state.
+            return  # It would be rejected, and the new leader may be replacing this state.
         self._attempt += 1
         self._term = install.term
         self._idle_ticks = 0
@@ -157,7 +157,7 @@ class SnapshotTransfers:
             self._replica.actor.tell(address, chunk)
 
     def _answered(self, reply: SnapshotChunkReply) -> None:
-        """Take in the answer to a chunk."""
+        """Handle the reply to a chunk."""
         self._peers.hear(reply.source)
         outgoing = self._outgoing.get(reply.source)
         if outgoing is None:
@@ -172,7 +172,7 @@ class SnapshotTransfers:
         self._settle(outgoing)
 
     def tick(self) -> None:
-        """Send again what was lost, give up whom nothing reaches, forget what nobody needs."""
+        """Resend lost chunks, abort stalled transfers and drop an unused encoded snapshot."""
         if not self._outgoing and self._encoded is None:
             return
         replica, ticks = self._replica, self._replica.config.heartbeat_ticks
@@ -205,7 +205,7 @@ class SnapshotTransfers:
     # -- receiving
 
     def _arrived(self, chunk: SnapshotChunk) -> None:
-        """Take in a chunk, answer it, and go on to decode when it was the last."""
+        """Store and acknowledge a chunk, and start decoding after the last one."""
         replica = self._replica
         self._peers.hear(chunk.source)
         receiving, raft = self._receiving, replica.raft
@@ -225,7 +225,7 @@ class SnapshotTransfers:
             replica.spawn(self._install)
 
     async def _install(self) -> None:
-        """Decode what has arrived and give it to Raft."""
+        """Decode the received snapshot and pass it to Raft."""
         replica, receiving = self._replica, self._receiving
         try:
             while receiving.is_complete:

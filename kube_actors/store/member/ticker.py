@@ -1,9 +1,8 @@
-"""A member's time: a tick for every ``tick_s``, and a beat in which each part does what is due.
+"""A member's logical clock: one Raft tick per ``tick_s``, and periodic work at each heartbeat.
 
-Everything in a member is measured in these ticks, so a loop that was held up makes few of them and
-no stall looks like a loss: it ticks for one heartbeat, not for as many as it should have had.
-Between two heartbeats nothing is due that could not wait for the next, so nobody wakes for it,
-and only Raft is told of each tick.
+All of a member's timeouts are in ticks. After a stall of the event loop the ticker advances by one
+heartbeat only, without catching up, so a stall never looks like a lost peer. Nothing needs to run
+between heartbeats, so it wakes once per heartbeat, and only Raft sees each individual tick.
 """
 
 from collections.abc import Callable, Sequence
@@ -12,11 +11,12 @@ from kube_actors.store.group import Incarnation, Peers, Replica
 from kube_actors.store.member.writer import Writer
 
 DISK_PATIENCE = 4
-"""Election timeouts that one write may take before its member neither leads nor campaigns."""
+"""Election timeouts that one disk write may take before the member stops leading and campaigning.
+"""
 
 
 class Ticker:
-    """Ticks Raft, then ``parts`` in their order, then lets ``pump`` carry out what follows."""
+    """Ticks Raft, then calls ``parts`` in order, then calls ``pump`` to process the results."""
 
     def __init__(
         self,
@@ -51,7 +51,7 @@ class Ticker:
         raft, config = self._replica.raft, self._replica.config
         self._peers.tick()
         if self._writer.held_up(DISK_PATIENCE * config.election_ticks) and self._peers.voters > 1:
-            # It could lead for ever and decide nothing: it is as good as silent.
+            # With a stuck disk it could stay leader forever without committing anything.
             raft.step_down()
         elif self._incarnation.begun:
             raft.tick()

@@ -1,4 +1,4 @@
-"""How a member looks after itself and the group: room, alarms, snapshots for people."""
+"""Member maintenance: storage quota, alarms, defragmentation, hashes and snapshot downloads."""
 
 from collections.abc import Callable
 
@@ -37,9 +37,9 @@ Chore = Defragment | GetSnapshot | GetHash
 
 
 class Upkeep:
-    """Checks what is asked against room and alarms, and does what operators ask for.
+    """Checks requests against the quota and alarms, and serves maintenance requests.
 
-    ``status`` describes this member, to answer who had it defragmented.
+    ``status`` returns this member's status, which is the response to ``Defragment``.
     """
 
     def __init__(
@@ -64,10 +64,10 @@ class Upkeep:
         self._proposals.add(request, None, self._peers.ticks)
 
     def check_write(self, request: Request | MemberStarted) -> None:
-        """Refuse what an alarm forbids or what has no room. Raises NoSpace, Corrupt.
+        """Reject a write that an alarm forbids or that exceeds the quota. Raises NoSpace, Corrupt.
 
-        The state refuses it as well where it is applied: this only spares the log. The first
-        write that has no room raises the alarm, for everybody.
+        Alarms are checked again at apply time; checking here only saves a log entry. The first
+        write over quota activates the NOSPACE alarm for the whole group.
         """
         config, state = self._replica.config, self._replica.applied.state
         state.alarms.check(request)
@@ -80,17 +80,17 @@ class Upkeep:
             raise NoSpace()
 
     def check_read(self, request: object) -> None:
-        """Refuse to say what may be wrong. Raises Corrupt."""
+        """Reject a key or revision read while a CORRUPT alarm is active. Raises Corrupt."""
         if isinstance(request, Range | CurrentRevision):
             self._replica.applied.state.alarms.check_corrupt()
 
     def tick(self) -> None:
-        """Compare the members' data when that is due, and make this member known."""
+        """Run the corruption check when it is due, and register this run of the member."""
         self._corruption.tick()
         self._introduce()
 
     def _introduce(self) -> None:
-        """Say once in each life that it has begun: so the others know its disk from any other."""
+        """Propose ``MemberStarted`` once per run, so that peers can recognize this disk."""
         replica, number, own = self._replica, self._replica.number, self._incarnation
         state = replica.applied.state
         if (
@@ -102,7 +102,7 @@ class Upkeep:
             self._propose(MemberStarted(number, own.number))
 
     def accept(self, delivery: Delivery, request: Chore) -> None:
-        """Take in a chore; each runs beside the receive loop."""
+        """Start a maintenance request in its own task."""
         if isinstance(request, GetHash):
             self._replica.spawn(answer_hash, self._replica.applied, delivery)
         elif isinstance(request, Defragment):
@@ -116,7 +116,7 @@ class Upkeep:
         delivery.reply(self._status())
 
     async def _send_snapshot(self, delivery: Delivery) -> None:
-        """Stream the state as it is now, as a file."""
+        """Stream the current state in the saved-snapshot file format."""
         writer = delivery.open()
         blocks: list[bytes] = []
         try:

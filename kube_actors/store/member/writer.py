@@ -1,13 +1,13 @@
-"""The one task that waits for the disk: it turns Raft's Readys into durable facts, in order.
+"""The WAL writer task: persists Raft's Readys in order, with group commit, and takes snapshots.
 
-Here is the sync before a vote, and before every other promise. Whatever promises something (a vote,
-the acknowledgement of an append) is among a Ready's ``messages_after_persist``; it is sent only
-after ``Disk.save`` of that Ready and of every one before it has returned, which means after the
-``fdatasync`` in ``disk/log_files.py``. A save that fails sends nothing and ends the member.
+This enforces "sync before you vote". Votes and append acknowledgements are in a Ready's
+``messages_after_persist``. They are sent only after ``Disk.save`` has returned for that Ready and
+all earlier ones, that is, after the ``fdatasync`` in ``disk/log_files.py``. If a save fails,
+nothing is sent and the member exits.
 
-While one save is under way the next Readys gather and are saved together. Their committed entries
-are durable already and are applied at once, so that a busy disk delays nobody's answer; only
-after an installed snapshot must they wait for it.
+Readys that arrive during a save are saved together in the next one. Their committed entries are
+already durable and are applied at once, so a busy disk does not delay responses. They wait only
+behind a snapshot that is being installed.
 """
 
 from collections.abc import Sequence
@@ -25,33 +25,33 @@ from kube_actors.store.member.applying import Applier
 from kube_actors.store.member.raft_wire import SnapshotData
 
 IN_VAIN_BYTES = 8 << 20
-"""What a snapshot or the log may hold beside twice what the state has."""
+"""How far the snapshot or log may exceed twice the state's size before a new snapshot is taken."""
 CROWD, GATHERING_TURNS = 4, 12
-"""After an entry of so many requests, the next waits so many turns of the loop.
+"""After an entry of at least ``CROWD`` requests, delay the next by this many loop iterations.
 
-Clients that wait for their answers else fall into groups which take turns, and each group pays for
-a round of Raft and three syncs. On an idle loop the turns take microseconds.
+Otherwise clients that wait for responses split into alternating groups, and each group pays for a
+Raft round and three syncs. On an idle loop the delay is microseconds.
 """
 
 
 class Outlet(Protocol):
-    """What follows once something is durable: the member's verbs that the writer calls."""
+    """The member's callbacks, which the writer calls once data is durable."""
 
     def send(self, messages: Sequence[Message]) -> None:
-        """Send Raft's messages, whose promises are kept by now."""
+        """Send Raft messages whose data is now durable."""
 
     def restored(self) -> None:
-        """Follow the state of a snapshot that was just installed."""
+        """React to a snapshot that was just installed."""
 
     def pump(self) -> None:
-        """Carry out what Raft wants after its Readys were acknowledged."""
+        """Process Raft's new output after its Readys were acknowledged."""
 
     def fail(self, error: DiskError) -> None:
-        """End the member: its disk cannot be trusted."""
+        """Stop the member because its disk cannot be trusted."""
 
 
 class Writer:
-    """Holds the Readys that are not durable yet."""
+    """Queues Readys, persists them, and then sends the messages that depend on them."""
 
     def __init__(
         self,
@@ -87,22 +87,23 @@ class Writer:
 
     @property
     def busy(self) -> bool:
-        """Say whether anything is not durable yet."""
+        """True if any Ready is not yet durable."""
         return self._writing or bool(self._waiting)
 
     @property
     def is_free(self) -> bool:
-        """Say whether it is time for the next entry."""
+        """True if the next entry may be proposed now."""
         return not (self._gathering or self.busy)
 
     def held_up(self, ticks: int) -> bool:
-        """Say whether the disk has been at one write for so long."""
+        """Check whether the current disk write has taken at least ``ticks``."""
         return self._writing and self._peers.ticks - self._began_tick >= ticks
 
     def accept(self, ready: Ready) -> None:
-        """Apply what may be applied, and see to it that the rest becomes durable.
+        """Apply a Ready's committed entries if possible, and persist the rest.
 
-        What the Ready promises is sent after that; at once if it and all before it need no sync.
+        Its ``messages_after_persist`` are sent afterwards, or at once if neither it nor an earlier
+        Ready needs a sync.
         """
         replica, outlet = self._replica, self._outlet
         if ready.snapshot is not None:
@@ -124,11 +125,11 @@ class Writer:
             replica.raft.advance(ready)
 
     def _saved_at_once(self, ready: Ready) -> bool:
-        """Save without waiting for it, where the disk is quick: two changes of task cost more."""
+        """Try to save synchronously: on a fast disk that is cheaper than two task switches."""
         disk, outlet = self._at_once, self._outlet
         if disk is None:
             return False
-        # The others can begin with it while this disk is at it.
+        # Flush first, so that the followers write in parallel with this disk.
         self._flush()
         try:
             saved = disk.save_at_once(self._hard_state, ready.entries)
@@ -144,7 +145,7 @@ class Writer:
         return saved
 
     async def run(self) -> None:
-        """Save what waits, for as long as the member lives."""
+        """Persist queued Readys until the member stops."""
         while True:
             while not self._waiting:
                 await self._idle.wait()
@@ -221,7 +222,7 @@ class Writer:
             replica.spawn(self._save_snapshot)
 
     async def save_snapshot_now(self) -> None:
-        """Replace the log by a snapshot, unless one of them is being written."""
+        """Take a snapshot and truncate the log, unless a snapshot is already being written."""
         replica = self._replica
         if not self._saving_snapshot and not self._installing and replica.knows_group:
             self._saving_snapshot = True
@@ -252,7 +253,7 @@ class Writer:
                 self._snapshot_bytes = size
 
     def _kept(self, index: int) -> int:
-        """Count the entries up to ``index`` to keep for members that lag, within the limits."""
+        """Count the entries up to ``index`` to keep for lagging followers, within the limits."""
         config = self._replica.config
         log = self._replica.raft.log
         count = size = 0
@@ -265,12 +266,12 @@ class Writer:
 
 
 def received_state(snapshot: raft.Snapshot) -> StateSnapshot:
-    """Return the state of a snapshot that another member sent, as a disk keeps it."""
+    """Convert a snapshot received from another member to the form that a disk stores."""
     return StateSnapshot(snapshot.metadata, received_data(snapshot).state)
 
 
 def received_data(snapshot: raft.Snapshot) -> SnapshotData:
-    """Return what a snapshot from another member was decoded to before Raft was given it."""
+    """Return the already decoded data of a snapshot received from another member."""
     data: object = snapshot.data
     assert isinstance(data, SnapshotData), "snapshots come decoded"
     return data

@@ -1,7 +1,7 @@
-"""What the store is asked and what it answers, as frozen messages: etcd v3's API by its own names.
+"""The store's requests and responses as frozen messages, named after etcd v3's API.
 
-Keys, membership, maintenance, leases, users and watch sessions are files of their own;
-``commands`` is what a log entry carries. Tags on the wire never change; a new field has a default.
+Keys, membership, maintenance, leases, auth and watch sessions each have a module; ``commands``
+defines the payload of a log entry. Wire tags never change, and a new field must have a default.
 """
 
 from kube_actors.store.messages.access import (

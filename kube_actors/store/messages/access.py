@@ -1,8 +1,8 @@
-"""Users, roles and what they may do: etcd's Auth API by its own names.
+"""Messages of etcd's Auth API: users, roles and permissions.
 
-Users are those of whoever comes through the etcd door (``OnBehalf``); what the cluster's own actors
-ask for is subject to none of this. Every change is a command like any other, so all members decide
-alike (https://etcd.io/docs/v3.5/op-guide/authentication/).
+They apply only to clients of the etcd endpoint (``OnBehalf``), not to the cluster's own actors.
+Every change goes through the log, so all members authorize alike
+(https://etcd.io/docs/v3.5/op-guide/authentication/).
 """
 
 from enum import StrEnum
@@ -12,11 +12,11 @@ from attrs import field
 from kube_actors.actor import ActorError, message
 
 ROOT = "root"
-"""The user without whom nothing is enabled, and the role that may do everything."""
+"""Name of the user required to enable authentication, and of the role with all permissions."""
 
 
 class PermissionKind(StrEnum):
-    """What a role may do with a range (etcd's Permission.Type)."""
+    """The kind of access that a permission grants (etcd's Permission.Type)."""
 
     READ = "read"
     WRITE = "write"
@@ -25,7 +25,7 @@ class PermissionKind(StrEnum):
 
 @message("store.permission")
 class Permission:
-    """``range_end`` is read as in ``Range``: empty for one key, a zero byte for all that follow."""
+    """Access to a key range. ``range_end`` is empty for one key, or a zero byte for no end."""
 
     kind: PermissionKind
     key: bytes
@@ -34,9 +34,9 @@ class Permission:
 
 @message("store.user")
 class User:
-    """``password`` is hashed; an empty one lets nobody in by password.
+    """An etcd user. ``password`` is a hash; if it is empty, password login is disabled.
 
-    ``since`` is the auth revision that gave it the password: tokens from before are void.
+    ``since`` is the auth revision at which the password was set. Older tokens are invalid.
     """
 
     name: str
@@ -47,7 +47,7 @@ class User:
 
 @message("store.role")
 class Role:
-    """``permissions`` are in the order of their keys."""
+    """An etcd role. ``permissions`` are sorted by key."""
 
     name: str
     permissions: tuple[Permission, ...] = ()
@@ -69,19 +69,19 @@ class Access:
 
 @message("store.auth_enable")
 class AuthEnable:
-    """Ask everybody who they are from now on. ``token_key`` is 32 random bytes."""
+    """Enable authentication. ``token_key`` is 32 random bytes, used to sign tokens."""
 
     token_key: bytes = field(repr=False)
 
 
 @message("store.auth_disable")
 class AuthDisable:
-    """Let everybody do everything again; all tokens are void."""
+    """Disable authentication and invalidate all tokens."""
 
 
 @message("store.user_add")
 class UserAdd:
-    """``password`` is hashed already; empty for a user who is known by certificate only."""
+    """Add a user. ``password`` is already hashed, or empty for a certificate-only user."""
 
     name: str
     password: bytes = field(default=b"", repr=False)
@@ -96,7 +96,7 @@ class UserDelete:
 
 @message("store.user_change_password")
 class UserChangePassword:
-    """``password`` is hashed already. One who has none keeps none."""
+    """Change a user's password, given as a hash. A user without a password stays without one."""
 
     name: str
     password: bytes = field(repr=False)
@@ -120,21 +120,21 @@ class UserRevokeRole:
 
 @message("store.role_add")
 class RoleAdd:
-    """Add a role that may do nothing yet."""
+    """Add a role without permissions."""
 
     name: str
 
 
 @message("store.role_delete")
 class RoleDelete:
-    """Delete a role, and take it from everybody."""
+    """Delete a role and revoke it from all users."""
 
     name: str
 
 
 @message("store.role_grant_permission")
 class RoleGrantPermission:
-    """Let a role do something with a range; one that has the very range gets the new kind."""
+    """Grant a role a permission, replacing any existing one for exactly the same range."""
 
     name: str
     permission: Permission
@@ -142,7 +142,7 @@ class RoleGrantPermission:
 
 @message("store.role_revoke_permission")
 class RoleRevokePermission:
-    """Take from a role what it may do with exactly this range."""
+    """Revoke a role's permission for exactly this range."""
 
     name: str
     key: bytes
@@ -168,12 +168,12 @@ AccessChange = (
 
 @message("store.get_auth_status")
 class GetAuthStatus:
-    """Ask whether users are asked who they are."""
+    """Ask whether authentication is enabled. The response is ``AuthStatus``."""
 
 
 @message("store.auth_status")
 class AuthStatus:
-    """``revision`` grows with every change of users, roles and permissions."""
+    """Auth status. ``revision`` grows with every change of users, roles or permissions."""
 
     enabled: bool
     revision: int
@@ -181,38 +181,38 @@ class AuthStatus:
 
 @message("store.get_user")
 class GetUser:
-    """Answered by ``User`` without its password. Whoever is no root may ask for himself."""
+    """Get a ``User``, without the password. Non-root users may only get themselves."""
 
     name: str
 
 
 @message("store.list_users")
 class ListUsers:
-    """Answered by ``Names``."""
+    """List all user names. The response is ``Names``."""
 
 
 @message("store.get_role")
 class GetRole:
-    """Answered by ``Role``. Whoever is no root may ask for a role that he has."""
+    """Get a ``Role``. Non-root users may only get roles that they have."""
 
     name: str
 
 
 @message("store.list_roles")
 class ListRoles:
-    """Answered by ``Names``."""
+    """List all role names. The response is ``Names``."""
 
 
 @message("store.names")
 class Names:
-    """Names in order."""
+    """A sorted list of user or role names."""
 
     names: tuple[str, ...]
 
 
 @message("store.may_read")
 class MayRead:
-    """Ask whether somebody may read, and watch, a range; answered by ``AuthStatus``."""
+    """Check that the user may read and watch a range. The response is ``AuthStatus``."""
 
     key: bytes
     range_end: bytes = b""
@@ -220,12 +220,12 @@ class MayRead:
 
 @message("store.may_enter")
 class MayEnter:
-    """Ask whether somebody has said who he is, or need not; answered by ``AuthStatus``."""
+    """Check that the user is authenticated, if auth is enabled. The response is ``AuthStatus``."""
 
 
 @message("store.may_administer")
 class MayAdminister:
-    """Ask whether somebody has the role root, or needs none; answered by ``AuthStatus``."""
+    """Check that the user has the root role, if auth is enabled. The response is ``AuthStatus``."""
 
 
 AccessQuestion = GetUser | ListUsers | GetRole | ListRoles | MayRead | MayEnter | MayAdminister
@@ -233,14 +233,14 @@ AccessQuestion = GetUser | ListUsers | GetRole | ListRoles | MayRead | MayEnter 
 
 @message("store.get_password")
 class GetPassword:
-    """Ask for what a password is compared with; for the etcd door alone. Answered by ``User``."""
+    """Get a ``User`` with the password hash. Only for use by the etcd endpoint."""
 
     name: str
 
 
 @message("store.issue_token")
 class IssueToken:
-    """Let in a user whose password was right at the auth revision ``since`` that he has it from."""
+    """Issue a token for a user whose password, set at auth revision ``since``, was verified."""
 
     name: str
     since: int
@@ -248,13 +248,13 @@ class IssueToken:
 
 @message("store.token")
 class Token:
-    """What stands for a user and his password for a while."""
+    """A temporary auth token; the response to ``IssueToken``."""
 
     token: str = field(repr=False)
 
 
 class Refusal(StrEnum):
-    """Why somebody may not; the texts are etcd's."""
+    """The reason of an ``AccessRefused`` error. The strings are etcd's."""
 
     ROOT_USER_MISSING = "root user does not exist"
     ROOT_ROLE_MISSING = "root user does not have root role"
@@ -277,6 +277,6 @@ class Refusal(StrEnum):
 
 @message("store.access_refused")
 class AccessRefused(ActorError):
-    """Nothing was done."""
+    """An auth check or auth change failed. Nothing was changed."""
 
     reason: Refusal

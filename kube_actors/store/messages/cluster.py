@@ -1,9 +1,8 @@
-"""Who belongs to the group, asked and changed: etcd's Cluster API as frozen messages.
+"""Messages of etcd's Cluster API: listing and changing the group's membership.
 
-Every answer is ``Members``, as of the change that was asked for. A change is decided by the group
-like any write: any member takes it. Meanings follow etcd's
-(https://etcd.io/docs/v3.5/op-guide/runtime-configuration/); a number that was once a member's is
-never given to another.
+The response is ``Members``, as of the requested change. Any member accepts a change, which is
+committed like any write. Semantics follow etcd's
+(https://etcd.io/docs/v3.5/op-guide/runtime-configuration/). Member IDs are never reused.
 """
 
 from kube_actors.actor import ActorError, message
@@ -11,9 +10,9 @@ from kube_actors.actor import ActorError, message
 
 @message("store.member_info")
 class MemberInfo:
-    """One member; ``name`` and the urls are empty until somebody has said them.
+    """Description of one member. ``name`` and the URLs are empty until they are set.
 
-    ``address``: where the other members reach it; empty means ``store/ID``.
+    ``address`` is its actor address; empty means ``store/ID``.
     """
 
     id: int
@@ -26,25 +25,24 @@ class MemberInfo:
 
 @message("store.members")
 class Members:
-    """Everybody in the group, in the order of their numbers."""
+    """All members of the group, sorted by ID."""
 
     members: tuple[MemberInfo, ...]
 
 
 @message("store.list_members")
 class ListMembers:
-    """Ask who belongs; linearizable unless ``serializable``."""
+    """List the members; linearizable unless ``serializable``."""
 
     serializable: bool = False
 
 
 @message("store.add_member")
 class AddMember:
-    """Add a member under the next number that nobody ever had.
+    """Add a member under the next unused ID, which is the highest in the ``Members`` response.
 
-    It is the one in ``Members`` that was not there before: the one with the highest number.
-    A learner gets everything and votes on nothing until it is promoted. ``address``: where it
-    is reached, if not at ``store/ID``.
+    A learner receives the log but does not vote until it is promoted. ``address`` is the member's
+    actor address, if not ``store/ID``.
     """
 
     name: str = ""
@@ -63,7 +61,7 @@ class RemoveMember:
 
 @message("store.update_member")
 class UpdateMember:
-    """Say a member's name and urls anew; an empty field leaves what is there."""
+    """Update a member's name and URLs. Empty fields are left unchanged."""
 
     id: int
     peer_urls: tuple[str, ...] = ()
@@ -73,30 +71,30 @@ class UpdateMember:
 
 @message("store.promote_member")
 class PromoteMember:
-    """Let a learner vote. Fails with ``LearnerNotReady`` while it lags behind."""
+    """Promote a learner to a voter. Fails with ``LearnerNotReady`` while it lags behind."""
 
     id: int
 
 
 @message("store.move_leader")
 class MoveLeader:
-    """Let ``target``, a voter, lead. Answered by ``MemberStatus`` once it does."""
+    """Transfer leadership to the voter ``target``. The response is ``MemberStatus``, once done."""
 
     target: int
 
 
 @message("store.member_started")
 class MemberStartedBefore:
-    """What members said before they had incarnations; older logs hold it."""
+    """Legacy form of ``MemberStarted`` without an incarnation, found in older logs."""
 
     member: int
 
 
 @message("store.member_incarnation")
 class MemberStarted:
-    """A member says that it has a log now: from here on no other incarnation of it may appear.
+    """Register a member's incarnation. Any other incarnation under that ID is rejected afterwards.
 
-    Proposed by members only, once in each of their lives. Answered by ``Members``, or fails with
+    Proposed only by members, once per run. The response is ``Members``; fails with
     ``MemberRestarted``, ``MemberRemoved`` or ``MemberNotFound``.
     """
 
@@ -106,7 +104,7 @@ class MemberStarted:
 
 @message("store.member_restarted")
 class MemberRestarted(ActorError):
-    """The group knows this number with another incarnation: what that promised is lost."""
+    """The group knows another incarnation under this member ID, whose votes and log are lost."""
 
     id: int
 
@@ -116,7 +114,7 @@ class MemberRestarted(ActorError):
 
 @message("store.member_removed")
 class MemberRemoved(ActorError):
-    """This number was a member's and is nobody's any more."""
+    """The member with this ID was removed from the group."""
 
     id: int
 
@@ -126,7 +124,7 @@ class MemberRemoved(ActorError):
 
 @message("store.member_not_found")
 class MemberNotFound(ActorError):
-    """Nobody in the group has this number."""
+    """The group has no member with this ID."""
 
     id: int
 

@@ -1,9 +1,8 @@
-"""What a log entry carries: a batch of requests, each with the name of who asked.
+"""The payload of a Raft log entry: a batch of commands, each tagged with its proposer.
 
-One Raft entry holds many requests, because a round of messages and syncs costs the same for one
-as for a hundred. The encoded batch stays in parts: a small header, and the values as the very
-bytes objects that the caller gave, so that members in one process share them and a disk writes
-them without gathering.
+One entry holds many requests, because a round of messages and syncs costs the same for one as for a
+hundred. The encoded batch stays in parts: a small header, and the caller's own ``bytes`` objects as
+values. Members in one process thus share the values, and a disk need not concatenate them.
 """
 
 import struct
@@ -41,14 +40,14 @@ Request = (
     | DisarmAlarm
     | AccessChange
 )
-"""What anybody may ask for."""
+"""The write requests that any client may send."""
 
 
 @message("store.on_behalf")
 class OnBehalf:
-    """Do something as far as a user may: whom ``token`` stands for, else whom a certificate names.
+    """A request made as an etcd user: the holder of ``token``, else the certificate's user.
 
-    Answered like ``request``. Raises AccessRefused.
+    The response is that of ``request``. Raises AccessRefused.
     """
 
     request: Request | Range | LeaseKeepAlive | LeaseTimeToLive | ListLeases | AccessQuestion
@@ -58,9 +57,9 @@ class OnBehalf:
 
 @message("store.by_user")
 class ByUser:
-    """A command of a user, who was known at an auth revision; nobody is "" and 0.
+    """A write with its user and the auth revision at authentication ("" and 0 if anonymous).
 
-    Only a member makes it. Whether he may is decided where it is applied.
+    Only members create it. It is authorized when it is applied.
     """
 
     user: str
@@ -77,7 +76,10 @@ Proposal = Request | ByUser | LeaseCheckpoint | MemberStarted | MemberStartedBef
 @quickly
 @message("store.command")
 class Command:
-    """(member, incarnation, sequence) names it; that member awaits nothing below ``floor``."""
+    """A request in the log, identified by (member, incarnation, sequence) for deduplication.
+
+    The proposing member no longer waits for any sequence number below ``floor``.
+    """
 
     member: int
     incarnation: int
@@ -100,7 +102,7 @@ class Command:
 
 
 def asked(request: Proposal) -> Proposal:
-    """Return what is to be done, whoever asked for it."""
+    """Return the request itself, unwrapping ``ByUser``."""
     return request.request if type(request) is ByUser else request
 
 
@@ -113,7 +115,7 @@ class Batch:
 
 @frozen
 class EntryData:
-    """An encoded batch. Raft takes it for bytes: of entry data it asks only the length."""
+    """An encoded batch in parts. Raft treats it as bytes, of which it only needs the length."""
 
     header: bytes
     values: tuple[bytes, ...] = field(repr=False)
@@ -144,7 +146,7 @@ def _decoded(parts: EntryData) -> Batch:
 
 
 def parts_of(data: bytes) -> EntryData:
-    """Take entry data apart. Raises MalformedMessage if flat data is damaged."""
+    """Split entry data into header and values. Raises MalformedMessage if flat data is corrupt."""
     whole: object = data
     if isinstance(whole, EntryData):
         return whole
@@ -152,7 +154,7 @@ def parts_of(data: bytes) -> EntryData:
 
 
 def parts_within(data: bytes, start: int, end: int) -> EntryData:
-    """Take apart flat entry data that is a piece of something. Raises MalformedMessage."""
+    """Split the flat entry data in ``data[start:end]`` into parts. Raises MalformedMessage."""
     size = end - start
     try:
         if size < _COUNT.size:
@@ -174,7 +176,7 @@ def parts_within(data: bytes, start: int, end: int) -> EntryData:
 
 
 def flat_parts(data: bytes) -> tuple[bytes, ...]:
-    """Lay entry data out for a disk, without joining it: lengths, header, values."""
+    """Return the on-disk form of entry data as separate parts: lengths, header, values."""
     parts = parts_of(data)
     lengths = (len(parts.header), *map(len, parts.values))
     return (struct.pack(f"<I{len(lengths)}I", len(lengths), *lengths), parts.header, *parts.values)

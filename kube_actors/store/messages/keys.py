@@ -1,9 +1,9 @@
-"""Keys, transactions and watches: what the store is asked about them and what it answers.
+r"""Messages of etcd's KV and Watch APIs: keys, transactions and watches.
 
-Names and meanings are those of etcd's KV and Watch APIs
-(https://etcd.io/docs/v3.5/learning/api/). Keys are bytes; a ``range_end`` of ``b""`` means the
-single key, ``b"\\0"`` means every key from ``key`` on, anything else is the exclusive end.
-Values are ``Blob``: opaque, immutable and shared by reference within one process.
+Names and semantics are etcd's (https://etcd.io/docs/v3.5/learning/api/). Keys are bytes; a
+``range_end`` of ``b""`` means the single key, ``b"\0"`` means every key from ``key`` on, and
+anything else is the exclusive end. Values are ``Blob``: opaque, immutable and shared by reference
+within one process.
 """
 
 from enum import StrEnum
@@ -16,7 +16,7 @@ Revision = NewType("Revision", int)
 
 
 class SortTarget(StrEnum):
-    """What a range is sorted by (etcd's RangeRequest.SortTarget)."""
+    """The field by which a range is sorted (etcd's RangeRequest.SortTarget)."""
 
     KEY = "key"
     VERSION = "version"
@@ -26,7 +26,7 @@ class SortTarget(StrEnum):
 
 
 class SortOrder(StrEnum):
-    """How a range is sorted, as in etcd's RangeRequest; NONE may cut to the limit first."""
+    """The sort order of a range, as in etcd's RangeRequest. NONE may apply the limit first."""
 
     NONE = "none"
     ASCEND = "ascend"
@@ -34,7 +34,7 @@ class SortOrder(StrEnum):
 
 
 class CompareTarget(StrEnum):
-    """What of a key a guard looks at (etcd's Compare.CompareTarget)."""
+    """The field of a key that a ``Compare`` tests (etcd's Compare.CompareTarget)."""
 
     VERSION = "version"
     CREATE = "create"
@@ -44,7 +44,7 @@ class CompareTarget(StrEnum):
 
 
 class CompareResult(StrEnum):
-    """How a guard compares what is stored with what it names (etcd's Compare.CompareResult)."""
+    """The operator of a ``Compare`` (etcd's Compare.CompareResult)."""
 
     EQUAL = "="
     GREATER = ">"
@@ -53,7 +53,7 @@ class CompareResult(StrEnum):
 
 
 class EventType(StrEnum):
-    """What happened to a key (etcd's Event.EventType)."""
+    """The type of a watch event (etcd's Event.EventType)."""
 
     PUT = "put"
     DELETE = "delete"
@@ -94,10 +94,11 @@ class Range:
 
 @message("store.ranged")
 class Ranged:
-    """``revision`` is the store's when read; ``count`` ignores the limit; ``more`` says cut.
+    """Response to ``Range``.
 
-    A member answers a large range in pages: ``next_key`` is where the next one begins, b"" after
-    the last. ``StoreClient`` joins them.
+    ``revision`` is the store's at the time of the read. ``count`` ignores the limit, and ``more``
+    is set if the limit truncated the result. A member returns a large range in pages, which
+    ``StoreClient`` joins: ``next_key`` is the start of the next page, or empty after the last.
     """
 
     revision: int
@@ -110,7 +111,7 @@ class Ranged:
 @quickly
 @message("store.compare")
 class Compare:
-    """One guard; ``value`` is bytes for VALUE and an integer for every other target."""
+    """A transaction's condition. The operand is ``value`` for VALUE, else ``number``."""
 
     key: bytes
     target: CompareTarget
@@ -135,7 +136,7 @@ class Put:
 
 @message("store.delete_range")
 class DeleteRange:
-    """Delete the keys of a range; ``prev_kv`` asks for what they were."""
+    """Delete the keys of a range. ``prev_kv`` requests their previous key-values."""
 
     key: bytes
     range_end: bytes = b""
@@ -144,14 +145,14 @@ class DeleteRange:
 
 @message("store.put_done")
 class PutDone:
-    """``prev_kv`` is what was replaced, if that was asked for and existed."""
+    """Response to ``Put``. ``prev_kv`` is the replaced key-value, if requested and present."""
 
     prev_kv: KeyValue | None = None
 
 
 @message("store.delete_done")
 class DeleteDone:
-    """``prev_kvs`` are the deleted keys as they were, if that was asked for."""
+    """Response to ``DeleteRange``. ``prev_kvs`` are the deleted key-values, if requested."""
 
     deleted: int
     prev_kvs: tuple[KeyValue, ...] = ()
@@ -159,7 +160,7 @@ class DeleteDone:
 
 @message("store.txn")
 class Txn:
-    """All of ``success`` if every guard holds, else all of ``failure``; one revision at most."""
+    """Transaction: run ``success`` if all comparisons hold, else ``failure``, in one revision."""
 
     compare: tuple[Compare, ...]
     success: "tuple[Range | Put | DeleteRange | Txn, ...]"
@@ -168,7 +169,7 @@ class Txn:
 
 @message("store.txn_done")
 class TxnDone:
-    """``revision`` is the store's after the transaction."""
+    """Response to ``Txn``. ``revision`` is the store's revision after the transaction."""
 
     revision: int
     succeeded: bool
@@ -177,7 +178,7 @@ class TxnDone:
 
 @message("store.event")
 class Event:
-    """A DELETE's ``kv`` has the key and the mod_revision of the deletion, an empty value."""
+    """A watch event. For DELETE, ``kv`` has the key, the deletion's mod_revision and no value."""
 
     type: EventType
     kv: KeyValue
@@ -223,14 +224,14 @@ class CurrentRevision:
 
 @message("store.at_revision")
 class AtRevision:
-    """The store's revision for ``CurrentRevision``, the compacted one for ``Compact``."""
+    """Response to ``CurrentRevision`` (the store's revision) or ``Compact`` (the compacted one)."""
 
     revision: int
 
 
 @message("store.compact")
 class Compact:
-    """Forget what is older than ``revision``; answered by ``AtRevision``."""
+    """Discard history older than ``revision``. The response is ``AtRevision``."""
 
     revision: int
 
@@ -257,7 +258,7 @@ class FutureRevision(ActorError):
 
 @message("store.no_quorum")
 class NoQuorum(ActorError):
-    """The store is read-only: ``answering`` of ``members`` voters answer. Nothing was written."""
+    """Quorum is lost: ``answering`` of ``members`` voters are reachable. Nothing was written."""
 
     answering: int
     members: int
@@ -271,7 +272,7 @@ class NoQuorum(ActorError):
 
 @message("store.outcome_unknown")
 class OutcomeUnknown(ActorError):
-    """The write was proposed but its fate was not learned in time: it may still happen."""
+    """The write was proposed, but its result is unknown. It may have been or may yet be applied."""
 
     text: str
 

@@ -1,7 +1,7 @@
-"""Leases: what clients ask about them, and what a leader writes into the log for its successor.
+"""Messages of etcd's Lease API, and the lease checkpoints that a leader writes for its successor.
 
-Names and meanings are those of etcd's Lease API (https://etcd.io/docs/v3.5/learning/api/). Times
-are whole seconds; a lease that is gone is an answer, not an error, to whoever keeps it alive.
+Names and semantics are etcd's (https://etcd.io/docs/v3.5/learning/api/). Times are whole seconds. A
+keep-alive for a missing lease gets a normal response, not an error.
 """
 
 from typing import NewType
@@ -13,7 +13,7 @@ LeaseId = NewType("LeaseId", int)
 
 @message("store.lease_grant")
 class LeaseGrant:
-    """``id`` 0 lets the store choose. ``ttl_s`` is in seconds, at least 1."""
+    """Grant a lease of ``ttl_s`` seconds (at least 1). With ``id`` 0 the store chooses the ID."""
 
     ttl_s: int
     id: int = 0
@@ -21,21 +21,21 @@ class LeaseGrant:
 
 @message("store.lease_revoke")
 class LeaseRevoke:
-    """End a lease and delete its keys in one revision. Raises LeaseNotFound."""
+    """Revoke a lease and delete its keys in one revision. Raises LeaseNotFound."""
 
     id: int
 
 
 @message("store.lease_keep_alive")
 class LeaseKeepAlive:
-    """Give a lease its whole time again; one that is gone is answered with ttl_s -1."""
+    """Renew a lease to its full TTL. The response has ``ttl_s`` -1 if the lease is gone."""
 
     id: int
 
 
 @message("store.lease_time_to_live")
 class LeaseTimeToLive:
-    """Ask what remains of a lease, with its ``keys`` in order if wanted; linearizable."""
+    """Get a lease's remaining TTL, and its sorted keys if ``keys`` is set. Linearizable."""
 
     id: int
     keys: bool = False
@@ -43,7 +43,7 @@ class LeaseTimeToLive:
 
 @message("store.lease_state")
 class LeaseState:
-    """The answer to every lease request; ``ttl_s`` is what remains, -1 when it is gone."""
+    """Response to every lease request. ``ttl_s`` is the remaining TTL, -1 if the lease is gone."""
 
     id: int
     ttl_s: int
@@ -58,16 +58,17 @@ class ListLeases:
 
 @message("store.leases")
 class Leases:
-    """The ids of all leases, in the order of their granting."""
+    """The IDs of all leases, in the order they were granted."""
 
     ids: tuple[int, ...]
 
 
 @message("store.lease_checkpoint")
 class LeaseCheckpoint:
-    """What was left of some leases, in whole seconds rounded up; 0: renewed, all of it again.
+    """Record leases' remaining TTLs in seconds, rounded up. 0 means renewed to the full TTL.
 
-    Proposed by members only (etcd's LeaseCheckpoint). Answered by the ``LeaseState`` of the first.
+    Proposed only by members (etcd's LeaseCheckpoint). The response is the first lease's
+    ``LeaseState``.
     """
 
     leases: tuple[int, ...]
@@ -76,6 +77,6 @@ class LeaseCheckpoint:
 
 @message("store.lease_not_found")
 class LeaseNotFound(ActorError):
-    """There is no lease ``id``, or none any more. Nothing was written."""
+    """Lease ``id`` does not exist, or no longer exists. Nothing was written."""
 
     id: int

@@ -1,8 +1,8 @@
-"""How the store is looked after: status, alarms, space, hashes, as in etcd's Maintenance API.
+"""Messages of etcd's Maintenance API: status, alarms, defragmentation, hashes and snapshots.
 
-An alarm is part of the replicated state: every member has the same ones and obeys them
-(https://etcd.io/docs/v3.5/op-guide/maintenance/). NOSPACE refuses whatever would grow the store;
-CORRUPT refuses writes and linearizable reads.
+Alarms are part of the replicated state, so every member enforces the same ones
+(https://etcd.io/docs/v3.5/op-guide/maintenance/). NOSPACE rejects anything that would grow the
+store; CORRUPT rejects writes and linearizable reads.
 """
 
 from enum import StrEnum
@@ -11,7 +11,7 @@ from kube_actors.actor import ActorError, Blob, message
 
 
 class AlarmKind(StrEnum):
-    """What is wrong (etcd's AlarmType)."""
+    """The type of an alarm (etcd's AlarmType)."""
 
     NOSPACE = "nospace"
     CORRUPT = "corrupt"
@@ -19,7 +19,7 @@ class AlarmKind(StrEnum):
 
 @message("store.alarm")
 class Alarm:
-    """One alarm of one member; ``text`` says what was seen."""
+    """An alarm for one member. ``text`` describes the cause."""
 
     member: int
     kind: AlarmKind
@@ -28,7 +28,7 @@ class Alarm:
 
 @message("store.alarms")
 class Alarms:
-    """The alarms that are raised; after a change, those that it raised or ended (etcd's way)."""
+    """The active alarms or, in response to a change, those activated or cleared (as in etcd)."""
 
     alarms: tuple[Alarm, ...]
 
@@ -44,7 +44,7 @@ class ActivateAlarm:
 
 @message("store.disarm_alarm")
 class DisarmAlarm:
-    """End an alarm; ``member`` 0 means every member's. Answered by ``Alarms``."""
+    """Clear an alarm; ``member`` 0 means all members. The response is ``Alarms``."""
 
     member: int
     kind: AlarmKind
@@ -57,18 +57,22 @@ class ListAlarms:
 
 @message("store.status")
 class GetStatus:
-    """Ask one member how it is; answered at once from local state by ``MemberStatus``."""
+    """Get one member's ``MemberStatus``. Served at once from local state."""
 
 
 @message("store.member_status")
 class MemberStatus:
-    """``answering`` counts voters this member heard from lately, itself included.
+    """One member's status and its view of the group.
 
-    ``read_only``: the member knows no leader, or is one without a quorum; writes fail at once.
-    ``size_bytes`` is what the member keeps, history included, ``size_in_use_bytes`` what its
-    newest state takes. ``alarms`` are all that are raised. ``log_bytes`` is what the log has grown
-    by since its snapshot. ``group`` is 0 unless the group was restored from a saved snapshot.
-    ``step_versions`` is how many versions of keys it has gone through at the most without a pause.
+    Attributes:
+        answering: Number of voters heard from recently, including itself.
+        read_only: The member has no leader or no quorum; writes fail at once.
+        size_bytes: Size of the stored data, including history.
+        size_in_use_bytes: Size of the newest versions alone.
+        alarms: All active alarms.
+        log_bytes: Growth of the log since the last snapshot.
+        group: The group's ID; 0 unless it was restored from a saved snapshot.
+        step_versions: The most key versions it has processed without yielding to the event loop.
     """
 
     member: int
@@ -100,7 +104,7 @@ class GetHash:
 
 @message("store.hashed")
 class Hashed:
-    """``hash`` is of what is readable up to ``revision``; compare where both revisions agree."""
+    """Hash of all readable versions up to ``revision``. Comparable only if both revisions match."""
 
     revision: int
     compact_revision: int
@@ -109,12 +113,12 @@ class Hashed:
 
 @message("store.defragment")
 class Defragment:
-    """Give unused space back: the log is replaced by a snapshot. Answered by ``MemberStatus``."""
+    """Reclaim space by replacing the log with a snapshot. The response is ``MemberStatus``."""
 
 
 @message("store.get_snapshot")
 class GetSnapshot:
-    """Open with ``actor.stream``: the member's state as ``SnapshotPart``s."""
+    """Stream the member's state as ``SnapshotPart`` messages. Open with ``actor.stream``."""
 
 
 @message("store.snapshot_part")
@@ -130,7 +134,7 @@ class SnapshotPart:
 
 @message("store.no_space")
 class NoSpace(ActorError):
-    """The store is over its quota and takes nothing that would grow it. Nothing was written."""
+    """The store is over its quota and rejects writes that would grow it. Nothing was written."""
 
 
 @message("store.corrupt")

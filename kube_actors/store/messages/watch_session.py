@@ -1,8 +1,8 @@
-"""Many watches on one stream: the messages of a watch session, as etcd's Watch RPC has them.
+"""Messages of a watch session, which multiplexes watches on one stream like etcd's Watch RPC.
 
-An actor opens ``WatchSession`` with ``actor.stream`` at one member and then calls that member,
-under the same session number, to open and cancel watches. Everything about every watch comes on
-the one stream, in order: CREATED, then EVENTS, at last CANCELED, after which its id is free again.
+An actor opens ``WatchSession`` on one member with ``actor.stream``, then calls that member with the
+same session number to open and cancel watches. Each watch's items arrive on the stream in order:
+CREATED, then EVENTS, and finally CANCELED, after which its ID can be reused.
 """
 
 from enum import StrEnum
@@ -15,7 +15,7 @@ SESSION_WATCH = -1
 
 
 class SessionKind(StrEnum):
-    """What an item of a session says; see ``SessionItem``."""
+    """The kind of a ``SessionItem``."""
 
     CREATED = "created"
     EVENTS = "events"
@@ -25,11 +25,11 @@ class SessionKind(StrEnum):
 
 @message("store.watch_session")
 class WatchSession:
-    """Open a session; ``session`` is a number the opening actor has not in use.
+    """Open a watch session. The opening actor must not already use the number ``session``.
 
-    The first item is a PROGRESS of watch -1: the session is there and can be called about. The
-    stream ends with an error when the member goes away; all its watches end with it. What comes
-    are ``SessionItem`` and ``SharedItem``; ``open_session`` gives only the former.
+    The first item, a PROGRESS for watch -1, confirms that the session is open. If the member goes
+    away, the stream and all its watches end with an error. The stream carries ``SessionItem`` and
+    ``SharedItem``; ``open_session`` expands the latter into the former.
     """
 
     session: int
@@ -37,16 +37,16 @@ class WatchSession:
 
 @message("store.session_item")
 class SessionItem:
-    """One thing that happened to a watch.
+    """A notification for one watch of a session.
 
-    CREATED: the watch is established; ``revision`` is the member's, as in etcd's header, and
-    ``fragment`` what its ``SessionOpen`` said.
-    EVENTS: ``events`` of whole revisions in order; everything up to ``revision`` has been shown
-    once an item without ``fragment`` has come. With ``fragment`` the next EVENTS item of the same
-    watch belongs to the same batch, and may go on within one revision.
-    PROGRESS: everything up to ``revision`` has been shown, to every watch if ``watch_id`` is -1.
-    CANCELED: nothing more comes under this id. ``compact_revision`` above 0: what it had still to
-    show is forgotten, list again. ``text`` says why; "" if it was asked for.
+    - CREATED: the watch is established. ``revision`` is the member's, as in etcd's header, and
+      ``fragment`` echoes the ``SessionOpen``.
+    - EVENTS: ``events`` of whole revisions, in order. An item without ``fragment`` completes
+      delivery up to ``revision``. With ``fragment``, the watch's next EVENTS item continues the
+      batch, possibly within one revision.
+    - PROGRESS: everything up to ``revision`` was delivered; to all watches if ``watch_id`` is -1.
+    - CANCELED: the watch has ended. If ``compact_revision`` is above 0, undelivered events were
+      compacted: list again. ``text`` is the reason, empty if the client cancelled.
     """
 
     watch_id: int
@@ -60,10 +60,10 @@ class SessionItem:
 
 @message("store.shared_item")
 class SharedItem:
-    """The same item for several watches, which are told of it in this order: EVENTS or PROGRESS.
+    """One EVENTS or PROGRESS item addressed to several watches, in the order of ``watch_ids``.
 
-    Watches of one session that ask for the same things see the same events: those cross once,
-    however many watches there are. ``item.watch_id`` is the first of ``watch_ids``.
+    Identical watches of one session see the same events, so these are sent only once.
+    ``item.watch_id`` is the first of ``watch_ids``.
     """
 
     watch_ids: tuple[int, ...]
@@ -80,13 +80,15 @@ class SharedItem:
 
 @message("store.session_open")
 class SessionOpen:
-    """Add a watch to a session; answered by ``SessionOpened``. Called, never streamed.
+    """Add a watch to a session. Sent as a call; the response is ``SessionOpened``.
 
-    ``watch_id`` 0 or -1 lets the member choose: it counts up from 0, passing over those in use.
-    Large batches come in fragments; ``fragment`` is for who reads the session to know whether
-    who asked wants them so. A start before the compaction is no error here: the watch is CREATED
-    and then CANCELED. Raises SessionNotFound; InvalidRequest if the id
-    is in use or the watch can never be served; Overloaded when the member has too many watches.
+    With ``watch_id`` 0 or -1 the member chooses the ID, counting up from 0 and skipping those in
+    use. Large batches are always fragmented; ``fragment`` only tells the session's reader whether
+    the watch's client wants fragments. A compacted start revision is not an error here: the watch
+    is CREATED and then CANCELED.
+
+    Raises SessionNotFound; InvalidRequest if the ID is in use or the watch is invalid; Overloaded
+    if the member has too many watches.
     """
 
     session: int
@@ -97,7 +99,7 @@ class SessionOpen:
 
 @message("store.session_opened")
 class SessionOpened:
-    """The request is noted; ``watch_id`` is the watch it concerns, -1 for the whole session."""
+    """Acknowledges a session request. ``watch_id`` is the affected watch, -1 for the session."""
 
     watch_id: int
 
@@ -115,10 +117,10 @@ class SessionCancel:
 
 @message("store.session_progress")
 class SessionProgress:
-    """Ask for a PROGRESS item of watch -1, sent once every watch has had all up to a revision.
+    """Request a PROGRESS item for watch -1, sent once all watches are synced to one revision.
 
-    That revision is at least the member's own when asked. Answered by ``SessionOpened`` with -1
-    as soon as it is noted; requests not yet served are served together. Raises SessionNotFound.
+    That revision is at least the member's at the time of the request. ``SessionOpened`` with -1 is
+    returned at once, and outstanding requests are coalesced. Raises SessionNotFound.
     """
 
     session: int

@@ -1,7 +1,7 @@
-"""Snapshots for people: saved from a running member, checked, and restored into a new group.
+"""Backup and restore: snapshots saved from a running member, verified and restored as a new group.
 
-Also prepares directories: a member's to be rebuilt, a new group's from a saved file. What lies
-there already is never overwritten.
+Also prepares directories, for rebuilding a member or restoring a group from a file. Existing data
+is never overwritten.
 """
 
 from kube_actors.store.saved.directories import NotAMember, prepare_rebuild, restore_directories

@@ -1,6 +1,6 @@
-"""Prepares a member's directory to be rebuilt, and fills new ones from a saved snapshot.
+"""Prepares a member's directory for a rebuild, and restores a saved snapshot into new directories.
 
-Everything is written so that an interruption leaves either what was or what will be.
+All writes are crash-safe: an interruption leaves either the old state or the new one.
 """
 
 from pathlib import Path
@@ -17,16 +17,23 @@ from kube_actors.store.saved.snapshot_file import FIRST_STATE, SavedSnapshot, re
 
 
 class NotAMember(DiskError):
-    """The directory is no store member's; the message says what was looked for."""
+    """The directory is unsuitable for a rebuild or restore. The message says why."""
 
 
 def prepare_rebuild(directory: Path, number: int = 0) -> int:
-    """Put the log aside and note that the member must be rebuilt; return its number.
+    """Move a member's log aside and mark it to be rebuilt from its peers at the next start.
 
-    ``number`` 0 takes the one that the directory itself knows, from its identity or its name; if
-    it knows none, 0 is returned and the next start takes the one that it is configured with. Then
-    it gets everything from the other members. Raises DiskInUse while the member runs, NotAMember,
-    CorruptLog when the identity is damaged and no number is given.
+    Args:
+        directory: The member's directory.
+        number: The member's ID. With 0 it is taken from the identity file or the directory's name.
+
+    Returns:
+        The member's ID, or 0 if it is unknown; the next start then uses the configured one.
+
+    Raises:
+        DiskInUse: The member is running.
+        NotAMember: The directory is not a member's, or holds the group's only member.
+        CorruptLog: The identity file is corrupt and ``number`` was not given.
     """
     if (directory / "masters").exists():
         # A whole data directory has a lock too.
@@ -53,7 +60,7 @@ def _in(data_dir: Path) -> str:
 
 
 def _refuse_alone(directory: Path) -> None:
-    """Leave the only copy there is where it is; a cluster writes beside it how many there are."""
+    """Raise NotAMember if the cluster's ``masters`` file shows that this is the only member."""
     for path in (directory.parent / "masters", directory.parent.parent / "masters"):
         if path.exists() and path.read_text().strip() == "1":
             raise NotAMember(
@@ -80,10 +87,23 @@ async def restore_directories(
     mark_compacted: bool = False,
     alone: bool = False,
 ) -> list[Path]:
-    """Fill ``directory/1`` and so on, a member's directory each, with the first state of a group.
+    """Restore a saved snapshot into member directories ``directory/1``, ``directory/2`` and so on.
 
-    ``alone`` fills ``directory`` itself, for any one of the members: they begin alike. Raises
-    NotAMember when one of them holds something already, DiskError.
+    Args:
+        saved: The snapshot, from ``decode_saved``.
+        directory: The parent of the member directories.
+        members: Size of the new group; must be odd.
+        token: Makes the group's ID differ from other restores of the same snapshot.
+        bump_revision: Raise the revision by this much; also discards history.
+        mark_compacted: Discard all history, so that clients of the old group must list again.
+        alone: Fill ``directory`` itself, for any one member: all members start identical.
+
+    Returns:
+        The directories that were filled.
+
+    Raises:
+        NotAMember: A target directory is not empty.
+        DiskError: Writing failed.
     """
     snapshot = restored(
         saved, members, token=token, bump_revision=bump_revision, mark_compacted=mark_compacted

@@ -1,7 +1,7 @@
-"""What ``etcdctl snapshot save`` wants of a file: whole pages, and behind them their SHA-256.
+"""Padding that ``etcdctl snapshot save`` requires: whole 512-byte pages, then their SHA-256.
 
-It refuses anything else (its check is that 32 bytes are over from pages of 512). The padding says
-in its last two bytes how long it is, so that it can be taken off again.
+etcdctl rejects a file unless its size modulo 512 is 32. The padding's last two bytes hold its
+length, so that it can be removed again.
 """
 
 import hashlib
@@ -12,7 +12,7 @@ _DIGEST_BYTES = 32
 
 
 def padding_of(size: int) -> bytes:
-    """Return what fills a file of ``size`` bytes up to whole pages; never nothing."""
+    """Return the padding, never empty, that extends ``size`` bytes to whole pages."""
     length = PAGE_BYTES - (size + _LENGTH_BYTES) % PAGE_BYTES + _LENGTH_BYTES
     return bytes(length - _LENGTH_BYTES) + length.to_bytes(_LENGTH_BYTES)
 

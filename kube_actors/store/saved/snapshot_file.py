@@ -1,9 +1,9 @@
-"""A snapshot as a file for people: saved from a running member, restored into a new group.
+"""The backup file format: a snapshot saved from a running member and restored as a new group.
 
-The file is made of the log's frames, each with its checksum, and ends in a SHA-256 of all that
-precedes, so every damage is found and named by its offset. What is restored is the data: keys with
-their revisions, leases, users and roles. The group is a new one, with its own members, numbers and
-identity; who asked what of the old one is forgotten.
+The file consists of checksummed WAL frames and ends with a SHA-256 of all that precedes, so any
+corruption is detected and reported with its offset. A restore keeps keys with their revisions,
+leases, users and roles. The new group has its own members and ID; request deduplication state is
+dropped.
 """
 
 import hashlib
@@ -38,18 +38,18 @@ from kube_actors.store.state import (
 )
 
 FILE_ID = 0x6B61_5361_7665_6401
-"""Stands where a log's files have the identity of the log: neither is taken for the other."""
+"""Used in place of the log ID in frames, so that backups and WAL files cannot be confused."""
 
 _HEAD = struct.Struct("<16sQQ")
 _NAME = b"kube-actors save"
 _END = b"end of saved snapshot "
 _BOLT, _BOLT_AT = 0xED0CDAED.to_bytes(4, "little"), 16
-"""What a database of bbolt, and so a snapshot of a real etcd, has on its first page."""
+"""Magic number and its offset in a bbolt database, and thus in a real etcd's snapshot."""
 
 
 @frozen
 class SavedSnapshot:
-    """What is in a file."""
+    """The decoded contents of a saved snapshot file."""
 
     index: int
     term: int
@@ -82,9 +82,14 @@ def encode_saved(snapshot: StateSnapshot) -> Iterator[bytes]:
 
 
 def decode_saved(data: bytes, name: str = "snapshot") -> SavedSnapshot:
-    """Read a file whole, whether our tools or etcdctl saved it.
+    """Decode and verify a snapshot file saved by our tools or by etcdctl.
 
-    Raises CorruptLog with ``name`` and the offset of what is wrong.
+    Args:
+        data: The file's contents.
+        name: The file name to use in errors.
+
+    Raises:
+        CorruptLog: The file is invalid; the error has ``name`` and the offset.
     """
     if data[_BOLT_AT : _BOLT_AT + 4] == _BOLT:
         raise CorruptLog(
@@ -135,12 +140,11 @@ def restored(
     bump_revision: int = 0,
     mark_compacted: bool = False,
 ) -> StateSnapshot:
-    """Make the first state of a new group of ``members`` out of a saved one.
+    """Build the initial state of a new group of ``members`` from a saved one.
 
-    ``token`` makes its identity differ from another restoration's. ``bump_revision`` lets
-    revisions go on that much higher, and ``mark_compacted`` forgets all history, so that whoever
-    remembers revisions of the old group learns that it must list again (etcdutl's options of
-    these names). Raises ValueError.
+    ``token`` makes the group's ID differ from other restores. ``bump_revision`` raises the revision
+    by that much and ``mark_compacted`` discards all history, so that clients that remember the old
+    group's revisions must list again (etcdutl's options of the same names). Raises ValueError.
     """
     if members < 1 or members % 2 == 0:
         raise ValueError(f"members must be odd, not {members}")
@@ -159,14 +163,14 @@ def restored(
 
 
 def _bumped(frozen: FrozenKeyspace, by: int) -> FrozenKeyspace:
-    """Keep the newest versions alone, at a revision that much higher, with nothing before it."""
+    """Keep only the newest versions, raise the revision by ``by`` and mark it as compacted."""
     newest = tuple(chain.from_iterable(Keyspace.restore(frozen).pieces(b"\0", b"\0")))
     revision = frozen.revision + by
     return FrozenKeyspace(revision, revision, revision + 1, newest, ())
 
 
 FIRST_STATE = HardState(1, 0, 1)
-"""What a restored member remembers of Raft: nothing but that its snapshot is decided."""
+"""Initial Raft hard state of a restored member: its snapshot is committed, nothing else."""
 
 
 def disks_from_snapshot(
@@ -177,9 +181,20 @@ def disks_from_snapshot(
     bump_revision: int = 0,
     mark_compacted: bool = False,
 ) -> dict[int, MemoryDisk]:
-    """Make a memory disk for each member of a new group; they share the values.
+    """Restore a snapshot into one ``MemoryDisk`` per member of a new group. They share the values.
 
-    ``data`` is a saved file, or a state as ``Cluster`` forks have it. Raises CorruptLog.
+    Args:
+        data: The contents of a saved file, or a frozen state as ``Cluster`` forks use.
+        members: Size of the new group; must be odd.
+        token: Makes the group's ID differ from other restores of the same snapshot.
+        bump_revision: Raise the revision by this much; also discards history.
+        mark_compacted: Discard all history, so that clients of the old group must list again.
+
+    Returns:
+        The disks by member ID.
+
+    Raises:
+        CorruptLog: ``data`` is not a valid snapshot file.
     """
     saved = data if isinstance(data, FrozenState) else decode_saved(data)
     snapshot = restored(

@@ -1,8 +1,8 @@
-"""The replicated state: keys at every revision, leases, sessions, roster, alarms. Pure.
+"""The replicated state machine: MVCC keyspace, leases, sessions, membership and alarms. Pure.
 
-``State`` is changed by commands alone, in the order of the log, so every member's is the same.
-It knows no clock, disk or Raft: time is the leader's business, and what is frozen becomes bytes
-in ``encoding``. Long work is done in steps, so that somebody else may have a turn.
+``State`` changes only through commands in log order, so it is identical on every member. It uses no
+clock, disk or Raft node: the leader handles time, and ``encoding`` serializes snapshots. Long
+operations run in steps, so that other tasks can run in between.
 """
 
 from kube_actors.store.state.alarms import grows

@@ -1,8 +1,8 @@
-"""Alarms that all members share, and what each of them forbids (etcd's apply-time rules).
+"""Replicated alarms and the requests that each one blocks (etcd's apply-time rules).
 
-NOSPACE refuses puts and new leases; deletions, compactions and the end of leases make room and go
-on, and so do reads. CORRUPT refuses every change of the data: nobody knows which member is right.
-Whether a command is refused is decided where it is applied, so it is the same on every member.
+NOSPACE rejects puts and lease grants; reads, deletions, compactions and revocations continue.
+CORRUPT rejects every data change, because it is unknown which member is right. The check runs at
+apply time, so its result is the same on every member.
 """
 
 from collections.abc import Iterable
@@ -26,7 +26,7 @@ from kube_actors.store.messages import (
 
 
 def grows(request: object) -> bool:
-    """Say whether a request may make the store larger."""
+    """Check whether a request may make the store larger."""
     if isinstance(request, Txn):
         return any(
             isinstance(operation, Put) or (isinstance(operation, Txn) and grows(operation))
@@ -52,7 +52,7 @@ class RaisedAlarms:
         return tuple(alarm for _, alarm in sorted(self._alarms.items()))
 
     def is_raised(self, kind: AlarmKind, member: int | None = None) -> bool:
-        """Say whether anybody, or one member, has this alarm."""
+        """Check whether this alarm is active for ``member``, or for any member if None."""
         return any(k == kind and member in (None, m) for m, k in self._alarms)
 
     def activate(self, request: ActivateAlarm) -> Alarms:
@@ -62,7 +62,7 @@ class RaisedAlarms:
         return Alarms((self._alarms[request.member, request.kind],))
 
     def disarm(self, request: DisarmAlarm) -> Alarms:
-        """End a member's alarm, or everybody's; return what ended."""
+        """Clear an alarm for one member or for all, and return the cleared alarms."""
         ended = [
             (member, kind)
             for member, kind in sorted(self._alarms)

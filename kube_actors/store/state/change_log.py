@@ -1,7 +1,7 @@
-"""What each revision changed, oldest first: what watches read and compaction forgets. Pure.
+"""Per-revision change log, oldest first: read by watches and trimmed by compaction. Pure.
 
-The versions are those of the keyspace, never copies. Most revisions change one key, and history is
-long: that one stands for itself.
+It refers to the keyspace's versions and never copies them. History is long and most revisions
+change one key, so a single change is stored without a tuple.
 """
 
 from collections.abc import Iterator, Sequence
@@ -20,18 +20,18 @@ class ChangeLog:
         return len(self._revisions)
 
     def add(self, changes: Sequence[KeyValue]) -> None:
-        """Note what the next revision changed; at least one key."""
+        """Append the changes of the next revision; there must be at least one."""
         self._revisions.append(changes[0] if len(changes) == 1 else tuple(changes))
 
     def at(self, revision: int) -> tuple[KeyValue, ...]:
-        """Return the changes of one revision; none if it is forgotten or has not happened."""
+        """Return the changes of one revision; empty if it was trimmed or is in the future."""
         index = revision - self.first
         if not 0 <= index < len(self._revisions):
             return ()
         return _all_of(self._revisions[index])
 
     def size(self, revision: int) -> int:
-        """Count the changes of one revision, 0 as ``at``: every write is asked it some times."""
+        """Return ``len(self.at(revision))`` cheaply: this is called several times per write."""
         index = revision - self.first
         if not 0 <= index < len(self._revisions):
             return 0
@@ -39,7 +39,7 @@ class ChangeLog:
         return len(changes) if type(changes) is tuple else 1
 
     def after(self, revision: int, most: int) -> list[KeyValue] | None:
-        """Return the changes after a revision, not before the first; None if they are too many."""
+        """Return the changes after ``revision`` (at least ``first`` - 1); None if over ``most``."""
         index = revision + 1 - self.first
         found: list[KeyValue] = []
         for one in self._revisions[index : index + most + 1]:
@@ -49,12 +49,12 @@ class ChangeLog:
         return found
 
     def forget(self, revisions: int) -> None:
-        """Drop the oldest ones."""
+        """Drop this many of the oldest revisions."""
         del self._revisions[:revisions]
         self.first += revisions
 
     def parts(self, most: int) -> Iterator[list[tuple[KeyValue, ...]]]:
-        """Yield the changes of all revisions, so many revisions at a time."""
+        """Yield the changes of all revisions, ``most`` revisions at a time."""
         for index in range(0, len(self._revisions), most):
             yield [_all_of(one) for one in self._revisions[index : index + most]]
 

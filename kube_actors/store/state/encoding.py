@@ -1,7 +1,7 @@
-"""A frozen state as bytes and back, for snapshot files and for members that lag behind.
+"""Binary encoding of a state snapshot, for snapshot files and transfers to lagging members.
 
-The layout is flat and exact: counts first, then leases, sessions and versions in order. Reading
-checks every length against what is there; whatever does not fit raises ``BadSnapshot``.
+The layout is flat: counts first, then leases, sessions and versions in order. Decoding checks every
+length against the data and raises ``BadSnapshot`` on a mismatch.
 """
 
 import struct
@@ -22,16 +22,16 @@ _SESSION = struct.Struct("<QQQI")
 _COUNT = struct.Struct("<I")
 _MAGIC = b"kaS\x02"
 _MAGIC_BEFORE = b"kaS\x01"
-"""Written before groups had a roster: such a state has an empty one."""
+"""Magic of format version 1, which has no roster and is decoded with an empty one."""
 BLOCK_BYTES = 1 << 20
 BLOCK_PARTS = 3 * 2 * ITEMS_PER_STEP
-"""Three to a version: a block of small values is done in a few milliseconds as well."""
+"""Maximum parts per block (three per version), so that a block of small values is also quick."""
 DECODED_BYTES = 1 << 22
 """Bytes of values that are copied in one step."""
 
 
 class BadSnapshot(Exception):
-    """These bytes are no state that this version has written; ``newer``: a later one has."""
+    """The data is not a valid encoded state. ``newer`` is set if a later release wrote it."""
 
     def __init__(self, reason: str, *, newer: bool = False) -> None:
         super().__init__(reason)
@@ -50,7 +50,7 @@ def check_state_format(data: bytes) -> None:
 
 @message("store.roster_page")
 class RosterPageBefore:
-    """What was written before members had incarnations."""
+    """Legacy form of ``RosterPage`` without incarnations, found in older snapshots."""
 
     group: int = 0
     highest: int = 0
@@ -61,7 +61,7 @@ class RosterPageBefore:
 
 @message("store.roster_started")
 class Started:
-    """A member that has a log, and which incarnation of it."""
+    """A member that has a log, with its incarnation ID."""
 
     member: int
     incarnation: int
@@ -69,7 +69,7 @@ class Started:
 
 @message("store.roster_incarnations")
 class RosterPage:
-    """What a snapshot says about the group itself."""
+    """The section of a snapshot that holds the group's membership and alarms."""
 
     group: int = 0
     highest: int = 0
@@ -80,7 +80,7 @@ class RosterPage:
 
 @message("store.roster_and_access")
 class GuardedPage:
-    """The same where there are users or roles."""
+    """A ``RosterPage`` with auth data, written instead of it if there are users or roles."""
 
     roster: RosterPage
     access: Access
@@ -151,7 +151,7 @@ def decode_state(data: bytes) -> FrozenState:
 
 
 def decoding(data: bytes) -> Steps[FrozenState]:
-    """Do the same in steps."""
+    """Run ``decode_state`` incrementally."""
     check_state_format(data)
     reader = _Reader(data)
     magic, revision, compact, first, leases, sessions, base, changes = reader.unpack(_HEAD)
@@ -203,14 +203,14 @@ class _Reader:
         return values
 
     def pauses(self, number: int) -> bool:
-        """Say whether enough was read for one step, before the ``number``-th version."""
+        """Check whether to yield before decoding the ``number``-th version."""
         if number % ITEMS_PER_STEP and self.at - self._paused_at < DECODED_BYTES:
             return False
         self._paused_at = self.at
         return True
 
     def times(self, count: int) -> range:
-        """Refuse a count that the bytes which are left cannot hold."""
+        """Return ``range(count)``; raise BadSnapshot if too few bytes remain for that many."""
         if count > len(self._data) - self.at:
             raise BadSnapshot(f"{count} items announced at {self.at}, too many for what follows")
         return range(count)

@@ -1,7 +1,7 @@
-"""The replicated state at one moment, as immutable values: what a snapshot is made of.
+"""Immutable point-in-time views of the replicated state, from which snapshots are made.
 
-Freezing only collects references, so it is done on the loop between two transactions;
-``encoding.py`` turns the result into bytes elsewhere.
+Freezing only collects references, so it runs on the event loop between two transactions.
+``encoding.py`` serializes the result separately.
 """
 
 from attrs import field, frozen
@@ -12,7 +12,7 @@ from kube_actors.store.state.roster import FrozenRoster
 
 @frozen
 class FrozenKeyspace:
-    """``base`` are the versions older than ``first_change``; ``changes`` follow, per revision."""
+    """A keyspace snapshot: ``base`` versions before ``first_change``, then ``changes``."""
 
     revision: int
     compact_revision: int
@@ -23,7 +23,7 @@ class FrozenKeyspace:
 
 @frozen
 class FrozenLease:
-    """Its keys are not listed: they are the ones whose newest version names the lease."""
+    """A lease in a snapshot. Its keys are not listed: their newest versions refer to the lease."""
 
     id: int
     ttl_s: int
@@ -32,7 +32,7 @@ class FrozenLease:
 
 @frozen
 class FrozenSession:
-    """Which requests of one member's incarnation were applied: ``applied`` lie above ``floor``."""
+    """Deduplication state of one member's run: sequence numbers ``applied`` from ``floor`` on."""
 
     member: int
     incarnation: int
@@ -42,7 +42,7 @@ class FrozenSession:
 
 @frozen
 class FrozenState:
-    """All that ``State`` holds at one moment; ``State.restore`` makes an equal one of it."""
+    """An immutable snapshot of ``State``. ``State.restore`` rebuilds an equal state from it."""
 
     keyspace: FrozenKeyspace
     leases: tuple[FrozenLease, ...] = ()

@@ -1,4 +1,4 @@
-"""Ranges of keys as etcd names them: a first key and the exclusive end, b"\\0" for none. Pure."""
+"""Sorted key index and etcd-style key ranges (start and exclusive end, NUL for no end). Pure."""
 
 from collections.abc import Iterator
 from heapq import merge
@@ -8,40 +8,40 @@ from sortedcontainers import SortedList
 
 
 def is_within(name: bytes, key: bytes, range_end: bytes) -> bool:
-    """Say whether a name lies in a range; without an end it is ``key`` alone."""
+    """Check whether key ``name`` lies in a range. An empty ``range_end`` means ``key`` alone."""
     if not range_end:
         return name == key
     return name >= key and (range_end == b"\0" or name < range_end)
 
 
 class Names:
-    """The names of keys in order: of those that live, and of those that did."""
+    """Sorted index of keys: ``live`` ones, and ``dead`` (deleted) ones that still have history."""
 
     def __init__(self) -> None:
         self.live: Any = SortedList()
         self.dead: Any = SortedList()
 
     def bury(self, name: bytes) -> None:
-        """Count a living name among the dead."""
+        """Mark a live key as deleted."""
         self.live.remove(name)
         self.dead.add(name)
 
     def revive(self, name: bytes) -> None:
-        """Count a dead name among the living."""
+        """Mark a deleted key as live again."""
         self.dead.remove(name)
         self.live.add(name)
 
     def between(self, key: bytes, range_end: bytes, *, dead: bool) -> Iterator[bytes]:
-        """Iterate the living names of a range, the dead ones among them if wanted.
+        """Iterate over the live keys of a range, and over the deleted ones too if ``dead``.
 
-        Nothing may be added or removed meanwhile.
+        The index must not change during iteration.
         """
         if not dead:
             return _between(self.live, key, range_end)
         return merge(_between(self.live, key, range_end), _between(self.dead, key, range_end))
 
     def count(self, key: bytes, range_end: bytes) -> int:
-        """Count the living names of a range without visiting them."""
+        """Count the live keys of a range without iterating over them."""
         high = len(self.live) if range_end == b"\0" else self.live.bisect_left(range_end)
         return int(max(0, high - self.live.bisect_left(key)))
 

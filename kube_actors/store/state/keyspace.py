@@ -1,10 +1,10 @@
-"""Every key at every revision since the last compaction: the multi-version heart of the store.
+"""The MVCC keyspace: every version of every key since the last compaction.
 
-One mutating transaction makes one revision, shared by all its changes. The newest version of a
-key, its past versions and the change log that watches read all refer to the same immutable
-``KeyValue``; keys and values are never copied. Nothing here can fail half-way: callers check first
-(``txn.py``), then write, then ``commit``. Compaction takes effect at once for readers, while the
-memory is given back in slices (``trim``), so a large compaction never stalls the loop.
+A mutating transaction creates one revision, shared by all its changes. A key's history and the
+change log for watches refer to the same immutable ``KeyValue`` objects; keys and values are never
+copied. Nothing here can fail halfway: callers validate first (``txn.py``), then write, then
+``commit``. Compaction takes effect at once for readers, but memory is freed incrementally
+(``trim``), so a large compaction never stalls the event loop.
 """
 
 import sys
@@ -25,11 +25,11 @@ FIRST_REVISION = 1
 
 EMPTY = Blob(b"")
 Place = tuple[bytes, int]
-"""A version of a key, counted from the oldest."""
+"""A position in the keyspace: a key and the index of one of its versions, oldest first."""
 TRIM_CHANGES = 256
-"""How many compacted changes give back their memory in one step."""
+"""Number of compacted changes freed in one step."""
 FROZEN_PER_STEP = 10 * ITEMS_PER_STEP
-"""References that are collected in one step: next to nothing is done with each."""
+"""Number of references collected in one step of a snapshot; each costs very little."""
 _PUT = EventType.PUT
 _DELETE = EventType.DELETE
 
@@ -42,15 +42,14 @@ class Keyspace:
         self.compact_revision = 0
         self.size_bytes = 0
         self.live_bytes = 0
-        """What the newest versions take; ``size_bytes`` counts the past as well."""
+        """Size of the newest versions; ``size_bytes`` also includes history."""
         self._history: dict[bytes, list[KeyValue]] = {}
         self._names = Names()
         self._changes = ChangeLog(FIRST_REVISION + 1)
         self._pending: list[KeyValue] = []
         self.pace = Pace()
         self._trimmed = self._swept = self._clean_at = 0
-        """How many changes of the oldest revision, and of the compacted one, have given back what
-        they can; and the last compaction of which nothing is left."""
+        """Changes freed in the oldest and the compact revision; the last fully freed compaction."""
 
     # -- reading
 
@@ -78,10 +77,10 @@ class Keyspace:
     def piece(
         self, key: bytes, range_end: bytes, revision: int = 0, most: int = ITEMS_PER_STEP
     ) -> tuple[list[KeyValue], bytes]:
-        """Read a range in order, at ``revision`` or (0) as the transaction sees it.
+        """Read a chunk of a range in key order, at ``revision`` (0: including uncommitted writes).
 
-        No more than ``most`` keys are looked at; then the next one is returned too, else b"".
-        Before the rest is read keys may change: ``revision`` says what of that is seen.
+        Examines at most ``most`` keys. Also returns the next key, which is empty at the end. Keys
+        may change between chunks; ``revision`` determines which changes are visible.
         """
         if not range_end:
             self.pace.done += 1
@@ -122,9 +121,10 @@ class Keyspace:
         previous: bool = True,
         part: slice | None = None,
     ) -> tuple[Event, ...]:
-        """Return what happened in a range at one committed revision (empty if it is forgotten).
+        """Return the events in a range at one committed revision (empty if it was trimmed).
 
-        What a change replaced goes with it if ``previous``; ``part`` looks at some changes only.
+        ``previous`` includes each event's previous key-value. ``part`` selects a slice of the
+        revision's changes.
         """
         changed = self._changes.at(revision)
         if part is not None:
@@ -143,7 +143,7 @@ class Keyspace:
         return self._changes.first
 
     def _event(self, kv: KeyValue, with_previous: bool) -> Event:
-        """Say what a version was: what it replaced is there unless that was compacted."""
+        """Build the event for a version. ``prev_kv`` is omitted if it was compacted."""
         previous: KeyValue | None = None
         history = self._history.get(kv.key) if with_previous else None
         if history is not None:
@@ -199,7 +199,7 @@ class Keyspace:
 
     @property
     def dirty(self) -> bool:
-        """Say whether the revision being made has any change yet."""
+        """True if the current transaction has uncommitted changes."""
         return bool(self._pending)
 
     def commit(self) -> int:
@@ -226,7 +226,7 @@ class Keyspace:
 
     @property
     def untrimmed(self) -> int:
-        """Count the revisions that are compacted and still hold memory; the last one holds some."""
+        """The number of compacted revisions that still hold memory, including the last one."""
         if self._clean_at == self.compact_revision:
             return 0
         older = max(0, min(self.compact_revision, self.revision + 1) - self._changes.first)
@@ -235,10 +235,10 @@ class Keyspace:
         return left
 
     def trim(self, changes: int | None = None) -> int:
-        """Give back the memory of up to ``changes`` compacted ones (None: all); return how many.
+        """Free up to ``changes`` compacted changes (None: all) and return how many were freed.
 
-        Those *at* the compact revision stay: a watch may start there. What they replaced goes.
-        A key that was changed by many of them is looked at once.
+        Changes *at* the compact revision stay, because a watch may start there; the versions they
+        replaced are freed. A key that changed many times is processed once.
         """
         room = left = sys.maxsize if changes is None else changes
         last: dict[bytes, int] = {}
@@ -267,7 +267,7 @@ class Keyspace:
         return room - left
 
     def trimming(self) -> Steps[None]:
-        """Give back all of it in steps; while it lasts more may be compacted."""
+        """Free all compacted history in steps. Further compactions may happen in between."""
         while self.untrimmed:
             self.trim(TRIM_CHANGES)
             yield
@@ -290,10 +290,9 @@ class Keyspace:
     # -- the whole
 
     def freezing(self) -> Steps[FrozenKeyspace]:
-        """Return all of it as immutable references, for a snapshot: nothing is copied.
+        """Build an immutable snapshot of the keyspace in steps, from references only.
 
-        Between its steps nothing may be written or compacted. What is compacted and not given back
-        goes first.
+        Frees compacted history first. Nothing may be written or compacted between the steps.
         """
         yield from self.trimming()
         first, base = self._changes.first, list[KeyValue]()
@@ -311,12 +310,12 @@ class Keyspace:
 
     @classmethod
     def restore(cls, frozen: FrozenKeyspace) -> "Keyspace":
-        """Rebuild what was frozen, the change log included."""
+        """Rebuild a keyspace, including its change log, from a snapshot."""
         return run(cls.restoring(frozen))
 
     @classmethod
     def restoring(cls, frozen: FrozenKeyspace) -> "Steps[Keyspace]":
-        """Do the same in steps."""
+        """Run ``restore`` incrementally."""
         self = cls()
         self.revision = frozen.revision
         self.compact_revision = frozen.compact_revision
@@ -358,7 +357,10 @@ class Keyspace:
             versions.append(kv)
 
     def discarding(self) -> Steps[None]:
-        """Give all of it up in steps: another has taken its place, and who hashes it learns so."""
+        """Free this keyspace incrementally once it has been replaced.
+
+        It is marked fully compacted, so that a hash in progress notices.
+        """
         self.compact_revision = self.revision + 1
         yield from self.trimming()
         while self._history:
@@ -378,10 +380,10 @@ class Keyspace:
     def hash_slice(
         self, after: "bytes | Place", revision: int, work: int, digest: int = 0
     ) -> "tuple[int, Place | None]":
-        """Hash about ``work`` more versions, those at ``after`` (b"": all, from the beginning).
+        """Hash about ``work`` more versions, starting at ``after`` (empty: from the beginning).
 
-        Returns the digest so far and where to go on, None at the end. Between two slices nothing
-        may be compacted; keys may change, for what is newer than ``revision`` is not looked at.
+        Returns the digest so far and the position to resume at, None at the end. No compaction may
+        happen between slices. Writes may, because versions newer than ``revision`` are ignored.
         """
         if not after:
             digest = crc32(b"%d" % self.compact_revision)

@@ -1,8 +1,8 @@
-"""Leases and the keys attached to them: the replicated half, without any clock.
+"""Replicated lease state: leases and their attached keys, without deadlines.
 
-Every member knows which leases exist, what they grant and which keys they hold. When one is over
-is decided by the leader alone (``member/leases/keeper.py``), which proposes a revoke like any other
-request, so that all members delete the keys in the same revision.
+Every member knows the leases, their TTLs and their keys. Only the leader decides when one has
+expired (``member/leases/keeper.py``). It proposes a revoke like any other request, so that all
+members delete the keys in the same revision.
 """
 
 from collections.abc import Iterable
@@ -20,9 +20,9 @@ TTL_S_MAX = 9_000_000_000
 
 
 class Lease:
-    """A mutable record; ``keys`` keeps the order in which they were attached.
+    """A mutable lease record. ``keys`` are in the order they were attached.
 
-    ``remaining_s`` is what was left of it at the last checkpoint since it was renewed, else 0.
+    ``remaining_s`` is the TTL left at the last checkpoint, or 0 if there was none since renewal.
     """
 
     __slots__ = ("id", "keys", "remaining_s", "ttl_s")
@@ -44,14 +44,14 @@ class Leases:
         return lease in self._leases
 
     def get(self, lease: int) -> Lease:
-        """Raises LeaseNotFound."""
+        """Return a lease by ID. Raises LeaseNotFound."""
         try:
             return self._leases[lease]
         except KeyError:
             raise LeaseNotFound(lease) from None
 
     def keys_of(self, lease: int) -> Iterable[bytes]:
-        """Return the keys that a lease holds; none for one that is not there."""
+        """Return the keys attached to a lease; empty for an unknown lease."""
         found = self._leases.get(lease)
         return found.keys if found is not None else ()
 
@@ -60,7 +60,7 @@ class Leases:
         return self._leases.values()
 
     def grant(self, lease: int, ttl_s: int) -> Lease:
-        """Raises InvalidRequest if the id is taken."""
+        """Create and return a lease. Raises InvalidRequest if the ID is in use."""
         if lease in self._leases:
             raise InvalidRequest("lease already exists")
         granted = self._leases[lease] = Lease(lease, ttl_s)
@@ -73,10 +73,7 @@ class Leases:
         return found
 
     def checkpoint(self, request: LeaseCheckpoint) -> LeaseState:
-        """Note what is left of leases; those that are gone are passed over.
-
-        Raises InvalidRequest.
-        """
+        """Record remaining TTLs, skipping leases that are gone. Raises InvalidRequest."""
         if not request.leases or len(request.leases) != len(request.remaining_s):
             raise InvalidRequest("a lease checkpoint whose parts do not match")
         for lease, remaining_s in zip(request.leases, request.remaining_s, strict=True):
@@ -88,12 +85,12 @@ class Leases:
         return LeaseState(first.id, first.remaining_s or first.ttl_s, first.ttl_s)
 
     def attach(self, lease: int, key: bytes) -> None:
-        """Let a key end with a lease, which must exist; 0 is none."""
+        """Attach a key to a lease, which must exist. Lease 0 means no lease."""
         if lease:
             self._leases[lease].keys[key] = None
 
     def detach(self, previous: KeyValue) -> None:
-        """Let go of a key that is replaced or deleted."""
+        """Detach a replaced or deleted key from its lease."""
         if previous.lease:
             found = self._leases.get(previous.lease)
             if found is not None:

@@ -1,11 +1,11 @@
-"""Answers a ``Range``: which keys, at which revision, in which order, how many of them.
+"""Executes ``Range`` requests: revision, filters, sorting, limit, count and pagination.
 
-Follows etcd: filters apply to what was found, ``count`` does not know about them, ``more`` says
-that the limit cut something off, and keys come in byte order unless another order is asked for.
+As in etcd, ``count`` ignores the filters, ``more`` reports that the limit truncated the result, and
+keys are in byte order unless another order is requested.
 
-An answer is made in pages, each bounded in keys and bytes, so that a large one is neither one step
-of the loop nor one message. ``following`` says what to ask next, ``joined`` makes one answer of
-the pages; whoever asks a member does the same as a transaction that reads.
+A response is built in pages bounded in keys and bytes, so that a large one neither blocks the event
+loop nor becomes one huge message. ``following`` builds the request for the next page and ``joined``
+merges the pages. Clients and reads inside transactions both use them.
 """
 
 from collections.abc import Callable, Sequence
@@ -19,11 +19,11 @@ from kube_actors.store.state.keyspace import EMPTY, Keyspace
 from kube_actors.store.state.steps import PIECE_MAX, Steps, run
 
 PAGE_KEYS = 1024
-"""Keys that are looked at for one page."""
+"""Maximum number of keys examined for one page."""
 PAGE_BYTES = 4 << 20
 """Bytes of values after which a page ends."""
 COUNTED_KEYS = PIECE_MAX
-"""Keys of the past that are looked at to count them."""
+"""Maximum number of keys examined per page when counting at a past revision."""
 
 _SORT_KEYS: dict[SortTarget, Callable[[KeyValue], bytes | int]] = {
     SortTarget.KEY: lambda kv: kv.key,
@@ -35,22 +35,19 @@ _SORT_KEYS: dict[SortTarget, Callable[[KeyValue], bytes | int]] = {
 
 
 def read_page(keyspace: Keyspace, request: Range) -> Ranged:
-    """Read the first page of an answer from what is committed.
-
-    Raises Compacted or FutureRevision.
-    """
+    """Read the first page of a range from committed data. Raises Compacted or FutureRevision."""
     keyspace.check_revision(request.revision)
     now = keyspace.revision
     revision = request.revision if request.revision > 0 else now
-    # What no transaction is changing just now is read by the shorter way.
+    # Fast path: read the newest versions if no transaction is in progress.
     return _page(keyspace, request, 0 if revision == now and not keyspace.dirty else revision, now)
 
 
 def reading(keyspace: Keyspace, request: Range) -> Steps[Ranged]:
-    """Read all of an answer as the transaction being applied sees it, in steps."""
+    """Read a whole range in steps, including the current transaction's uncommitted writes."""
     keyspace.check_revision(request.revision)
     now = keyspace.revision + keyspace.dirty
-    # Asked for by number, the state before a transaction's own writes is the state before them.
+    # A read at an explicit earlier revision does not see the transaction's own writes.
     revision = request.revision if 0 < request.revision < now else 0
     pages = [_page(keyspace, request, revision, now)]
     while pages[-1].next_key:
@@ -61,14 +58,14 @@ def reading(keyspace: Keyspace, request: Range) -> Steps[Ranged]:
 
 
 def read_range(keyspace: Keyspace, request: Range) -> Ranged:
-    """Do the same at once."""
+    """Run ``reading`` to completion."""
     return run(reading(keyspace, request))
 
 
 def following(request: Range, pages: Sequence[Ranged]) -> Range:
-    """Return what asks for the page after these; the last one has a ``next_key``.
+    """Return the request for the page after ``pages``, whose last must have a ``next_key``.
 
-    It is as of the revision of the first one, which no leader need be asked about again.
+    It reads at the first page's revision and is serializable: no further ReadIndex is needed.
     """
     change: dict[str, Any] = {"key": pages[-1].next_key, "serializable": True}
     if request.revision <= 0:
@@ -84,7 +81,7 @@ def following(request: Range, pages: Sequence[Ranged]) -> Range:
 
 
 def joined(request: Range, pages: Sequence[Ranged]) -> Ranged:
-    """Make one answer of all its pages."""
+    """Merge all pages into one response."""
     if len(pages) == 1:
         return pages[0]
     kvs = [kv for page in pages for kv in page.kvs]
@@ -95,17 +92,16 @@ def joined(request: Range, pages: Sequence[Ranged]) -> Ranged:
 
 
 def _page(keyspace: Keyspace, request: Range, revision: int, now: int) -> Ranged:
-    """Read one page at ``revision`` (0: as the transaction sees it), when the newest is ``now``.
+    """Read one page at ``revision`` (0: including uncommitted writes); ``now`` is the newest one.
 
-    Where the limit counts the first keys one more is collected than it allows, as etcd does: what
-    is sorted then is one more as well.
+    If the limit applies before sorting, ``limit + 1`` keys are collected and sorted, as in etcd.
     """
     key, range_end, limit = request.key, request.range_end, request.limit
     if request.count_only:
         count, next_key = _count(keyspace, key, range_end, revision)
         return Ranged(now, (), False, count, next_key)
     cut = _is_cut(request)
-    # In the past a name may be that of a key which was not there: look further than the limit.
+    # At a past revision some indexed keys did not exist, so scan beyond the limit.
     most = min(PAGE_KEYS, limit + 1) if cut and not revision else PAGE_KEYS
     kvs, next_key = _bounded(*keyspace.piece(key, range_end, revision, most))
     count = len(kvs)
@@ -122,7 +118,7 @@ def _page(keyspace: Keyspace, request: Range, revision: int, now: int) -> Ranged
 
 
 def _bounded(kvs: list[KeyValue], next_key: bytes) -> tuple[list[KeyValue], bytes]:
-    """Cut what is more than one page; there is always one key in it if there is any."""
+    """Truncate a page at ``PAGE_BYTES``, keeping at least one key."""
     size = 0
     for position, kv in enumerate(kvs):
         if size >= PAGE_BYTES:
@@ -139,7 +135,7 @@ def _count(keyspace: Keyspace, key: bytes, range_end: bytes, revision: int) -> t
     if changed is None:
         kvs, next_key = keyspace.piece(key, range_end, revision, COUNTED_KEYS)
         return len(kvs), next_key
-    # What was written since is less than there is: today's number tells the past one.
+    # Few keys changed since then: derive the past count from the current one.
     keyspace.pace.done += len(changed)
     names = dict.fromkeys(kv.key for kv in changed if is_within(kv.key, key, range_end))
     before = sum(keyspace.at(name, revision) is not None for name in names)
@@ -148,7 +144,7 @@ def _count(keyspace: Keyspace, key: bytes, range_end: bytes, revision: int) -> t
 
 
 def _arrange(request: Range, kvs: list[KeyValue]) -> bool:
-    """Filter, sort and cut as asked for; say whether the limit cut something off."""
+    """Filter, sort and limit ``kvs`` in place; return whether the limit truncated them."""
     if _filtered(request):
         kvs[:] = [kv for kv in kvs if _passes(request, kv)]
     if not _plain_order(request):
@@ -165,9 +161,9 @@ def _plain_order(request: Range) -> bool:
 
 
 def _is_cut(request: Range) -> bool:
-    """Say whether the limit counts the first keys of the range, whatever their order.
+    """Check whether the limit applies before sorting, to the first keys of the range.
 
-    Without an order etcd takes those, and sorts no more than them.
+    Without a sort order etcd takes those keys and sorts only them.
     """
     unordered = request.sort_order == SortOrder.NONE or _plain_order(request)
     return request.limit > 0 and unordered and not _filtered(request)

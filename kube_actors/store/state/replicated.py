@@ -1,9 +1,7 @@
-"""The replicated state machine, changed by commands alone: keys, leases, sessions, roster, alarms,
-users.
+"""The replicated state machine: keys, leases, sessions, membership, alarms and users.
 
-The same commands in the same order make the same state on every member: nothing here knows a
-clock, a random number or which member it is. A command that fails changes nothing, and its error
-is its answer.
+The same commands in the same order produce the same state on every member: nothing here uses a
+clock, randomness or the member's ID. A failed command changes nothing, and its error is its result.
 """
 
 from kube_actors.actor import ActorError
@@ -43,7 +41,7 @@ Answer = TxnDone | LeaseState | AtRevision | Members | Alarms | AuthStatus | Act
 
 
 class State:
-    """All that the group remembers."""
+    """The complete replicated state of the group."""
 
     def __init__(self) -> None:
         self.keyspace = Keyspace()
@@ -54,13 +52,13 @@ class State:
         self.accounts = Accounts()
 
     def apply(self, command: Command) -> Answer | None:
-        """Apply a command once, at once; None if it was applied before or is too old to be."""
+        """Apply a command and return its result, or None if it is a duplicate or too old."""
         return run(self.applying(command))
 
     def applying(self, command: Command) -> Steps[Answer | None]:
-        """Do the same in steps, if it is a large one.
+        """Run ``apply`` incrementally, yielding during a large command.
 
-        Between two of them ``keyspace.revision`` and what is older can be read, nothing else.
+        Between steps, only ``keyspace.revision`` and older revisions may be read.
         """
         fresh = self.sessions.admit(
             command.member, command.incarnation, command.sequence, command.floor
@@ -112,7 +110,7 @@ class State:
         return run(self.freezing())
 
     def freezing(self) -> Steps[FrozenState]:
-        """Do the same in steps, between which nothing may be applied."""
+        """Run ``freeze`` incrementally. Nothing may be applied between the steps."""
         keyspace = yield from self.keyspace.freezing()
         return FrozenState(
             keyspace,
@@ -125,12 +123,12 @@ class State:
 
     @classmethod
     def restore(cls, frozen: FrozenState) -> "State":
-        """Rebuild what was frozen, all at once."""
+        """Rebuild a state from a snapshot."""
         return run(cls.restoring(frozen))
 
     @classmethod
     def restoring(cls, frozen: FrozenState) -> "Steps[State]":
-        """Do the same in steps."""
+        """Run ``restore`` incrementally."""
         self = cls()
         self.keyspace = yield from Keyspace.restoring(frozen.keyspace)
         self.leases = Leases.restore(frozen.leases)
@@ -155,10 +153,10 @@ class State:
 
 
 class Applied:
-    """The state of the day; ``index`` and ``term`` are those of the last entry in it, or 0.
+    """Holder of the current state, with the ``index`` and ``term`` of its last entry (or 0).
 
-    Whoever only looks at the state is given this. One part of the member changes it; a snapshot
-    from the leader puts another ``State`` in its place, so it is read anew each time.
+    Readers are given this holder, and only the applier changes it. Installing a snapshot replaces
+    ``state``, so readers must not cache it.
     """
 
     def __init__(self, founders: ConfigState) -> None:
@@ -168,7 +166,7 @@ class Applied:
         self.term = 0
 
     def replace(self, state: State, metadata: SnapshotMetadata) -> None:
-        """Put a state in place of this one; who belongs is what its metadata says."""
+        """Replace the state, taking membership, index and term from the snapshot's metadata."""
         self.state = state
         self.state.roster.config = metadata.config
         self.index = metadata.index

@@ -1,9 +1,9 @@
-"""Who belongs to the group, as part of the replicated state: names, urls, addresses, numbers.
+"""Replicated member list (roster): IDs, names, URLs and addresses.
 
-The voters are Raft's to say; what people know a member by is here. Both change with one log entry:
-a configuration entry carries, as its context, what the roster has to learn with it. So no crash
-can fall between the two, and a member that was sent a snapshot knows as much as one that replayed.
-A number is given once: whoever is at or below ``highest`` and does not belong was removed.
+Raft owns the voter set; the roster holds the members' metadata. A configuration entry carries the
+roster change as its context, so both change atomically, and a member restored from a snapshot knows
+as much as one that replayed the log. IDs are never reused: an ID up to ``highest`` that is not a
+member was removed.
 """
 
 from collections.abc import Iterable
@@ -24,7 +24,7 @@ from kube_actors.store.messages import (
 
 @message("store.roster_change")
 class RosterChange:
-    """What goes with a change of the configuration; ``info`` is the member that it adds."""
+    """The context of a configuration entry. ``info`` describes the member that it adds, if any."""
 
     highest: int
     info: MemberInfo | None = None
@@ -32,9 +32,10 @@ class RosterChange:
 
 @frozen
 class FrozenRoster:
-    """``group`` tells this group from a restored copy of it; 0 for one that never was restored.
+    """A roster snapshot.
 
-    ``started`` are pairs of a member and its incarnation.
+    ``group`` distinguishes this group from restored copies; it is 0 if the group was never
+    restored. ``started`` holds (member, incarnation) pairs.
     """
 
     group: int = 0
@@ -55,7 +56,7 @@ def encode_change(change: RosterChange) -> bytes:
 
 
 def change_of(entry: Entry) -> tuple[ConfigState, RosterChange | None]:
-    """Take a configuration entry apart; one that leaves a joint configuration has no change."""
+    """Decode a configuration entry. One that leaves a joint configuration has no roster change."""
     config, context = decode_config(entry.data)
     if not context:
         return config, None
@@ -66,7 +67,7 @@ def change_of(entry: Entry) -> tuple[ConfigState, RosterChange | None]:
 
 
 class Roster:
-    """The configuration that is applied, and what is known of its members."""
+    """The applied Raft configuration and its members' metadata."""
 
     def __init__(self) -> None:
         self.config = ConfigState()
@@ -74,10 +75,10 @@ class Roster:
         self._highest = 0
         self._infos: dict[int, MemberInfo] = {}
         self.started: dict[int, int] = {}
-        """The incarnations of those who have said that they have a log; 0 where none was said."""
+        """Incarnations of the members that have started; 0 if registered without one."""
 
     def found(self, config: ConfigState) -> None:
-        """Begin with the founders."""
+        """Set the initial configuration."""
         self.config = config
 
     @property
@@ -87,23 +88,23 @@ class Roster:
 
     @property
     def highest(self) -> int:
-        """The highest number that anybody ever had."""
+        """The highest member ID ever assigned."""
         return max((self._highest, *belonging(self.config)))
 
     def __contains__(self, member: int) -> bool:
         return member in belonging(self.config)
 
     def was_removed(self, member: int) -> bool:
-        """Say whether a member surely belonged once and does not any more."""
+        """Check whether this ID belonged to a member that has been removed."""
         return 0 < member <= self.highest and member not in self
 
     def address(self, member: int) -> str:
-        """Return where a member said that it is reached; empty if it never did."""
+        """Return a member's registered address; empty if it has none."""
         info = self._infos.get(member)
         return info.address if info is not None else ""
 
     def info(self, member: int) -> MemberInfo:
-        """Raises MemberNotFound."""
+        """Return a member's metadata. Raises MemberNotFound."""
         if member not in self:
             raise MemberNotFound(member)
         info = self._infos.get(member) or MemberInfo(member)
@@ -114,16 +115,16 @@ class Roster:
 
     @property
     def to_promote(self) -> tuple[int, ...]:
-        """Return the learners that were added to vote, as soon as they may."""
+        """Return the learners that were added as voters and await automatic promotion."""
         learners = (*self.config.learners, *self.config.learners_next)
         return tuple(one for one in learners if one in self._infos and not self._infos[one].learner)
 
     def members(self) -> Members:
-        """Return who belongs, by number."""
+        """Return all members, sorted by ID."""
         return Members(tuple(self.info(member) for member in belonging(self.config)))
 
     def apply(self, entry: Entry) -> None:
-        """Follow a committed configuration entry."""
+        """Apply a committed configuration entry."""
         highest = self.highest
         self.config, change = change_of(entry)
         if change is not None:
@@ -135,7 +136,7 @@ class Roster:
         self.started = {one: said for one, said in self.started.items() if one in members}
 
     def update(self, request: UpdateMember) -> Members:
-        """Change what a member is known by. Raises MemberNotFound."""
+        """Update a member's name and URLs. Raises MemberNotFound."""
         info = self.info(request.id)
         self._infos[request.id] = MemberInfo(
             request.id,
@@ -148,7 +149,7 @@ class Roster:
         return self.members()
 
     def start(self, member: int, incarnation: int) -> Members:
-        """Note that a member has a log, as this incarnation of it and no other.
+        """Register a member's incarnation, rejecting it if another is already registered.
 
         Raises MemberNotFound, MemberRemoved, MemberRestarted.
         """
@@ -163,7 +164,7 @@ class Roster:
         return self.members()
 
     def freeze(self) -> FrozenRoster:
-        """Return it as immutable values; the configuration goes in the snapshot's metadata."""
+        """Return an immutable snapshot. The configuration goes in the snapshot's metadata."""
         infos: Iterable[tuple[int, MemberInfo]] = sorted(self._infos.items())
         found = tuple(info for _, info in infos)
         started = tuple(sorted(self.started.items()))

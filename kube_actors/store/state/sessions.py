@@ -1,9 +1,9 @@
-"""Which requests were applied already: a request that was forwarded twice is applied once.
+"""Request deduplication (Raft client sessions): a request forwarded twice is applied once.
 
-Each member numbers the requests that it takes; its incarnation grows with every start. A request
-also says below which number that member expects no answer any more (``floor``), so only numbers
-above it are remembered. What an older incarnation still has under way is refused: nobody waits
-for it, and its author has been told that the outcome is unknown.
+Each member numbers the requests that it accepts. ``incarnation`` here is its run ID, which grows
+with every start. A request also carries ``floor``, below which the member expects no more
+responses, so lower numbers need not be remembered. Requests from an older run are rejected: nothing
+waits for them, and their clients were told that the outcome is unknown.
 """
 
 from collections.abc import Iterable
@@ -27,7 +27,7 @@ class Sessions:
         self._sessions: dict[int, _Session] = {}
 
     def admit(self, member: int, incarnation: int, sequence: int, floor: int) -> bool:
-        """Say whether this request is new, and remember that it is applied."""
+        """Record a request as applied and return whether it is new."""
         session = self._sessions.get(member)
         if session is None or incarnation > session.incarnation:
             session = self._sessions[member] = _Session(incarnation)
@@ -45,7 +45,7 @@ class Sessions:
         return True
 
     def has_applied(self, member: int, incarnation: int, sequence: int) -> bool:
-        """Say whether a request was applied, or is too old to be."""
+        """Check whether a request was applied or is too old to be applied."""
         session = self._sessions.get(member)
         if session is None or incarnation > session.incarnation:
             return False
@@ -58,7 +58,7 @@ class Sessions:
         return session.incarnation if session is not None else 0
 
     def freeze(self) -> tuple[FrozenSession, ...]:
-        """Return the sessions by member, each with what it has applied in order."""
+        """Return a snapshot of the sessions, sorted by member and sequence number."""
         return tuple(
             FrozenSession(member, one.incarnation, one.floor, tuple(sorted(one.applied)))
             for member, one in sorted(self._sessions.items())

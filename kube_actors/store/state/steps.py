@@ -1,7 +1,7 @@
-"""Long work in small steps: a generator that yields where somebody else may have a turn.
+"""Incremental computation: long operations are generators that yield where other tasks may run.
 
-The same code then serves whoever waits for the result at once (``run``) and whoever must go on
-answering meanwhile (``run_in_turns``). What it works on must not be changed by others.
+The same code serves callers that want the result at once (``run``) and callers that must stay
+responsive (``run_in_turns``). Other tasks must not change the data that it works on.
 """
 
 from collections.abc import Generator, Iterable, Iterator
@@ -16,18 +16,18 @@ T = TypeVar("T")
 Steps = Generator[None, None, T]
 
 ITEMS_PER_STEP = 400
-"""Items between two steps of whoever goes through many: one to four busy milliseconds."""
+"""Number of items processed per step: one to four milliseconds of CPU time."""
 PIECE_MAX = 2 * ITEMS_PER_STEP
-"""Versions that may be gone through before it is asked whether the step is over."""
+"""Maximum number of versions processed between two checks of the work budget."""
 STEP_VERSIONS_MAX = ITEMS_PER_STEP + PIECE_MAX
-"""So many are gone through in one step at the most."""
+"""Upper bound on the number of versions processed in one step."""
 
 
 class Pace:
-    """Counts the versions that are read and written, and says when it is somebody else's turn.
+    """Work budget: counts the versions read and written, and signals when to yield.
 
-    What is counted is work, not time: so a run is the same on any machine. Whoever has let others
-    run says so; ``most`` is how much was done between two such moments at the most.
+    It counts work, not time, so runs are the same on any machine. Call ``begin`` after yielding.
+    ``most`` is the largest amount of work done in one step so far.
     """
 
     __slots__ = ("_began_at", "done", "most")
@@ -36,17 +36,17 @@ class Pace:
         self.done = self.most = self._began_at = 0
 
     def begin(self) -> None:
-        """Begin a step: others had their turn."""
+        """Start a new step, after other tasks have had a chance to run."""
         self.most = max(self.most, self.done - self._began_at)
         self._began_at = self.done
 
     def is_over(self) -> bool:
-        """Say whether enough was done for one step."""
+        """Check whether this step's work budget is used up."""
         return self.done - self._began_at >= ITEMS_PER_STEP
 
 
 def in_order(keys: Iterable[bytes]) -> Steps[Iterator[bytes]]:
-    """Sort very many keys, which nobody changes meanwhile."""
+    """Sort a large set of keys incrementally. It must not change meanwhile."""
     rest = iter(keys)
     runs: list[list[bytes]] = []
     while some := sorted(islice(rest, 10 * ITEMS_PER_STEP)):
@@ -57,7 +57,7 @@ def in_order(keys: Iterable[bytes]) -> Steps[Iterator[bytes]]:
 
 
 def run(steps: Steps[T]) -> T:
-    """Do it all now."""
+    """Run all steps without yielding and return the result."""
     while True:
         try:
             next(steps)
@@ -67,7 +67,7 @@ def run(steps: Steps[T]) -> T:
 
 
 async def run_in_turns(steps: Steps[T]) -> T:
-    """Do it step by step, letting others run in between."""
+    """Run all steps, yielding to the event loop between them, and return the result."""
     while True:
         try:
             next(steps)

@@ -1,9 +1,9 @@
-"""Applies a transaction to the keyspace as etcd does: decide, check, then write.
+"""Applies a transaction to the keyspace as etcd does: compare, validate, then write.
 
-All guards, those of nested transactions too, are decided against the state before the first
-write. Then everything that could fail on the chosen path is checked (leases, revisions, values to
-keep), so that a transaction that has begun to write always ends. Reads inside it see the writes
-before them. What touches very many keys is done in steps, between which nobody else may write.
+All comparisons, including nested ones, are evaluated against the state before the first write. Then
+everything that could fail on the chosen path is checked (leases, revisions, ``ignore_value`` and
+``ignore_lease``), so a transaction that has started writing always completes. Its reads see its
+earlier writes. Operations on very many keys run in steps, with no other writes in between.
 """
 
 import operator
@@ -52,7 +52,7 @@ _TARGETS: dict[CompareTarget, Callable[[KeyValue], int]] = {
 
 
 class _Path:
-    """A transaction with its guards decided; ``nested`` are the paths of those inside it."""
+    """The chosen branch of a transaction. ``nested`` holds those of its nested transactions."""
 
     __slots__ = ("nested", "operations", "succeeded")
 
@@ -70,7 +70,7 @@ def applying_txn(keyspace: Keyspace, leases: Leases, txn: Txn) -> Steps[TxnDone]
     succeeded = yield from _deciding(keyspace, txn)
     operations = txn.success if succeeded else txn.failure
     if len(operations) == 1 and type(operations[0]) is Put:
-        # What most logs consist of, without the bookkeeping of nested branches.
+        # Fast path for the most common transaction, a single put.
         _check_put(keyspace, leases, operations[0])
         answer = _put(keyspace, leases, operations[0])
         return TxnDone(keyspace.commit(), succeeded, (answer,))
@@ -83,7 +83,7 @@ def applying_txn(keyspace: Keyspace, leases: Leases, txn: Txn) -> Steps[TxnDone]
 
 
 def _choosing(keyspace: Keyspace, txn: Txn, succeeded: bool) -> Steps[_Path]:
-    """Decide the guards of the transactions on the chosen path too."""
+    """Evaluate the comparisons of the nested transactions on the chosen branch."""
     path = _Path(txn, succeeded)
     for operation in path.operations:
         if type(operation) is Txn:
@@ -103,7 +103,7 @@ def _deciding(keyspace: Keyspace, txn: Txn) -> Steps[bool]:
 
 
 def _holding_throughout(keyspace: Keyspace, compare: Compare) -> Steps[bool]:
-    """Decide a guard of a range: it must hold for every key; none at all is an absent one."""
+    """Evaluate a comparison for every key of a range. An empty range counts as an absent key."""
     empty = True
     for kvs in keyspace.pieces(compare.key, compare.range_end):
         if not all(_holds(compare, kv) for kv in kvs):
@@ -115,7 +115,7 @@ def _holding_throughout(keyspace: Keyspace, compare: Compare) -> Steps[bool]:
 
 
 def _holds(compare: Compare, kv: KeyValue | None) -> bool:
-    """Decide one guard for one key; an absent key counts as zeros, and has no value."""
+    """Evaluate a comparison for one key. An absent key has zeros for numbers, and no value."""
     decide = _OPERATORS[compare.result]
     if compare.target == CompareTarget.VALUE:
         return kv is not None and decide(kv.value, compare.value)
@@ -123,9 +123,9 @@ def _holds(compare: Compare, kv: KeyValue | None) -> bool:
 
 
 def _check(keyspace: Keyspace, leases: Leases, path: _Path) -> ActorError | None:
-    """Raise what is wrong with the puts of a path, in their order; return what is with its reads.
+    """Raise the first error among a path's puts, or return the first error among its reads.
 
-    etcd 3.5 looks at the puts of the whole transaction before it looks at the reads.
+    etcd 3.5 checks the puts of the whole transaction before its reads.
     """
     unreadable: ActorError | None = None
     nested = iter(path.nested)
@@ -134,7 +134,7 @@ def _check(keyspace: Keyspace, leases: Leases, path: _Path) -> ActorError | None
             _check_put(keyspace, leases, operation)
         elif type(operation) is Range:
             try:
-                # Unlike alone, a negative one is not the newest here.
+                # Unlike in a standalone range, a negative revision does not mean the newest.
                 if operation.revision < 0:
                     raise Compacted(keyspace.compact_revision)
                 keyspace.check_revision(operation.revision)

@@ -1,7 +1,7 @@
-"""Refuses requests that can never succeed, before they cost anything: etcd's static rules.
+"""Stateless request validation with etcd's rules and error messages.
 
-Runs at the member that takes the request. The texts are etcd's. What depends on the state
-(leases, revisions, values to keep) is checked when the transaction is applied.
+Runs on the member that accepts the request, before it is proposed. Checks that depend on the state
+(leases, revisions, ``ignore_value``) run when the transaction is applied.
 """
 
 from collections.abc import Sequence
@@ -59,9 +59,9 @@ def _is_single(operations: tuple[_Operation, ...]) -> bool:
 
 
 def _check_operations(operations_max: int, txn: Txn) -> int:
-    """Return the size of a transaction. What it nests may use what it leaves of the maximum.
+    """Validate a transaction's operations and return its size in bytes.
 
-    So it is also never nested deeper than that.
+    Nested transactions get what remains of ``operations_max``, which also bounds the depth.
     """
     largest = max(len(txn.compare), len(txn.success), len(txn.failure))
     if largest > operations_max:

@@ -1,7 +1,6 @@
-"""One key's versions, oldest first: where a revision falls among them, and their hash. Pure.
+"""Operations on one key's version history (oldest first): search by revision, and hashing. Pure.
 
-A hot key has as many versions as there are revisions, so nothing here goes through them to find
-one.
+A hot key has as many versions as there are revisions, so lookups never scan them.
 """
 
 from bisect import bisect_right
@@ -16,20 +15,21 @@ HASHED_BYTES = 2048
 """Bytes of a value that are hashed in about the time that its other fields take."""
 
 SHARED_BYTES_MAX = 8192
-"""Beside a larger value its version weighs nothing, and it would be kept beyond its compaction."""
+"""Larger values are not interned: it would save little and keep them alive after compaction."""
 
 _MOD_REVISION = attrgetter("mod_revision")
 _REST = attrgetter("key", "value", "create_revision", "version", "lease")
 _RECENT, _STRIDE = 1024, 129
 _recent = [KeyValue(b"", Blob(b""), 0, 0, 0)] * _RECENT
-"""A ring, by revision and place in it: a cache's keys would weigh more than the versions."""
+"""Ring buffer indexed by revision and change index; a dict's keys would outweigh the versions."""
 
 
 def shared(
     place: int, key: bytes, value: Blob, created: int, revision: int, count: int, lease: int
 ) -> KeyValue:
-    """Return a version, the same to all members of a process that apply it at about one
-    time. It is change number ``place`` of its revision.
+    """Return an interned ``KeyValue``, shared by members of one process that apply it together.
+
+    ``place`` is the index of the change within its revision.
     """
     at = (revision + place * _STRIDE) % _RECENT
     kv = _recent[at]
@@ -42,7 +42,7 @@ def shared(
 
 
 def upto(versions: Sequence[KeyValue], revision: int) -> int:
-    """Count the versions made at or before ``revision``, looking at few of them."""
+    """Count the versions made at or before ``revision``, by binary search."""
     if versions[-1].mod_revision <= revision:
         return len(versions)
     return bisect_right(versions, revision, key=_MOD_REVISION)
@@ -57,10 +57,10 @@ def superfluous(versions: Sequence[KeyValue], revision: int) -> int:
 def hash_versions(
     versions: Sequence[KeyValue], first: int, revision: int, work: int, digest: int
 ) -> tuple[int, int, int]:
-    """Hash those from ``first`` on, up to ``revision``, for as long as ``work`` is left.
+    """Hash the versions from index ``first`` up to ``revision``, until ``work`` is used up.
 
-    Returns the digest, where to go on, and what is left of the work. A version costs one and one
-    more per ``HASHED_BYTES``.
+    Returns the digest, the index to resume at and the remaining work. A version costs one unit,
+    plus one per ``HASHED_BYTES`` of its value.
     """
     last = upto(versions, revision)
     while first < last and work > 0:

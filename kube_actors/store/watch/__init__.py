@@ -1,7 +1,8 @@
-"""What watchers see of the change log: in order, each revision whole, each event once.
+"""Server side of watches: delivers change log events in order, once each, in whole revisions.
 
-A feed is a place in the log, many share one session, and a watch that is behind is only a
-revision: a slow watcher delays nobody. It reads the keyspace and knows no group and no disk.
+Identical watches share a feed, and many watches can share one session. A lagging watcher is tracked
+by its revision alone, so a slow one delays no other. This package reads the keyspace and knows
+nothing of Raft or disks.
 """
 
 from kube_actors.store.watch.watches import Watches

@@ -1,11 +1,10 @@
-"""What watchers see of the change log: in order, each revision whole, each event once.
+"""Watch fan-out to synced and unsynced watchers: in order, once each, in whole revisions.
 
-Watchers that ask for the same things share one feed: its events are chosen once and the message
-is made once. A watcher that is up to date is sent news without waiting; one whose reader is slow,
-or that starts in the past, is ``behind``: its place is a revision, nothing is kept for it, and it
-collects from the change log at its reader's pace. How a watcher sends is its own affair: on a
-stream of its own (``watches.py``) or on one it shares (``sessions.py``). What is done for many
-watchers or many changes is done in steps, between which the member has its turn.
+Identical watchers share one feed, whose events are filtered and packaged once. A synced watcher is
+sent new events without blocking. A watcher that is slow or starts in the past is ``behind`` (etcd's
+"unsynced"): nothing is buffered for it, and it reads the change log at its reader's pace. A watcher
+sends either on its own stream (``watches.py``) or on a shared one (``sessions.py``). Work for many
+watchers or changes runs in steps, so that the member stays responsive.
 """
 
 from collections.abc import Callable, Iterable, Iterator
@@ -19,17 +18,17 @@ from kube_actors.store.state import Keyspace, Steps, run_in_turns
 
 CHUNK_EVENTS = 128
 CHUNK_CHANGES = 4096
-"""Changes that are looked at for the next part of what one watcher has missed."""
+"""Maximum number of changes examined for one catch-up batch of a watcher."""
 
 STEP_EVENTS = 512
-"""Events that are told together at the most. A revision of more goes to each in parts."""
+"""Event count that ends a published batch. A revision with more events is sent in parts."""
 STEP_WORK = 256
-"""Watchers, or eight events held against one interest, that are served in one step."""
+"""Work budget of one step. One unit is one watcher served, or eight events matched for one feed."""
 
 
 @frozen
 class Interest:
-    """What a watcher wants to see."""
+    """A watch's key range and event filters."""
 
     key: bytes
     range_end: bytes
@@ -39,11 +38,11 @@ class Interest:
 
     @classmethod
     def of(cls, watch: Watch) -> "Interest":
-        """Return what a request asks to see; where it starts is no part of it."""
+        """Return the range and filters of a watch request, without its start revision."""
         return cls(watch.key, watch.range_end, watch.prev_kv, watch.no_put, watch.no_delete)
 
     def choose(self, events: Iterable[Event]) -> list[Event]:
-        """Return the events that match, as this interest wants them."""
+        """Return the matching events, without ``prev_kv`` unless it was requested."""
         key, end = self.key, self.range_end
         if not end:
             found = [event for event in events if event.kv.key == key]
@@ -64,9 +63,10 @@ class Interest:
 
 
 class Watcher(Protocol):
-    """``next_revision`` is the first one it has not been sent, or an earlier one in which nothing
+    """A subscriber of a feed.
 
-    of what it wants happened.
+    ``next_revision`` is the first revision not yet sent to it, or an earlier one if no matching
+    event lies in between.
     """
 
     feed: "Feed"
@@ -76,21 +76,21 @@ class Watcher(Protocol):
 
     @property
     def gone(self) -> bool:
-        """Say whether its reader has left."""
+        """True if the reader has left."""
 
     def send_nowait(self, watched: Watched) -> None:
-        """Send news; WouldBlock if it cannot now, BrokenResourceError if its reader left.
+        """Send events. Raises WouldBlock if it cannot now, BrokenResourceError if the reader left.
 
-        It may be gathered with that of others and sent by what ``Feeds.told`` is given.
+        The events may be batched with other watchers' and flushed by a ``Feeds.told`` callback.
         """
 
     def catch_up(self) -> None:
-        """Begin to collect from ``next_revision`` on; called when it has fallen behind."""
+        """Start catching up from ``next_revision``. Called when the watcher has fallen behind."""
 
 
 @define(eq=False)
 class Feed:
-    """All watchers of one interest."""
+    """All watchers with the same range and filters."""
 
     interest: Interest
     watchers: dict[Watcher, None]
@@ -105,17 +105,17 @@ def size_of_event(event: Event) -> int:
 
 
 class Feeds:
-    """All watchers of one member, by what they want to see."""
+    """All watchers of one member, grouped by range and filters."""
 
     def __init__(self, keyspace: Keyspace, chunk_bytes: int, spawn: Callable[..., object]) -> None:
         self.keyspace = keyspace
         self.revision = keyspace.revision
-        """Up to this one everybody was told who is not behind."""
+        """The revision up to which all synced watchers were notified."""
         self.count = 0
         self._chunk_bytes = chunk_bytes
         self._feeds: dict[Interest, Feed] = {}
         self._early: list[Watcher] = []
-        """Those that start at a revision which has not happened yet."""
+        """Watchers that start at a future revision."""
         self._told: list[Callable[[], None]] = []
         self._spawn = spawn
         self._telling: Steps[None] | None = None
@@ -129,7 +129,7 @@ class Feeds:
         return feed
 
     def join(self, watcher: Watcher) -> None:
-        """Serve a watcher that is behind; it says itself when it no longer is (``settle``)."""
+        """Add a watcher that is behind. It calls ``settle`` once it has caught up."""
         watcher.feed.watchers[watcher] = None
         self.count += 1
 
@@ -148,13 +148,13 @@ class Feeds:
 
     @property
     def busy(self) -> bool:
-        """Say whether what was committed is still being told."""
+        """True while committed revisions are still being published."""
         return self._telling is not None
 
     def publish(self) -> None:
-        """Send what was committed since the last time to everybody who is up to date.
+        """Send newly committed revisions to all synced watchers.
 
-        What is more than one step goes on in a task, which comes to what is committed meanwhile.
+        Work beyond one step continues in a task, which also picks up later commits.
         """
         if self._telling is None and self.revision < self.keyspace.revision:
             self._telling = self._tell()
@@ -196,11 +196,11 @@ class Feeds:
             self.revision = last
 
     def _next_events(self) -> tuple[int, int, list[Event]]:
-        """Return what to tell next, and the first and last revision that it is of."""
+        """Return the next batch to publish: its first revision, last revision and events."""
         keyspace = self.keyspace
         first, last = self.revision + 1, keyspace.revision
         if first < keyspace.first_change:
-            # Compacted and given back between two steps: who missed it learns so.
+            # Compacted and freed between two steps: affected watchers find out when catching up.
             for feed in self._feeds.values():
                 for watcher in [one for one in feed.watchers if not one.behind]:
                     self._fall_behind(watcher, first)
@@ -216,11 +216,11 @@ class Feeds:
         return first, last, events
 
     def is_large(self, revision: int) -> bool:
-        """Say whether so much happened at one revision that who wants it collects it in parts."""
+        """Check whether a revision has so many changes that watchers must fetch it in parts."""
         return self.keyspace.changes_at(revision) > STEP_EVENTS
 
     def _send(self, watcher: Watcher, watched: Watched, first: int, large: bool) -> None:
-        """Send news of the revisions from ``first`` on, unless it has them or is behind anyhow."""
+        """Send the events from revision ``first`` on, unless the watcher has them or is behind."""
         if watcher.behind or watcher.next_revision > watched.revision:
             return
         if watcher.gone:
@@ -243,11 +243,11 @@ class Feeds:
         return True
 
     def told(self, send: Callable[[], None]) -> None:
-        """Have ``send`` called when all watchers of a feed were told the same news."""
+        """Register ``send`` to run once the current batch was offered to a feed's watchers."""
         self._told.append(send)
 
     def progress(self) -> None:
-        """Tell those who asked for it how far they are, and let go of those who left."""
+        """Send progress notifications to watchers that want them, and remove closed watchers."""
         if self._reporting is None:
             self._reporting = self._report()
             if self._is_done(self._reporting):
@@ -273,14 +273,14 @@ class Feeds:
                 elif (
                     watcher.progress
                     and not watcher.behind
-                    # A watcher that was told more than all the others have been hears of that soon.
+                    # Skip a watcher that is ahead of the published revision; it is notified later.
                     and watcher.next_revision <= self.revision + 1
                 ):
                     self._sent(watcher, Watched(self.revision))
             self._send_gathered()
 
     def restart(self, keyspace: Keyspace) -> None:
-        """Go on from another state, newer than the last: a snapshot was installed."""
+        """Switch to a newer keyspace after a snapshot was installed."""
         if self._telling is not None:
             self._telling.close()
             self._telling = None
@@ -312,14 +312,14 @@ class Feeds:
     # -- the past
 
     def overtaken(self, watcher: Watcher) -> bool:
-        """Say whether compaction has forgotten what a watcher that is behind has yet to see."""
+        """Check whether a lagging watcher's next revision has been compacted."""
         return watcher.next_revision < self.keyspace.compact_revision
 
     def collect(self, watcher: Watcher) -> Watched:
-        """Return the next part of what a watcher that is behind has missed, and count it as sent.
+        """Return a lagging watcher's next batch of missed events, and advance the watcher.
 
-        It is bounded in events, bytes and changes looked at, but a revision is never cut: one that
-        is large is alone, for who cannot take it in ``parts``.
+        The batch is bounded in events, bytes and changes examined, but never splits a revision. A
+        large revision is returned alone, for callers that cannot use ``parts``.
         """
         keyspace, interest = self.keyspace, watcher.feed.interest
         found: list[Event] = []
@@ -344,10 +344,10 @@ class Feeds:
         return Watched(revision, tuple(found))
 
     def parts(self, watcher: Watcher) -> Iterator[WatchedPart | Watched]:
-        """Yield the next revision of a watcher that is behind in parts, and count it as sent.
+        """Yield a lagging watcher's next revision in parts, and advance the watcher.
 
-        Some are empty: for them nothing is sent, but others have their turn. It ends early when
-        that revision is forgotten before all was sent.
+        An empty part is not to be sent; it only lets other tasks run. Ends early if the revision is
+        compacted meanwhile.
         """
         interest, revision = watcher.feed.interest, watcher.next_revision
         first, any_chosen = 0, False
@@ -369,11 +369,11 @@ class Feeds:
             yield Watched(revision)
 
     def caught_up(self, watcher: Watcher) -> bool:
-        """Say whether a watcher that is behind has collected everything there is."""
+        """Check whether a lagging watcher has reached the current revision."""
         return watcher.next_revision > self.keyspace.revision
 
     def settle(self, watcher: Watcher) -> None:
-        """Take a watcher that has caught up among those who are up to date, or too early."""
+        """Mark a caught-up watcher as synced, or park it if it starts at a future revision."""
         if watcher.next_revision > self.keyspace.revision + 1:
             self._early.append(watcher)
         else:

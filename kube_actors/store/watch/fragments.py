@@ -1,4 +1,4 @@
-"""How news for the watches of a session is cut into items of bounded size."""
+"""Watch fragmentation: splits a session's event batches into items of bounded size."""
 
 from collections.abc import Sequence
 
@@ -29,7 +29,7 @@ def items_of(
     *,
     more: bool = False,
 ) -> list[SessionItem | SharedItem]:
-    """Make an item of what these watches see, or several fragments; ``more`` follow later."""
+    """Build the session items for these watches, one per part. ``more``: others will follow."""
     items: list[SessionItem | SharedItem] = []
     last = len(parts) - 1
     for place, events in enumerate(parts):

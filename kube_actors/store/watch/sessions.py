@@ -1,9 +1,9 @@
-"""Serves many watches on one stream, as etcd's Watch RPC does.
+"""Watch sessions: serves many watches on one stream, like etcd's Watch RPC.
 
-Each session has at most one task that sends, and only while there is something that cannot be
-sent at once: the state of a watch (created, cancelled), a watch that is behind, or a request for
-progress. While that task runs, news of the session's other watches wait for it too, as revisions,
-so everything arrives in order. A slow reader delays the watches of its own session, nobody else's.
+A session has at most one sender task, which runs only while something cannot be sent at once: a
+created or cancelled notice, a lagging watch, or a progress request. While it runs, the session's
+other watches fall behind and are served by it too, so everything arrives in order. A slow reader
+delays only its own session.
 """
 
 from collections import deque
@@ -37,7 +37,7 @@ from kube_actors.store.watch.fragments import items_of, split
 SessionRequest = WatchSession | SessionOpen | SessionCancel | SessionProgress
 
 TOGETHER_MAX = 1024
-"""Watches that are behind and are served in one step."""
+"""Maximum number of lagging watches served in one step."""
 
 OVERTAKEN = "mvcc: required revision has been compacted"
 DUPLICATE = "mvcc: duplicate watch ID provided on the WatchStream"
@@ -57,15 +57,15 @@ class SessionWatcher:
 
     @property
     def gone(self) -> bool:
-        """Say whether this watch was cancelled or its session ended."""
+        """True if this watch was cancelled or its session ended."""
         return self.left
 
     def send_nowait(self, watched: Watched) -> None:
-        """Hand news to the session, which sends it with that of its other watches."""
+        """Pass events to the session, which batches them with those of its other watches."""
         self.session.send_nowait(self, watched)
 
     def catch_up(self) -> None:
-        """Have the session's one sending task collect what was missed."""
+        """Have the session's sender task fetch the missed events."""
         self.session.catch_up(self)
 
 
@@ -117,7 +117,7 @@ class Session:
         return watch_id
 
     def cancel(self, watch_id: int) -> None:
-        """End a watch at its reader's wish. Raises InvalidRequest if there is none."""
+        """Cancel a watch at the client's request. Raises InvalidRequest if it does not exist."""
         watcher = self.watchers.get(watch_id)
         if watcher is None:
             raise InvalidRequest(f"the session has no watch {watch_id}")
@@ -132,7 +132,7 @@ class Session:
         self._wake()
 
     def end(self) -> None:
-        """Let go of everything: the reader left."""
+        """Drop all watches and queued items because the reader has left."""
         for watcher in list(self.watchers.values()):
             self._drop(watcher)
         self.controls.clear()
@@ -147,7 +147,7 @@ class Session:
     # -- what it sends
 
     def send_nowait(self, watcher: SessionWatcher, watched: Watched) -> None:
-        """Gather news for watches that are up to date, unless something has to go before."""
+        """Batch events for a synced watch. Raises WouldBlock if earlier items must go first."""
         if self._gathered is None:
             if self._sending:
                 raise anyio.WouldBlock
@@ -169,7 +169,7 @@ class Session:
             self.end()
 
     def catch_up(self, watcher: SessionWatcher) -> None:
-        """Queue a watch that is behind; those that are take turns."""
+        """Queue a lagging watch. Lagging watches are served round-robin."""
         self._behind.append(watcher)
         self._wake()
 
@@ -179,7 +179,7 @@ class Session:
             self._spawn(self._send)
 
     async def _send(self) -> None:
-        """Send until there is nothing left that could not be sent at once."""
+        """Send queued items and missed events until none are left."""
         try:
             while True:
                 past = not self.controls and bool(self._behind or self._large)
@@ -189,7 +189,7 @@ class Session:
                 for item in items:
                     await self._writer.send(item)
                 if past:
-                    # Sending waits for nobody while there is credit.
+                    # Sending does not yield to the event loop while there is credit.
                     await anyio.lowlevel.checkpoint()
         except anyio.BrokenResourceError:
             self.end()
@@ -197,7 +197,7 @@ class Session:
             self._sending = False
 
     def _next(self) -> Sequence[SessionItem | SharedItem] | None:
-        """Choose what goes next: states first, then those behind by turns, progress at last."""
+        """Choose the next items: control items, then lagging watches in turn, then progress."""
         if self.controls:
             return [self.controls.popleft()]
         if self._large is not None:
@@ -234,7 +234,7 @@ class Session:
         return None
 
     def _next_piece(self, large: "LargeRevision") -> Sequence[SessionItem | SharedItem]:
-        """Go on with a large revision. What was found last is kept back: it may be the end."""
+        """Continue a large revision. The latest part is held back, since it may be the last."""
         watchers = [one for one in large.watchers if not one.left]
         part = next(large.parts, None) if watchers else None
         if part is not None and not part.events and isinstance(part, WatchedPart):
@@ -243,7 +243,7 @@ class Session:
         if isinstance(part, WatchedPart):
             large.found = part.events
         else:
-            # All of it was told, there was nothing for them, or compaction has overtaken them.
+            # The revision was fully sent, had no matching events, or was compacted.
             self._large = None
             for one in watchers:
                 one.next_revision = large.watchers[0].next_revision
@@ -265,7 +265,7 @@ class Session:
         )
 
     def _alike(self, watcher: SessionWatcher) -> Iterator[SessionWatcher]:
-        """Remove and yield the next ones in turn as long as they have missed the same."""
+        """Dequeue and yield the following watchers that have the same feed and next revision."""
         behind = self._behind
         for _ in range(min(TOGETHER_MAX, len(behind))):
             other = behind[0]
@@ -281,7 +281,7 @@ class Session:
 
 @define(eq=False)
 class Gathered:
-    """News of one feed in the pieces in which they go, and the watches they go to."""
+    """A feed's event batch, split into fragments, and the IDs of the watches that receive it."""
 
     watched: Watched
     parts: list[tuple[Event, ...]]
@@ -290,7 +290,7 @@ class Gathered:
 
 @define(eq=False)
 class LargeRevision:
-    """A revision that some watches are told piece by piece, and what was found and not yet sent."""
+    """A large revision being sent to some watches in parts. ``found`` is the part held back."""
 
     revision: int
     parts: Iterator[Watched | WatchedPart]
@@ -299,7 +299,7 @@ class LargeRevision:
 
 
 class WatchSessions:
-    """The sessions of one member, by who opened them and the number they have there."""
+    """A member's watch sessions, keyed by the opener's address and session number."""
 
     def __init__(
         self, feeds: Feeds, spawn: Callable[..., Any], watchers_max: int, item_bytes_max: int
@@ -314,7 +314,7 @@ class WatchSessions:
         return len(self._sessions)
 
     def accept(self, delivery: Delivery, request: SessionRequest) -> None:
-        """Open a session, or do what is asked of one."""
+        """Open a session, or handle a request for an existing one."""
         try:
             if isinstance(request, WatchSession):
                 self._open(delivery, request.session)
@@ -327,7 +327,7 @@ class WatchSessions:
             delivery.fail(error)
 
     def sweep(self) -> None:
-        """Let go of sessions whose reader left."""
+        """Remove the sessions whose reader has left."""
         for name, session in list(self._sessions.items()):
             if session.delivery.cancelled:
                 session.end()
@@ -343,7 +343,7 @@ class WatchSessions:
         elif len(self._sessions) >= self._watchers_max:
             raise Overloaded("too many watch sessions")
         if delivery.expects != "stream":
-            # Opening it tells the caller so.
+            # Not a stream request: opening it sends the caller the error.
             delivery.open()
             return
         self._sessions[name] = Session(delivery, self._feeds, self._spawn, self._item_bytes_max)

@@ -1,8 +1,7 @@
-"""Serves watches from a member's change log: each on a stream of its own, or many on one.
+"""Watch server of one member: serves watches from the change log, on own or shared streams.
 
-A watcher whose reader is slow catches up in a task of its own and delays nobody. It buffers
-nothing: its place is a revision. Only when compaction overtakes it does it end, with
-``Compacted``.
+A slow watcher catches up in its own task and delays no other. Nothing is buffered for it: its
+position is a revision. It ends, with ``Compacted``, only if that revision is compacted.
 """
 
 from collections.abc import Callable
@@ -32,7 +31,7 @@ class OwnStream:
 
     @property
     def gone(self) -> bool:
-        """Say whether the reader has closed the stream."""
+        """True if the reader has closed the stream."""
         return self.delivery.cancelled
 
     def send_nowait(self, watched: Watched) -> None:
@@ -40,7 +39,7 @@ class OwnStream:
         self.writer.send_nowait(watched)
 
     def catch_up(self) -> None:
-        """Collect what was missed in a task of its own."""
+        """Start a task that sends the missed events."""
         self.watches.spawn(self.watches.catch_up, self)
 
 
@@ -84,19 +83,19 @@ class Watches:
 
     @property
     def busy(self) -> bool:
-        """Say whether watchers are still being told what was committed: it must be kept."""
+        """True while committed revisions are still being published, so they must not be trimmed."""
         return self._feeds.busy
 
     def publish(self) -> None:
-        """Send what was committed since the last time to everybody who is up to date."""
+        """Send newly committed revisions to all synced watchers."""
         self._feeds.publish()
 
     def restart(self, keyspace: Keyspace) -> None:
-        """Go on from another state, newer than the last: a snapshot was installed."""
+        """Switch to a newer keyspace after a snapshot was installed."""
         self._feeds.restart(keyspace)
 
     def progress(self) -> None:
-        """Tell those who asked for it how far they are, and let go of those who left."""
+        """Send progress notifications to watchers that want them, and remove closed watchers."""
         self._feeds.progress()
         self.sessions.sweep()
 
@@ -110,7 +109,7 @@ class Watches:
         await self.catch_up(watcher)
 
     async def catch_up(self, watcher: OwnStream) -> None:
-        """Send what it has missed, as fast as its reader reads, until it is up to date."""
+        """Send a watcher its missed events, at its reader's pace, until it is synced."""
         feeds = self._feeds
         try:
             while not feeds.caught_up(watcher):
@@ -127,7 +126,7 @@ class Watches:
                 watched = feeds.collect(watcher)
                 if watched.events:
                     await watcher.writer.send(watched)
-                # Sending waits for nobody while there is credit.
+                # Sending does not yield to the event loop while there is credit.
                 await anyio.lowlevel.checkpoint()
         except anyio.BrokenResourceError:
             feeds.leave(watcher)

@@ -1,7 +1,7 @@
-"""What the leader alone does about leases: it measures their time and proposes their end.
+"""Lease expiry (etcd's lessor): the leader tracks lease deadlines and proposes revocations.
 
-``LeaseKeeper`` is what a member has; ``Expiry``, the deadlines, is used by nobody else. What was
-decided about a lease is in the replicated state.
+A member uses ``LeaseKeeper``; the deadline heap ``Expiry`` is internal to it. The leases themselves
+are part of the replicated state.
 """
 
 from kube_actors.store.member.leases.keeper import LeaseKeeper

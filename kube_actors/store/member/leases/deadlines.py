@@ -1,8 +1,8 @@
-"""When leases end: deadlines on the leader's clock, in a heap that renewals do not touch.
+"""Lease deadlines on the leader's clock, in a lazily updated heap.
 
-A renewed lease keeps its old place in the heap and is put back when that comes up, so a keep-alive
-costs no more than a dictionary. One that is revoked leaves its place behind too; when most places
-are such the heap is made anew, or leases for years that live for seconds would fill the memory.
+A renewed lease keeps its old heap entry and is pushed again when that entry surfaces, so a
+keep-alive costs one dictionary update. A revoked lease also leaves a stale entry. The heap is
+rebuilt when most entries are stale; otherwise short-lived leases with long TTLs would fill memory.
 """
 
 from heapq import heapify, heappop, heappush
@@ -12,7 +12,7 @@ REVOKE_AGAIN_S = 5.0
 """How long a proposed revoke may take before it is proposed once more."""
 
 LEFT_MAX = 1000
-"""Places of leases that are gone which are not worth making the heap anew."""
+"""Number of stale heap entries that is tolerated without a rebuild."""
 
 
 class Expiry:
@@ -28,7 +28,7 @@ class Expiry:
         self._heap.clear()
 
     def renew(self, lease: int, ttl_s: float, now_s: float) -> None:
-        """Give a lease its whole time from now on."""
+        """Set a lease's deadline to ``ttl_s`` from now."""
         known_s = self._deadlines.get(lease)
         if known_s is None or now_s + ttl_s < known_s:
             heappush(self._heap, (now_s + ttl_s, lease))
@@ -45,12 +45,12 @@ class Expiry:
             heapify(self._heap)
 
     def remaining_s(self, lease: int, now_s: float) -> int:
-        """Return whole seconds left, rounded up; 0 when it is over and about to be revoked."""
+        """Return the remaining TTL in seconds, rounded up; 0 if the lease has expired."""
         deadline = self._deadlines.get(lease)
         return 0 if deadline is None else max(0, ceil(deadline - now_s))
 
     def over(self, now_s: float, count_max: int) -> list[int]:
-        """Return leases whose time is over, in order: to be revoked, again after a while."""
+        """Return expired leases in deadline order. Each recurs after ``REVOKE_AGAIN_S``."""
         found: list[int] = []
         while self._heap and self._heap[0][0] <= now_s and len(found) < count_max:
             _, lease = heappop(self._heap)

@@ -1,13 +1,13 @@
-"""The leader's half of leases: it alone measures their time, and proposes their end.
+"""The lessor: on the leader, tracks lease TTLs and proposes revocations and checkpoints.
 
-Three rules keep a lease from ending early. What a leader proposes about leases (ends,
-checkpoints, renewals) is its own judgement and dies with its leadership: it is never passed on to
-the next leader. A keep-alive is acknowledged only while no end of that lease is under way, and by
-way of the log if a checkpoint of it is set or under way. And a new leader begins to measure when
-it has applied everything its predecessors decided; from then on a lease has what the last
-checkpoint left of it, or its whole time. So a lease without keep-alives is gone, after the last
-change of leader, within the smaller of its time and what was left at the last checkpoint (every
-``checkpoint_s``), and a tick and a write more.
+Three rules keep a lease from expiring early. A leader's lease proposals (revocations, checkpoints,
+renewals) are dropped when it loses leadership, never forwarded to the next leader. A keep-alive is
+acknowledged only while no revocation of that lease is in flight, and goes through the log if the
+lease has a checkpoint, committed or in flight. A new leader starts timing only after it has applied
+all its predecessors' entries; each lease then gets its checkpointed remainder, or its full TTL.
+
+So after the last leader change, a lease without keep-alives is gone within the smaller of its TTL
+and its remainder at the last checkpoint (every ``checkpoint_s``), plus one tick and one write.
 """
 
 from collections.abc import Callable
@@ -28,14 +28,14 @@ from kube_actors.store.messages import (
 from kube_actors.store.state import Leases
 
 REVOKES_MAX = 500
-"""How many ends may be under way: a thousand leases that end together leave room for others."""
+"""Maximum number of revocations in flight, so that a mass expiry leaves capacity for clients."""
 
 CHECKPOINT_LEASES = 1000
 """How many leases one checkpoint describes."""
 
 
 class LeaseKeeper:
-    """Minds the leases while this member leads. ``leases`` are those of the state of the day."""
+    """Expires leases while this member is the leader. ``leases`` returns the current leases."""
 
     def __init__(
         self,
@@ -55,10 +55,10 @@ class LeaseKeeper:
         self._checkpoints: dict[int, Pending] = {}
         self._renewals: dict[int, list[Pending]] = {}
         self._waiting: dict[int, list[Delivery]] = {}
-        """Keep-alives of leases whose end is under way."""
+        """Keep-alives for leases whose revocation is in flight."""
 
     def stop(self) -> list[Delivery]:
-        """Cease to mind leases; return the keep-alives that the next leader must answer."""
+        """Stop tracking leases and return the keep-alives that the next leader must serve."""
         again = [delivery for waiting in self._waiting.values() for delivery in waiting]
         renewals = [pending for renewals in self._renewals.values() for pending in renewals]
         for pending in (*self._revokes.values(), *self._checkpoints.values(), *renewals):
@@ -74,7 +74,7 @@ class LeaseKeeper:
         return again
 
     def begin(self) -> None:
-        """Begin to measure, unless that was done: all that was decided before is applied."""
+        """Start timing leases, if not yet started. All earlier entries must have been applied."""
         if self._begun:
             return
         self._begun = True
@@ -86,7 +86,7 @@ class LeaseKeeper:
     # -- what was decided
 
     def applied(self, command: Command, answer: object) -> None:
-        """Take note of a command that concerns leases."""
+        """Update the deadlines after a lease command was applied."""
         if not self._begun:
             return
         request = asked(command.request)
@@ -133,9 +133,9 @@ class LeaseKeeper:
     # -- what is asked
 
     def keep_alive(self, delivery: Delivery, request: LeaseKeepAlive, tick: int) -> None:
-        """Renew a lease and answer; at once if nothing about it is under way.
+        """Renew a lease and respond, at once unless it has a checkpoint or a pending revocation.
 
-        The caller has made sure that this member leads and has applied what was decided before.
+        The caller has verified that this member is the leader and has applied all earlier entries.
         """
         lease = request.id
         self.begin()
@@ -153,14 +153,14 @@ class LeaseKeeper:
             delivery.reply(LeaseState(lease, ttl_s, ttl_s))
 
     def remaining_s(self, request: LeaseTimeToLive) -> int:
-        """Return whole seconds left of a lease, rounded up; 0 if it has none. Begins to measure."""
+        """Return a lease's remaining TTL in seconds, rounded up, or 0. Starts timing if needed."""
         self.begin()
         return self._expiry.remaining_s(request.id, self._now_s())
 
     # -- time
 
     def tick(self, tick: int) -> None:
-        """Propose what is due: the ends of leases, and now and then what remains of the others."""
+        """Propose revocations of expired leases, and periodic checkpoints of the others."""
         if not self._begun:
             return
         now_s = self._now_s()
@@ -176,7 +176,7 @@ class LeaseKeeper:
         return any(self._proposals.awaits(pending) for pending in self._renewals.get(lease, ()))
 
     def _checkpoint(self, now_s: float, tick: int) -> None:
-        """Let the next leader know how little is left of long leases."""
+        """Propose checkpoints of long leases' remaining TTLs, for the next leader."""
         found: list[tuple[int, int]] = []
         for lease in self._leases().all():
             remaining_s = self._expiry.remaining_s(lease.id, now_s)
