@@ -1,7 +1,7 @@
-"""Where pods run: queue, filters, scores, preemption, and the actor that binds.
+"""The scheduler: scheduling queue, filter and score plugins, preemption and binding.
 
-``schedule`` and its parts are pure; ``run_scheduler`` is the actor ``scheduler/N``. Every plugin of
-kube-scheduler is a file in ``plugins``; what they read is a picture that is told changes.
+``schedule`` and its parts are pure; ``run_scheduler`` is the actor ``scheduler/N``. Each
+kube-scheduler plugin is a file in ``plugins`` and reads an incrementally updated cache.
 """
 
 from typing import TYPE_CHECKING

@@ -1,7 +1,7 @@
-"""The scheduler's actor: while it leads, it watches pods and nodes, decides and binds.
+"""Scheduler actor: while it is the leader, it watches pods and nodes, schedules and binds.
 
-Decisions are made one at a time on a picture that already counts earlier decisions (assumed pods),
-while a bounded number of binders tell the API server. A scheduler that does not lead keeps no view.
+Pods are scheduled one at a time on a snapshot that includes earlier decisions (assumed pods), while
+a bounded number of binder tasks write to the API server. A standby scheduler has no cache.
 """
 
 import math
@@ -50,17 +50,17 @@ GROUPS = ("system:authenticated",)
 DECISIONS_PER_TURN = 32
 
 Writing = Callable[[], Awaitable[Result | None]]
-"""Something that a binder tells the API server; it returns what came of it, None for not yet."""
+"""A write that a binder task performs; it returns the attempt's result, or None if pending."""
 Attempt = tuple[str, float, Writing]
-"""The pod's profile, when its turn began, and what is to be written."""
+"""The pod's profile name, the start time of the attempt, and the write to perform."""
 
 
 @attrs.frozen
 class SchedulerConfig:
-    """``identity`` names this scheduler in the Lease; pods choose a profile by its name.
+    """Scheduler settings. ``identity`` is the Lease holder; pods select a profile by name.
 
-    Without an ``election`` it takes itself for the only one. ``lease`` "" is named after the first
-    profile. ``rate`` bounds its requests, and apart from these its events.
+    With ``election=None`` the scheduler assumes it is the only one. An empty ``lease`` is named
+    after the first profile. ``rate`` limits its API requests and, separately, its events.
     """
 
     identity: str
@@ -75,13 +75,13 @@ class SchedulerConfig:
 
     @property
     def lease_name(self) -> str:
-        """Schedulers of different names lead side by side, each over its own pods."""
+        """The Lease name. Schedulers with different names lead independently of each other."""
         name = self.profiles[0].name
         return self.lease or ("kube-scheduler" if name == DEFAULT_PROFILE.name else name)
 
 
 async def run_scheduler(actor: Actor, config: SchedulerConfig) -> None:
-    """Stand for election and schedule while elected; never returns."""
+    """Run leader election and schedule pods while leading; never returns."""
     metrics = Metrics(MEANINGS)
     client = Client(actor, config.apiservers, user=USER, groups=GROUPS, metrics=metrics)
     actor.spawn(tell_metrics, actor, metrics, name="metrics")
@@ -99,7 +99,7 @@ async def run_scheduler(actor: Actor, config: SchedulerConfig) -> None:
 
 
 class _Scheduling:
-    """One term of leading: its picture starts empty and dies with the term."""
+    """Scheduling state for one leadership term; the cache starts empty in each term."""
 
     def __init__(
         self,
@@ -158,8 +158,8 @@ class _Scheduling:
                     break
                 write = await self._decide(pod)
                 self._attempts.decided(began_s)
-                # To yield for each would have every binding, and all that follows from it, go
-                # through the store and the watches alone.
+                # Do not yield after each pod: every binding and its follow-up writes would then go
+                # through the store and the watches unbatched.
                 try:
                     attempts.send_nowait((pod.scheduler_name, began_s, write))
                 except anyio.WouldBlock:
@@ -174,7 +174,7 @@ class _Scheduling:
             await self._watching.changed()
 
     async def _decide(self, pod: PodInfo) -> Writing:
-        """Choose a node, count the pod there, and return what must be written."""
+        """Choose a node, assume the pod on it, and return the write to perform."""
         profile = self._profiles[pod.scheduler_name]
         decision = schedule(
             pod, self._snapshot, start=self._start, random=self._actor.random, profile=profile
@@ -187,7 +187,7 @@ class _Scheduling:
         return self._place(pod, decision.node_name)
 
     async def _extend(self, extenders: Extenders, pod: PodInfo, decision: Placement) -> Writing:
-        """Let extenders choose among the nodes that fit; no other pod is decided on meanwhile."""
+        """Let extenders choose among the feasible nodes; no other pod is scheduled meanwhile."""
         nodes = (self._snapshot.slots[slot] for slot in decision.slots)
         scores = {n.info.name: score for n, score in zip(nodes, decision.scores, strict=True) if n}
         whole = self._watching.whole_pod(pod)
@@ -227,7 +227,7 @@ class _Scheduling:
         return partial(self._bind, pod, node_name, devices)
 
     def _claim(self, pod: PodInfo, node_name: str, chosen: tuple[VolumeChoice, ...]) -> Writing:
-        """Have claims given volumes on a node, where the pod's room is kept until it is bound."""
+        """Assign volumes to the pod's claims, reserving room on the node until it is bound."""
         self._snapshot.nominate(pod, node_name)
         self._volumes.promise(chosen)
 
@@ -242,7 +242,10 @@ class _Scheduling:
     async def _refuse(
         self, pod: PodInfo, decision: Unschedulable, *, asked: bool = False
     ) -> Writing:
-        """Make room if that helps; ``asked`` says that an extender had a part in the refusal."""
+        """Handle an unschedulable pod, preempting if that helps.
+
+        ``asked`` is true if an extender took part in rejecting it.
+        """
         message, alike = decision.message, decision.alike
         victims: tuple[PodInfo, ...] = ()
         profile = self._profiles[pod.scheduler_name]
@@ -252,14 +255,14 @@ class _Scheduling:
                 preemption = await self._extend_preemption(self._extenders, pod, preemption)
                 asked = asked or isinstance(preemption, NoPreemption)
             if isinstance(preemption, Preemption):
-                # Before anyone leaves: from here on the room is kept, and for this pod alone.
+                # Nominate before evicting, so that the freed capacity is reserved for this pod.
                 self._snapshot.nominate(pod, preemption.node_name)
                 victims, alike = preemption.victims, pod.uid
             else:
                 message += f" preemption: {preemption.message}"
                 if not preemption.keep:
                     self._snapshot.nominate(pod, "")
-        # No news tells when an extender changes its mind.
+        # No cluster event signals that an extender would now decide differently.
         refusal = None if asked else Refusal(pod, alike, decision.plugins)
         return partial(self._say, pod, refusal, message, victims)
 
@@ -272,18 +275,18 @@ class _Scheduling:
                 left = await extenders.preempt(sent, left, self._snapshot, whole)
         except ExtenderFailed as error:
             return NoPreemption(str(error), keep=True)
-        # Nobody leaves for a pod that went while they were asked.
+        # Do not evict for a pod that was deleted while the extenders were called.
         wanted = left and pod.uid in self._queue
         return best_of(left) if wanted else NoPreemption("no candidate node for preemption")
 
     async def _say(
         self, pod: PodInfo, refusal: Refusal | None, message: str, victims: tuple[PodInfo, ...]
     ) -> Result:
-        """Write why a pod has no node; until that is done it is not tried again."""
+        """Evict victims and report why the pod is unschedulable; only then requeue it."""
         await self._writer.evict(pod, victims)
         await self._devices.release(pod)
         written = await self._writer.say_why(pod, message, self._snapshot.nomination(pod.uid))
-        # Until it is known why the pod waits, it does not wait for news.
+        # If the reason could not be written, retry after backoff instead of awaiting an event.
         now_s = self._actor.clock.monotonic()
         self._queue.failed(pod.uid, now_s, refusal if written else None)
         self._watching.wake()

@@ -1,7 +1,7 @@
-"""One scheduling decision: sieve the nodes, score those that are left, choose.
+"""The scheduling cycle for one pod: filter the nodes, score the feasible ones, pick the best.
 
-Pure: pod, snapshot, a rotating start and a random source in; a ``Placement`` or an
-``Unschedulable`` with the message of kube-scheduler's FailedScheduling event out.
+Pure: it takes a pod, a snapshot, a rotating start index and a random source, and returns a
+``Placement``, or an ``Unschedulable`` with kube-scheduler's FailedScheduling message.
 """
 
 from collections import Counter
@@ -38,9 +38,9 @@ NOT_THIS = Misfit("NodeName", ("node(s) didn't match the requested node name",))
 
 @attrs.frozen
 class Placement:
-    """The node chosen; of how many looked at (``evaluated``) and found fitting (``feasible``).
+    """The chosen node, with the numbers of ``evaluated`` and ``feasible`` nodes.
 
-    ``slots`` are those that fit, with their ``scores``: for who wants to choose otherwise.
+    ``slots`` and ``scores`` list the feasible nodes, so that extenders can choose another.
     """
 
     node_name: str
@@ -52,7 +52,10 @@ class Placement:
 
 @attrs.frozen
 class Unschedulable:
-    """``misfits`` per node name; whoever has an equal ``alike`` is refused alike."""
+    """Result for a pod that fits no node; ``misfits`` has the filter failure per node name.
+
+    Pods with an equal ``alike`` key are rejected for the same reasons.
+    """
 
     message: str
     misfits: Mapping[str, Misfit]
@@ -60,14 +63,15 @@ class Unschedulable:
 
     @property
     def plugins(self) -> frozenset[str]:
-        """Everybody who has refused a node."""
+        """The names of the plugins that rejected a node."""
         return frozenset(misfit.filter for misfit in self.misfits.values())
 
 
 def feasible_nodes_wanted(nodes: int, percentage: int = 0) -> int:
-    """How many fitting nodes are enough to score: a percentage of them, but at least 100.
+    """Return how many feasible nodes to find before scoring: a percentage, but at least 100.
 
-    0 is kube-scheduler's adaptive one: 50 % less one point per 125 nodes, at least 5 %.
+    0 selects kube-scheduler's adaptive percentage: 50 % minus one point per 125 nodes, at least 5
+    %.
     """
     if nodes <= MIN_FEASIBLE_NODES:
         return nodes
@@ -83,7 +87,7 @@ def schedule(
     random: Random,
     profile: Profile = DEFAULT_PROFILE,
 ) -> Placement | Unschedulable:
-    """Choose a node; ``start`` rotates so that every node gets its turn to be looked at."""
+    """Choose a node for a pod; the caller rotates ``start`` so that all nodes get evaluated."""
     if not snapshot.order:
         return Unschedulable("no nodes available to schedule pods", {}, NO_NODES)
     needs = pod.needs
@@ -97,7 +101,7 @@ def schedule(
     if refused is not None:
         return refused
     slots = _candidates(pod, snapshot)
-    # What one node alone may run is asked for once: keeping the answers would help nobody.
+    # Do not cache results for a pod pinned to specific nodes: no other pod would reuse them.
     everywhere = slots is snapshot.order
     answers = (
         snapshot.answers.of(profile.name, needs)
@@ -107,7 +111,7 @@ def schedule(
     wanted = feasible_nodes_wanted(len(snapshot.order), profile.percentage_of_nodes_to_score)
     fitting: list[int] = []
     evaluated = 0
-    # Where room is kept, rules are asked about what would be, and what they allow is not fixed.
+    # Nominated pods make rules run on hypothetical state, so their allowed set is not fixed.
     known = (rule.allowed(len(slots)) for rule in rules) if everywhere and not nominated else ()
     few = next((allowed for allowed in known if allowed is not None), None)
     runs = _runs(slots, start if everywhere else 0, wanted) if few is None else _cut(few, wanted)
@@ -131,25 +135,25 @@ def schedule(
     if len(fitting) > 1:
         totals = _totals(pod, snapshot, fitting, answers, profile)
         best = max(totals)
-        # Of equals anyone: whoever comes first after a place drawn by lot.
+        # Break ties randomly: take the first best node after a random index.
         lot = random.randrange(len(totals))
         chosen = fitting[totals.index(best, lot if best in totals[lot:] else 0)]
     return Placement(_node(snapshot, chosen).info.name, evaluated, len(fitting), fitting, totals)
 
 
 def hindrance(pod: PodInfo, snapshot: Snapshot) -> Misfit | None:
-    """Say what keeps a pod from every node."""
+    """Return the failure that rules out every node for a pod (as PreFilter does), or None."""
     return unclaimed(pod, snapshot) or (obstacle(pod, snapshot) if pod.volumes.claims else None)
 
 
 def still_fits(pod: PodInfo, snapshot: Snapshot, node_name: str) -> bool:
-    """Ask about a node that was chosen before the snapshot changed."""
+    """Check whether a pod still fits a node that was chosen before the snapshot changed."""
     node = snapshot.nodes.get(node_name)
     return node is not None and not (hindrance(pod, snapshot) or misfit_of(pod, snapshot, node))
 
 
 def _likeness(pod: PodInfo, snapshot: Snapshot, with_company: bool) -> Hashable:
-    """Say what decides who refuses a pod: equal ones are refused alike at any one moment."""
+    """Return the pod's equivalence key: on one snapshot, equal keys are rejected alike."""
     return (
         pod.needs,
         pod.node_name,
@@ -170,7 +174,7 @@ def _rules(pod: PodInfo, snapshot: Snapshot) -> list[Rule]:
 
 
 def _runs(slots: list[int], start: int, length: int) -> Iterator[list[int]]:
-    """Cut the nodes into runs, beginning at ``start`` and going round."""
+    """Yield the nodes in batches, beginning at ``start`` and wrapping around."""
     for begin in range(start, len(slots), length):
         yield slots[begin : begin + length]
     for begin in range(0, start, length):
@@ -185,13 +189,13 @@ def _cut(slots: Iterator[int], length: int) -> Iterator[list[int]]:
 def _unasked(answers: Answers, run: list[int]) -> list[int]:
     unasked = answers.unasked
     if len(unasked) < len(run):
-        # Few have changed since the last pod of this kind: all are asked, wherever they are.
+        # Few nodes changed since the last equivalent pod: evaluate all of them, in any batch.
         return list(unasked)
     return [slot for slot in run if slot in unasked]
 
 
 def _candidates(pod: PodInfo, snapshot: Snapshot) -> list[int]:
-    """Give the nodes to look at: all in their order, or those that are named."""
+    """Return the slots to evaluate: all nodes in order, or only those the pod names."""
     names = (pod.node_name,) if pod.node_name else pod.needs.names
     if names is None:
         return snapshot.order
@@ -229,7 +233,7 @@ def _totals(
 
 
 def misfit_of(pod: PodInfo, snapshot: Snapshot, node: NodeState) -> Misfit | None:
-    """Ask one node, as it is and as it will be with those for whom its room is kept."""
+    """Run the filters on one node, both with and without the pods nominated to it."""
     beside = list(snapshot.nominated_beside(pod, node.info.name))
     if beside:
         with snapshot.imagine(node) as change:
@@ -257,7 +261,7 @@ def _misfit(pod: PodInfo, snapshot: Snapshot, node: NodeState) -> Misfit | None:
 
 
 def _nowhere(pod: PodInfo, snapshot: Snapshot, misfit: Misfit) -> Unschedulable:
-    """Refuse all nodes at once: kube-scheduler gives the reason without counting them."""
+    """Reject all nodes at once; like kube-scheduler, give the reason without a node count."""
     misfits = dict.fromkeys(snapshot.nodes, misfit)
     message = f"0/{len(misfits)} nodes are available: {', '.join(misfit.reasons)}."
     return Unschedulable(message, misfits, pod.uid)
@@ -266,7 +270,7 @@ def _nowhere(pod: PodInfo, snapshot: Snapshot, misfit: Misfit) -> Unschedulable:
 def _refusal(
     pod: PodInfo, snapshot: Snapshot, answers: Answers, rules: Sequence[Rule]
 ) -> Unschedulable:
-    """Collect what every node says."""
+    """Build the ``Unschedulable`` result from every node's filter failure."""
     elsewhere = NOT_THIS if pod.node_name else UNNAMED
     asked = dict.fromkeys(_candidates(pod, snapshot))
     misfits: dict[str, Misfit] = {}
@@ -288,7 +292,10 @@ def _refusal(
 
 
 def refused_by(pod: PodInfo, snapshot: Snapshot, others: Mapping[str, Misfit]) -> Unschedulable:
-    """Collect what every node says, of a pod without ``hindrance`` that ``others`` have refused."""
+    """Build the result for a pod that extenders rejected (``others``, by node name).
+
+    The pod must have no ``hindrance``.
+    """
     misfits = {
         name: others.get(name) or misfit_of(pod, snapshot, node) or UNSAID
         for name, node in snapshot.nodes.items()
@@ -298,7 +305,7 @@ def refused_by(pod: PodInfo, snapshot: Snapshot, others: Mapping[str, Misfit]) -
 
 
 def count_reasons(refusals: Iterable[tuple[str, ...]], nodes: int) -> str:
-    """Lay out what each node refused with, as kube-scheduler does: sorted as text."""
+    """Format the rejection reasons with their counts, sorted as strings like kube-scheduler."""
     counts: Counter[str] = Counter()
     for reasons, times in Counter(refusals).items():
         for reason in reasons:

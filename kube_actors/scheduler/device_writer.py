@@ -1,7 +1,8 @@
-"""Writes which devices claims get, and for whom they are reserved, before a pod is bound.
+"""Writes device allocations and reservations to ResourceClaims before a pod is bound.
 
-A write whose outcome is unknown is looked up and made again until it is known: its devices must not
-be promised to another claim before. Each is guarded by the claim as it was read.
+A write with an unknown outcome is re-read and retried until the outcome is known, because its
+devices must not be allocated to another claim meanwhile. Each write is conditional on the claim as
+it was read.
 """
 
 from collections.abc import Callable
@@ -21,7 +22,10 @@ _CONFLICT, _BUSY, _UNKNOWN = 409, 429, 500
 
 
 class DeviceWriter:
-    """``changed`` is told a claim's key when its promise ends, and whether that frees devices."""
+    """Writer of ResourceClaim allocations.
+
+    ``changed(key, freed)`` is called when a claim's assumed allocation ends.
+    """
 
     def __init__(
         self, client: Client, inventory: Inventory, changed: Callable[[tuple[str, str], bool], None]
@@ -31,13 +35,13 @@ class DeviceWriter:
         self._changed = changed
 
     def promise(self, chosen: DeviceChoice) -> None:
-        """Let nobody else have the devices, until ``reserve`` is through."""
+        """Mark the devices as taken until ``reserve`` has finished."""
         for claim, allocation in chosen:
             if claim.allocation is None:
                 self._inventory.promise(claim.key, allocation)
 
     async def reserve(self, pod: PodInfo, chosen: DeviceChoice) -> bool:
-        """Say whether every claim has its devices now, and is reserved for the pod."""
+        """Allocate every claim and reserve it for the pod; return whether all succeeded."""
         done = True
         for claim, allocation in chosen:
             written = await self._settle(pod, claim, allocation) if done else None
@@ -79,14 +83,14 @@ class DeviceWriter:
         return await self._client.update_status({**found, "status": status})
 
     async def release(self, pod: PodInfo) -> None:
-        """Take back devices that only a pod has which found no node: elsewhere there may be one."""
+        """Deallocate claims reserved only for an unschedulable pod, so it can try other nodes."""
         for name, _ in pod.devices:
             claim = self._inventory.claims.get((pod.namespace, name))
             if claim is None or claim.terms is None or claim.consumers != (pod.uid,):
                 continue
             patch = {"metadata": {"resourceVersion": str(claim.revision)}, "status": None}
             with suppress(StatusError, ActorError):
-                # The view of pods may be behind a binding of the scheduler before this one.
+                # The pod cache may not yet show a binding made by the previous leader.
                 if (
                     "nodeName"
                     not in (await self._client.get("pods", pod.name, pod.namespace))["spec"]

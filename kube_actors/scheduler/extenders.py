@@ -1,6 +1,6 @@
-"""Programs that have a say in where pods run, over HTTP: they filter, score, preempt and bind.
+"""HTTP client for scheduler extenders, which filter, score, preempt and bind.
 
-They are asked about the nodes that the plugins have left. Source: ``k8s.io/kube-scheduler``,
+Extenders see only the nodes that passed the plugins. Source: ``k8s.io/kube-scheduler``,
 ``extender/v1``. The client is httpx, which comes with the extra ``extenders``.
 """
 
@@ -24,15 +24,15 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 _SCALE = 10
-"""Their scores go to 10, those of plugins to 100."""
+"""Extender scores range up to 10, plugin scores up to 100."""
 
 
 class ExtenderFailed(Exception):
-    """One did not answer, made no sense, or says that it failed."""
+    """An extender did not respond, sent an invalid response or reported an error."""
 
 
 class Extenders:
-    """All of them, each with its connections."""
+    """The configured extenders, each with its HTTP client."""
 
     def __init__(self, clients: "Mapping[Extender, httpx.AsyncClient]") -> None:
         self._clients = clients
@@ -40,7 +40,10 @@ class Extenders:
     async def judge(
         self, pod: Object, scores: dict[str, int], node: Callable[[str], Object | None]
     ) -> dict[str, Misfit]:
-        """Change ``scores`` by node; return the reasons that they give. Raises ExtenderFailed."""
+        """Call filter and prioritize, updating ``scores`` in place; return the rejections.
+
+        Raises ExtenderFailed.
+        """
         refused: dict[str, Misfit] = {}
         asked = [each for each in self._clients if each.cares_for(pod)]
         for extender in (each for each in asked if each.filter_verb and scores):
@@ -57,7 +60,7 @@ class Extenders:
                     refused[name] = why[name]
         for extender in (each for each in asked if each.prioritize_verb and len(scores) > 1):
             question = _question(extender, pod, scores, node)
-            # As in kube-scheduler: any node that is left will do.
+            # As in kube-scheduler, scoring errors are ignored: any feasible node will do.
             with suppress(ExtenderFailed):
                 given = await self._ask(extender, extender.prioritize_verb, question, _scored)
                 for name in scores:
@@ -71,7 +74,7 @@ class Extenders:
         snapshot: Snapshot,
         whole: Callable[[PodInfo], Object | None],
     ) -> Sequence[Candidate]:
-        """Return the nodes that they leave, with the victims they name. Raises ExtenderFailed."""
+        """Return the candidates that extenders accept, with their victims; raises ExtenderFailed."""
         for extender in self._clients:
             if not (candidates and extender.preempt_verb and extender.cares_for(pod)):
                 continue
@@ -93,11 +96,11 @@ class Extenders:
         return candidates
 
     def binder(self, pod: Object) -> Extender | None:
-        """Return who binds this pod in the scheduler's place."""
+        """Return the extender that binds this pod instead of the scheduler, if any."""
         return next((e for e in self._clients if e.bind_verb and e.cares_for(pod)), None)
 
     async def bind(self, extender: Extender, pod: Object, node_name: str) -> None:
-        """Have it bind a pod. Raises ExtenderFailed; it may have done so all the same."""
+        """Bind a pod through an extender. Raises ExtenderFailed; the pod may be bound even then."""
         meta = pod["metadata"]
         question = {
             "PodName": meta["name"],
@@ -129,7 +132,7 @@ class Extenders:
 
 @asynccontextmanager
 async def open_extenders(extenders: Sequence[Extender]) -> AsyncIterator[Extenders | None]:
-    """Keep connections to them until the block ends; None if there are none."""
+    """Open HTTP clients for the extenders until the block ends; yields None if there are none."""
     if not extenders:
         yield None
         return
@@ -158,7 +161,7 @@ def _question(
 
 
 def _fields(answer: Any) -> Object:
-    """Read fields in any case, as Go does; raises the error that the answer tells of."""
+    """Lower-case a response's keys (Go ignores case); raises ExtenderFailed on its ``error``."""
     fields = {key.lower(): value for key, value in answer.items() if value is not None}
     if fields.get("error"):
         raise ExtenderFailed(str(fields["error"]))
@@ -181,7 +184,10 @@ def _scored(answer: Any) -> dict[str, int]:
 
 
 def _victims(snapshot: Snapshot, answer: Any) -> list[Candidate]:
-    """Raises ExtenderFailed for a node without victims, KeyError for one that is not there."""
+    """Parse a preempt response into candidates.
+
+    Raises ExtenderFailed for a node without victims, KeyError for an unknown node or pod.
+    """
     found = []
     for name, told in _fields(answer).get("nodenametometavictims", {}).items():
         there, fields = snapshot.nodes[name].pods, _fields(told)

@@ -1,4 +1,4 @@
-"""What a scheduler tells Prometheus, by kube-scheduler's names."""
+"""The scheduler's Prometheus metrics, under kube-scheduler's names."""
 
 from typing import Literal
 
@@ -23,7 +23,7 @@ Result = Literal["scheduled", "unschedulable", "error"]
 
 
 class Attempts:
-    """Counts what one term of leading tries; times are readings of ``clock`` in seconds."""
+    """Metrics of scheduling attempts in one leadership term; times are ``clock`` seconds."""
 
     def __init__(self, metrics: Metrics, clock: Clock, queue: SchedulingQueue) -> None:
         self._metrics = metrics
@@ -37,14 +37,14 @@ class Attempts:
         self._metrics.histogram(_ALGORITHM, (), SECONDS).observe(duration_s)
 
     def ended(self, profile: str, result: Result, began_s: float) -> None:
-        """Count an attempt by what came of it."""
+        """Record an attempt's result and duration."""
         labels = (("profile", profile), ("result", result))
         self._metrics.count(_ATTEMPTS, labels)
         duration_s = self._clock.monotonic() - began_s
         self._metrics.histogram(_ATTEMPT, labels, SECONDS).observe(duration_s)
 
     def close(self) -> None:
-        """Say no more of the queue: somebody else leads."""
+        """Stop reporting queue metrics once leadership is lost."""
         del self._metrics.before[_QUEUE]
         self._metrics.forget(_PENDING)
 

@@ -1,8 +1,8 @@
-"""What has changed in the cluster, and whom it may help: kube-scheduler's queueing hints.
+"""Queueing hints: which cluster events may make which unschedulable pods schedulable.
 
-Room on a node helps whoever lacked room and would now be taken there; pods that come or go help who
-has a rule about them; other changes help who was refused by a plugin that reads what has changed.
-Whom nothing here helps is not tried again for it.
+Freed capacity on a node helps pods that lacked it and would now fit there. Added or removed pods
+help pods with a matching affinity or spread rule. Other events help pods rejected by a plugin that
+reads the changed object. Pods that an event cannot help are not retried for it.
 """
 
 from collections.abc import Iterator
@@ -13,11 +13,11 @@ from kube_actors.scheduler.pods import Company, PodInfo, Scope
 from kube_actors.scheduler.queue import Refusal
 
 ROOM = frozenset({"NodePorts", "NodeResourcesFit", "NodeVolumeLimits", "VolumeRestrictions"})
-"""Who refuses a node for what is taken there."""
+"""Plugins that reject a node because of what its pods already use."""
 
 
 class News:
-    """Changes since the queue was told last; false while there are none."""
+    """Cluster events since the queue was last notified; falsy while there are none."""
 
     def __init__(self, snapshot: Snapshot) -> None:
         self._snapshot = snapshot
@@ -31,11 +31,11 @@ class News:
         return bool(self._nodes or self._room or self._companies or self._claims or self._plugins)
 
     def node(self, name: str) -> None:
-        """Note that a node is new, or not what it was."""
+        """Note that a node was added or changed."""
         self._nodes[name] = None
 
     def room(self, name: str) -> None:
-        """Note that a node has more room than before."""
+        """Note that capacity was freed on a node."""
         self._room[name] = None
 
     def arrived(self, pod: PodInfo) -> None:
@@ -46,11 +46,11 @@ class News:
         """Note that a pod has left a node, or will never come to it."""
         self._companies[pod.company] = None
         self._room[node_name] = None
-        # Its claims may have been for one pod at a time, wherever that is.
+        # Its claims may be ReadWriteOncePod, which blocks pods on any node.
         self._claims.update((pod.namespace, name) for name in pod.volumes.claims)
 
     def claim(self, namespace: str, name: str) -> None:
-        """Note that a claim of a volume or of devices is new or has changed."""
+        """Note that a PersistentVolumeClaim or ResourceClaim was added or changed."""
         self._claims.add((namespace, name))
 
     def plugins(self, *names: str) -> None:
@@ -58,7 +58,7 @@ class News:
         self._plugins.update(names)
 
     def concerns(self, plugins: frozenset[str]) -> bool:
-        """Say whether anybody whom these plugins have refused may find a node now."""
+        """Check whether the events may help any pod that these plugins rejected."""
         return bool(
             self._nodes
             or (self._room and not ROOM.isdisjoint(plugins))
@@ -68,7 +68,7 @@ class News:
         )
 
     def helps(self, refusal: Refusal) -> bool:
-        """Say whether who was refused so may find a node now."""
+        """Check whether the events may make this rejected pod schedulable."""
         if not self._plugins.isdisjoint(refusal.plugins):
             return True
         pod = refusal.pod
@@ -90,7 +90,7 @@ class News:
 
 
 def _scopes(company: Company, snapshot: Snapshot) -> Iterator[Scope]:
-    """Name everybody that a pod's hard rules are about."""
+    """Yield the scopes of a pod's required affinity, anti-affinity and spread rules."""
     yield from (term.scope for term in company.affinity)
     yield from (term.scope for term in company.anti_affinity)
     yield from (each.scope for each in snapshot.services.spread(company) if each.hard)

@@ -1,4 +1,4 @@
-"""A client that asks no more often than it may: client-go's token bucket. Watches are free."""
+"""Client-side rate limiter: a token bucket as in client-go. Watches are not limited."""
 
 import math
 
@@ -23,7 +23,7 @@ class _PacedDoor(Door):
 
 
 def paced(client: Client, rate: Rate | None, metrics: Metrics) -> Client:
-    """Return a client of the same user with a bucket of its own; without a rate, the same one."""
+    """Return a client for the same user with its own token bucket; ``client`` if no rate."""
     if rate is None:
         return client
     door = _PacedDoor(client.door, rate, metrics)

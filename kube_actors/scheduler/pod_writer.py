@@ -1,7 +1,8 @@
-"""Writes what the scheduler has decided: bindings, evictions, and why a pod cannot run.
+"""Writes scheduling results to pods: bindings, evictions and the PodScheduled condition.
 
-A binding whose outcome is unknown is looked up until it is known: its room must not be given to
-another pod before. What else fails is left to the next try of the pod, which writes it anew.
+After a binding with an unknown outcome, the pod is read until the outcome is known, because its
+capacity must not go to another pod meanwhile. Other failed writes are repeated by the pod's next
+scheduling attempt.
 """
 
 from collections.abc import Sequence
@@ -17,11 +18,11 @@ from kube_actors.scheduler.pods import PodInfo
 
 UNKNOWN_RETRY_S = 0.5
 UNSCHEDULABLE, FAILED = "Unschedulable", "SchedulerError"
-"""Why a pod waits: there is no node for it, which has autoscalers add one, or something failed."""
+"""PodScheduled reasons: no node fits (which makes autoscalers add one), or an error occurred."""
 
 
 class Binding(Enum):
-    """What came of a binding; ``GONE``: there is no such pod, so it need not be tried again."""
+    """Outcome of a binding; ``GONE`` means the pod no longer exists and needs no retry."""
 
     DONE = "done"
     REFUSED = "refused"
@@ -29,7 +30,7 @@ class Binding(Enum):
 
 
 class PodWriter:
-    """The API's end of one term of leading; ``name`` is the scheduler's, for conditions."""
+    """Pod writes of one leadership term; ``name`` is the scheduler name used in conditions."""
 
     def __init__(self, actor: Actor, client: Client, events: EventRecorder, name: str) -> None:
         self._actor = actor
@@ -39,7 +40,7 @@ class PodWriter:
         self._said: dict[str, tuple[str, str]] = {}
 
     def forget(self, uid: str) -> None:
-        """Forget what was said of a pod that needs no node any more."""
+        """Forget the last condition written for a pod that no longer needs a node."""
         self._said.pop(uid, None)
 
     def tell(self, pod: PodInfo, type: str, reason: str, message: str) -> None:
@@ -54,14 +55,14 @@ class PodWriter:
         self._events.record(reference, type, reason, message)
 
     async def bind(self, pod: PodInfo, node_name: str) -> Binding:
-        """Bind, and say whether the pod is on the node for sure; it is told of a refusal."""
+        """Bind a pod and return the definite outcome; a rejection is reported on the pod."""
         try:
             await self._client.bind(pod.namespace, pod.name, node_name, uid=pod.uid)
         except StatusError as error:
             if error.code == 404:
                 return Binding.GONE
             if error.code < 500:
-                # After a conflict it has a node, or is another pod.
+                # A conflict means the pod is already bound or was replaced.
                 if error.code != 409:
                     text = f'running Bind plugin "DefaultBinder": {error.message}'
                     await self.say_why(pod, text, pod.nominated_node, FAILED)
@@ -73,11 +74,11 @@ class PodWriter:
         return await self.outcome(pod, node_name)
 
     async def outcome(self, pod: PodInfo, node_name: str) -> Binding:
-        """Find out what came of a binding that was not answered, or that somebody else made."""
+        """Determine the outcome of a binding that got no response or that an extender made."""
         return Binding.DONE if await self._is_on(pod, node_name) else Binding.REFUSED
 
     async def _is_on(self, pod: PodInfo, node_name: str) -> bool:
-        """Ask until it is known whether a binding that was not answered has happened."""
+        """Check whether the pod is bound to the node, retrying until the API server responds."""
         while True:
             try:
                 found = await self._client.get("pods", pod.name, pod.namespace)
@@ -92,7 +93,7 @@ class PodWriter:
             await anyio.sleep(UNKNOWN_RETRY_S * (0.5 + self._actor.random.random()))
 
     async def evict(self, pod: PodInfo, victims: Sequence[PodInfo]) -> None:
-        """Delete the victims that ``pod`` needs gone, each marked as disrupted first."""
+        """Delete the preemption victims of ``pod``, setting DisruptionTarget on each first."""
         for victim in victims:
             condition = {
                 "type": "DisruptionTarget",
@@ -114,9 +115,9 @@ class PodWriter:
     async def say_why(
         self, pod: PodInfo, message: str, nominated: str, reason: str = UNSCHEDULABLE
     ) -> bool:
-        """Tell it in an event, and in the PodScheduled condition unless that says so already.
+        """Record a FailedScheduling event, and set the PodScheduled condition if it changed.
 
-        ``nominated`` is the node where room is being made, "" for none. False if writing failed.
+        ``nominated`` is the nominated node, or "". Returns False if the write failed.
         """
         self.tell(pod, "Warning", "FailedScheduling", message)
         known = self._said.get(pod.uid)

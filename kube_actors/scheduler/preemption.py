@@ -1,9 +1,9 @@
-"""Who must leave so that a more important pod can run, decided as kube-scheduler does.
+"""Preemption: selects victims so that a higher-priority pod can run, as kube-scheduler does.
 
-Only pods of lower priority may be victims, only on nodes whose misfit evictions could cure. As many
-as possible are reprieved: first those whose leaving a disruption budget does not allow, and of
-these and of the others the more important first. The node wins that breaks the fewest budgets, then
-the one with the least important victims, then the fewest, then those started last.
+Only lower-priority pods can be victims, and only on nodes whose filter failure is resolvable. As
+many as possible are reprieved: first those whose eviction violates a disruption budget, and within
+each group by descending priority. The best node has the fewest budget violations, then the lowest
+victim priorities, then the fewest victims, then the most recently started ones.
 """
 
 from collections.abc import Mapping, Sequence
@@ -21,14 +21,14 @@ NO_VICTIMS = "No preemption victims found for incoming pod"
 NEVER = "not eligible due to preemptionPolicy=Never."
 UNDER_WAY = "not eligible due to a terminating pod on the nominated node."
 PODS_MAX = 2000
-"""After so many pods were looked at, one candidate is enough: others want their turn."""
+"""After examining this many pods, settle for any candidate so that other pods get scheduled."""
 
 
 @attrs.frozen
 class Preemption:
-    """The node to make room on and the pods to evict there, at least one.
+    """The node to preempt on and its victims, at least one.
 
-    ``candidates`` are all that were found, for who wants to choose otherwise.
+    ``candidates`` lists all that were found, so that extenders can choose another.
     """
 
     node_name: str
@@ -38,7 +38,7 @@ class Preemption:
 
 @attrs.frozen
 class NoPreemption:
-    """Why nobody's leaving would help now; ``keep``: the pod's nomination stays."""
+    """The reason why preemption cannot help now; ``keep`` retains the pod's nomination."""
 
     message: str
     keep: bool = False
@@ -46,7 +46,7 @@ class NoPreemption:
 
 @attrs.frozen
 class Candidate:
-    """``violations`` counts the victims whose leaving breaks a budget."""
+    """A candidate node and its victims; ``violations`` counts those that violate a budget."""
 
     node_name: str
     victims: tuple[PodInfo, ...]
@@ -56,7 +56,7 @@ class Candidate:
         """Compare by kube-scheduler's criteria, in their order."""
         if self._costs() != other._costs():
             return self._costs() < other._costs()
-        # Whoever started later has less to lose.
+        # Victims that started later lose less work.
         return self._since() > other._since()
 
     def _costs(self) -> tuple[int, int, int, int]:
@@ -80,7 +80,8 @@ def preempt(
 ) -> Preemption | NoPreemption:
     """Choose a node and its victims; ``start`` rotates where the search begins.
 
-    Of a large cluster only the profile's share is searched, and less when nodes are full of pods.
+    In a large cluster only the profile's share of nodes is searched, and fewer if they have many
+    pods.
     """
     misfits = refused.misfits
     refusal = _not_eligible(pod, snapshot, misfits)
@@ -119,13 +120,13 @@ def preempt(
 
 
 def best_of(candidates: Sequence[Candidate]) -> Preemption:
-    """Choose among at least one; of equals the first."""
+    """Return the best of at least one candidate; the first wins a tie."""
     best = reduce(lambda kept, other: other if other.better_than(kept) else kept, candidates)
     return Preemption(best.node_name, best.victims, candidates)
 
 
 def _candidate(pod: PodInfo, snapshot: Snapshot, node: NodeState) -> Candidate | tuple[str, ...]:
-    """Return who must leave this node, or the reasons why their leaving is no use."""
+    """Return the victims on this node, or the reasons why preemption would not help."""
     lower = [other for other in node.pods.values() if other.priority < pod.priority]
     if not lower:
         return (NO_VICTIMS,)
@@ -145,7 +146,7 @@ def _candidate(pod: PodInfo, snapshot: Snapshot, node: NodeState) -> Candidate |
                 change(other, -1)
                 victims.append(other)
     if not victims:
-        # An extender has refused the node, for nothing that the pods there take.
+        # An extender rejected the node, for a reason unrelated to its pods.
         return (NO_VICTIMS,)
     violations = sum(1 for victim in victims if victim.uid in protected)
     return Candidate(node.info.name, tuple(sorted(victims, key=_importance)), violations)

@@ -1,9 +1,9 @@
-"""The scheduling queue: who is tried next, who waits for a second try, who waits for news.
+"""The scheduling queue, with kube-scheduler's active, backoff and unschedulable sub-queues.
 
-Three places, as in kube-scheduler: active (by priority, then arrival), backoff (1 s doubling to
-10 s), and for who fits nowhere, rest. There pods lie in groups that would all be refused alike:
-news that may help a group has its first pod tried, and the next one only if that one finds a node.
-Time is an argument. A pod is in one place only; the whole is bounded by the number of pending pods.
+Active pods are ordered by priority, then arrival. Backoff doubles from 1 s to 10 s. Unschedulable
+pods are grouped by equivalence: an event that may help a group retries its first pod, and the next
+one only if that one finds a node. Time is passed in. A pod is in exactly one sub-queue, so the size
+is bounded by the number of pending pods.
 """
 
 import heapq
@@ -19,7 +19,7 @@ from kube_actors.scheduler.pods import PodInfo
 
 @attrs.frozen
 class QueueTimes:
-    """In seconds; kube-scheduler's podInitialBackoffSeconds, podMaxBackoffSeconds and flush."""
+    """Queue timing in seconds: initial and maximum backoff, and the unschedulable flush."""
 
     initial_backoff_s: float = 1.0
     max_backoff_s: float = 10.0
@@ -28,9 +28,9 @@ class QueueTimes:
 
 @attrs.frozen
 class Refusal:
-    """Which plugins have refused a pod its node.
+    """The plugins that rejected a pod.
 
-    Whoever has an equal ``alike`` would be refused as well, as long as nothing changes.
+    Pods with an equal ``alike`` key are rejected too, as long as nothing changes.
     """
 
     pod: PodInfo
@@ -39,20 +39,20 @@ class Refusal:
 
 
 class Hint(Protocol):
-    """Some news, and whom it may help."""
+    """A queueing hint: tells which rejected pods a set of cluster events may help."""
 
     def concerns(self, plugins: frozenset[str]) -> bool:
-        """Say whether it may help anybody whom exactly these plugins have refused."""
+        """Check whether the events may help any pod rejected by exactly these plugins."""
         ...
 
     def helps(self, refusal: Refusal) -> bool:
-        """Say whether it may help who was refused so."""
+        """Check whether the events may help this rejected pod."""
         ...
 
 
 @attrs.define(eq=False)
 class _Group:
-    """``trial`` is the one who is tried for all; while there is none, the group rests."""
+    """Equivalent unschedulable pods; ``trial`` is the uid being retried for all, or ""."""
 
     refusal: Refusal
     members: dict[str, "_Waiting"] = attrs.field(factory=dict)
@@ -73,7 +73,7 @@ class _Waiting:
 
 
 class SchedulingQueue:
-    """Pure but stateful; owned by one scheduler."""
+    """Queue of one scheduler's pending pods; it is stateful but does no I/O."""
 
     def __init__(self, times: QueueTimes | None = None) -> None:
         self._times = times or QueueTimes()
@@ -95,7 +95,7 @@ class SchedulingQueue:
         return uid in self._waiting
 
     def counts(self) -> dict[str, int]:
-        """Return how many pods are at each place; one that is being tried counts as active."""
+        """Return the number of pods per sub-queue; one being scheduled counts as active."""
         places = Counter(waiting.place for waiting in self._waiting.values())
         return {
             "active": places["active"] + places["trying"],
@@ -104,7 +104,7 @@ class SchedulingQueue:
         }
 
     def add(self, pod: PodInfo, now_s: float) -> None:
-        """Take a new or changed pending pod; a pod that waits for its gates is not queued."""
+        """Add or update a pending pod; a pod with scheduling gates is not queued."""
         if pod.gates:
             self.remove(pod.uid)
             return
@@ -124,7 +124,7 @@ class SchedulingQueue:
             self._leave(known)
             self._postpone(known)
         elif changed and known.place == "trying":
-            # It is being tried as it was before: that answer says nothing of what it is now.
+            # The attempt in progress uses the old pod, so its result does not apply.
             known.news_seen = -1
 
     def remove(self, uid: str) -> None:
@@ -135,7 +135,7 @@ class SchedulingQueue:
             self._leave(waiting)
 
     def pop(self, now_s: float) -> PodInfo | None:
-        """Give the next pod to try, or None; the caller answers by ``failed`` or ``remove``."""
+        """Return the next pod to schedule, or None; follow up with ``failed`` or ``remove``."""
         self._promote(now_s)
         while self._active:
             _, _, ticket, uid = heapq.heappop(self._active)
@@ -150,14 +150,14 @@ class SchedulingQueue:
         return None
 
     def placed(self, uid: str) -> None:
-        """Learn that a pod being tried has found a node: the next one alike may find one too."""
+        """Record that a pod found a node, so that the next equivalent pod is retried."""
         if uid in self._waiting:
             self._leave(self._waiting[uid])
 
     def failed(self, uid: str, now_s: float, refusal: Refusal | None = None) -> None:
-        """Put a pod back: to wait for news after a refusal, else for the end of its backoff.
+        """Requeue a pod: as unschedulable if there is a ``refusal``, otherwise for backoff.
 
-        News that came while the pod was being tried counts, or it would wait for the flush.
+        Events that arrived during the attempt count, or the pod would wait for the flush.
         """
         waiting = self._waiting.get(uid)
         if waiting is None:
@@ -175,7 +175,7 @@ class SchedulingQueue:
         if waiting.group is group:
             group.trial = ""
         else:
-            # What refused it is not what its group was refused for: that may still be helped.
+            # It failed for another reason than its group, whose other pods may still fit.
             self._leave(waiting)
         self._file(group, refusal)
         group.flush_s = self._flush_s(now_s)
@@ -183,7 +183,7 @@ class SchedulingQueue:
         waiting.group, waiting.place = group, "resting"
 
     def wake(self, hint: Hint) -> None:
-        """Something has changed: have one pod tried of every group that it may help."""
+        """Retry one pod of every unschedulable group that the events may help."""
         self._news_number += 1
         if self._trying:
             self._news.append((self._news_number, hint))
@@ -195,7 +195,7 @@ class SchedulingQueue:
                     self._try_next(group)
 
     def next_s(self) -> float | None:
-        """When ``pop`` may next have something, if it has nothing now."""
+        """Return the earliest time at which ``pop`` may return a pod, or None."""
         if self._active:
             return 0.0
         return min(
@@ -232,7 +232,7 @@ class SchedulingQueue:
         heapq.heappush(self._backoff, (waiting.ready_s, waiting.ticket, waiting.pod.uid))
 
     def _leave(self, waiting: _Waiting) -> None:
-        """Take a pod out of its group; whom it was tried for, the next one is."""
+        """Remove a pod from its group; if it was the group's trial, retry the next member."""
         group, waiting.group = waiting.group, None
         if group is None:
             return

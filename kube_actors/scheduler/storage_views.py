@@ -1,4 +1,4 @@
-"""What the scheduler hears of claims, volumes, their classes, and what nodes can attach."""
+"""The scheduler's informers for claims, volumes, storage classes and CSI objects."""
 
 from collections.abc import Callable
 from typing import Any
@@ -22,9 +22,10 @@ from kube_actors.scheduler.picture import (
 
 
 class StorageViews:
-    """Keeps ``storage`` as the API has it.
+    """Informers that keep ``storage`` up to date.
 
-    ``changed_claim`` is told the namespace and name of a claim, ``changed`` hears of all else.
+    ``changed_claim`` is called with the namespace and name of an affected claim, ``changed`` for
+    all other changes.
     """
 
     def __init__(

@@ -1,7 +1,7 @@
-"""Writes which volumes claims get, before a pod can be bound to the node that it chose.
+"""Writes the chosen volume bindings before a pod is bound to its node.
 
-An existing volume is told whose it is, a new one is asked for by naming the node in the claim;
-binding and making them is for others. Both may be written again without harm.
+An existing volume gets a ``claimRef``; a new one is requested by annotating the claim with the
+node. Controllers do the binding and provisioning. Both writes are idempotent.
 """
 
 from collections.abc import Sequence
@@ -17,21 +17,21 @@ BOUND_BY_CONTROLLER = "pv.kubernetes.io/bound-by-controller"
 
 
 class VolumeWriter:
-    """Keeps the volumes promised in ``storage`` from when they are chosen until that is written."""
+    """Writer of volume choices, which stay reserved in ``storage`` until they are written."""
 
     def __init__(self, client: Client, storage: Storage) -> None:
         self._client = client
         self._storage = storage
 
     def promise(self, chosen: Sequence[VolumeChoice]) -> None:
-        """Let nobody else have the volumes."""
+        """Reserve the chosen volumes in the cache."""
         for choice in chosen:
             if choice.volume:
                 claim = choice.claim
                 self._storage.promised[choice.volume] = (claim.namespace, claim.name)
 
     async def write(self, chosen: Sequence[VolumeChoice], node_name: str) -> None:
-        """Write it all; what fails is chosen anew at the pod's next try."""
+        """Write all choices; a failed one is made again in the pod's next attempt."""
         for choice in chosen:
             try:
                 if choice.volume:
@@ -52,7 +52,7 @@ class VolumeWriter:
             "name": claim.name,
             "uid": claim.uid,
         }
-        # As of the revision that was looked at: somebody else may have given it away since.
+        # Conditional on the cached revision: the volume may have been bound since.
         metadata = {
             "resourceVersion": volume.revision,
             "annotations": {BOUND_BY_CONTROLLER: "yes"},

@@ -1,7 +1,7 @@
-"""What the scheduler hears of the cluster, told to its picture, to its queue, and as news.
+"""The scheduler's informers and event handlers, which update its cache and queue.
 
-Handlers run one after the other and never wait: picture, queue and news agree whenever a decision
-is made.
+Handlers run sequentially and never wait, so cache, queue and queueing hints are consistent whenever
+a pod is scheduled.
 """
 
 from collections.abc import Callable, Collection, Mapping
@@ -38,10 +38,10 @@ _MATCHES = ("matchExpressions", "matchFields")
 
 
 class Watching:
-    """The views of one term of leading; ``mine`` are the names of schedulers whose pods queue.
+    """Informers of one leadership term; ``mine`` has the profiles whose pods are queued.
 
-    ``forget`` is told the uid of every pod that needs no node any more. For ``extenders`` pods and
-    nodes are kept whole.
+    ``forget`` is called with the uid of every pod that no longer needs a node. With ``extenders``,
+    full pod and node objects are kept.
     """
 
     def __init__(
@@ -92,7 +92,7 @@ class Watching:
         self._devices: list[Informer[Any]] = [classes, slices, claims]
 
     async def start(self, tasks: TaskGroup) -> None:
-        """Watch in ``tasks``, and return once everything that there is has been heard of."""
+        """Start the informers in ``tasks`` and wait until they have synced."""
         views: list[Informer[Any]] = [
             self._namespaces,
             self._budgets,
@@ -109,23 +109,23 @@ class Watching:
 
     @property
     def news(self) -> News:
-        """What has changed since ``pass_on`` was called last, to add to."""
+        """The events collected since the last ``pass_on``, for callers to add to."""
         self._changed.set()
         return self._news
 
     def pass_on(self) -> None:
-        """Let the queue know of the news; from now on ``changed`` waits for the next."""
+        """Pass the collected events to the queue, and reset ``changed``."""
         self._changed = anyio.Event()
         if self._news:
             self._queue.wake(self._news)
             self._news = News(self._snapshot)
 
     def wake(self) -> None:
-        """Have ``changed`` return: the queue is not what it was."""
+        """Wake up ``changed`` after the queue was modified."""
         self._changed.set()
 
     async def changed(self) -> None:
-        """Wait until there is news or a new pod."""
+        """Wait for a cluster event or a new pod."""
         await self._changed.wait()
 
     def dismiss(self, uid: str) -> None:
@@ -142,7 +142,7 @@ class Watching:
         return self._nodes.stored("", name)
 
     def device_claim_changed(self, key: tuple[str, str], freed: bool) -> None:
-        """Tell who waits for a ResourceClaim, and everybody else if devices were ``freed``."""
+        """Notify pods that wait for a ResourceClaim, and all DRA pods if devices were ``freed``."""
         self._on_claim(*key)
         if freed:
             self._on_devices()
@@ -171,7 +171,7 @@ class Watching:
             self.news.plugins("PodTopologySpread")
             return
         self._snapshot.set_node(new)
-        # Which images it has decides for whom it is best, and refuses nobody.
+        # Images affect only scores, never filters.
         if old is None or attrs.evolve(old, images={}) != attrs.evolve(new, images={}):
             self.news.node(new.name)
             self.news.plugins("PodTopologySpread")
@@ -206,7 +206,7 @@ class Watching:
         elif new.scheduler_name in self._mine and not self._snapshot.is_assumed(new.uid):
             self._queue.add(new, self._clock.monotonic())
             if new.nominated_node and not self._snapshot.nomination(new.uid) and old is None:
-                # A scheduler before this one has made room for it.
+                # A previous leader preempted for this pod.
                 self._snapshot.nominate(new, new.nominated_node)
             self._changed.set()
 
@@ -243,7 +243,7 @@ def _named_labels(namespace: Object) -> tuple[str, Labels]:
 
 
 def _as_configured(mine: Mapping[str, Profile], uncounted: frozenset[str], pod: Object) -> PodInfo:
-    """Read a pod with what its profile adds; ``uncounted`` is what extenders count."""
+    """Project a pod with its profile's settings; ``uncounted`` resources are left to extenders."""
     spec = pod["spec"]
     profile = mine.get(spec.get("schedulerName", ""))
     if profile is None:
@@ -255,7 +255,7 @@ def _as_configured(mine: Mapping[str, Profile], uncounted: frozenset[str], pod: 
 
 
 def _both(own: Mapping[str, Any], added: Mapping[str, Any]) -> Object:
-    """Return the NodeAffinity that asks what two do: a term for each pair of theirs."""
+    """Return the conjunction of two NodeAffinities, with one term per pair of required terms."""
     made = {**own, **added, _PREFERRED: [*own.get(_PREFERRED, ()), *added.get(_PREFERRED, ())]}
     if _REQUIRED in own and _REQUIRED in added:
         pairs = product(*(each[_REQUIRED]["nodeSelectorTerms"] for each in (own, added)))

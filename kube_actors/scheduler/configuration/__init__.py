@@ -1,8 +1,8 @@
-"""The configuration file: ``kubescheduler.config.k8s.io/v1`` ``KubeSchedulerConfiguration``.
+"""Parser for ``KubeSchedulerConfiguration`` (``kubescheduler.config.k8s.io/v1``).
 
-It is read strictly: a setting, a plugin or an argument that this scheduler does not follow is
-refused with its place in the file, and never ignored. One at kube-scheduler's default says no more
-than leaving it out, so what ``kube-scheduler --write-config-to`` writes is taken.
+Parsing is strict: an unsupported setting, plugin or argument is rejected with its field path, never
+ignored. A setting at kube-scheduler's default counts as omitted, so the output of ``kube-scheduler
+--write-config-to`` is accepted.
 """
 
 from kube_actors.scheduler.configuration.file import (

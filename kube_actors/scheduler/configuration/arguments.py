@@ -1,4 +1,4 @@
-"""The arguments of plugins (``pluginConfig``), as settings of a profile."""
+"""Conversion of plugin arguments (``pluginConfig``) into ``Profile`` settings."""
 
 from collections.abc import Callable, Mapping
 from typing import Any, Literal
@@ -17,7 +17,7 @@ _BOUNDARY = Boundary(camel=True)
 
 @attrs.frozen
 class Arguments:
-    """Those of the plugin ``name``."""
+    """A ``pluginConfig`` entry: the arguments of the plugin ``name``."""
 
     name: str
     args: dict[str, Any] = attrs.field(factory=dict)
@@ -113,7 +113,7 @@ def _fit(given: _NodeResourcesFit) -> Settings:
         tuple((each.name, each.weight or 1) for each in strategy.resources) or usual.resources,
         tuple((each.utilization, each.score) for each in ratio.shape) if ratio else usual.shape,
     )
-    # A name without a slash is no extended resource, and must not be taken for a group.
+    # A name without a slash is not an extended resource and must not be mistaken for a group.
     names = (name for name in given.ignored_resources if "/" in name)
     return {"scoring": scoring, "ignored": frozenset((*names, *groups))}
 
@@ -148,7 +148,7 @@ def _pod_affinity(given: _InterPodAffinity) -> Settings:
 
 
 def _node_affinity(given: _NodeAffinity) -> Settings:
-    """Raises ValueError for what a pod could not say either."""
+    """Validate ``addedAffinity`` like a pod's node affinity; raises ValueError."""
     found = validate_definition("io.k8s.api.core.v1.NodeAffinity", given.added_affinity)
     faults = [*found.errors, *(f"unknown field {each}" for each in found.unknown)]
     causes = () if faults else affinity({"nodeAffinity": found.obj}, "addedAffinity")
@@ -192,7 +192,7 @@ _READERS: Mapping[str, tuple[type[Any], Callable[[Any], Settings]]] = {
 
 
 def settings_of(given: Arguments, path: str) -> Settings:
-    """Return fields of a ``Profile``; raises Malformed, naming a place below ``path``."""
+    """Return ``Profile`` fields for a plugin's arguments; raises Malformed below ``path``."""
     if given.name not in _READERS:
         raise Malformed(f"{path}.name", f"{shown(given.name)} takes no arguments here")
     kind, settings = _READERS[given.name]

@@ -1,4 +1,4 @@
-"""What the file says of extenders."""
+"""Parsing of ``extenders`` in the scheduler configuration."""
 
 import ssl
 from importlib.util import find_spec
@@ -26,7 +26,7 @@ class _Tls:
 
 @attrs.frozen
 class GivenExtender:
-    """One, as the file has it."""
+    """An ``extenders`` entry as written in the file."""
 
     url_prefix: str
     filter_verb: str = ""
@@ -43,7 +43,7 @@ class GivenExtender:
 
 
 def extender_of(given: GivenExtender, path: str) -> Extender:
-    """Raises Malformed, naming a place below ``path``."""
+    """Validate an entry and build its ``Extender``; raises Malformed below ``path``."""
     if find_spec("httpx") is None:
         raise Malformed(path, "needs an extra: pip install 'kube-actors[extenders]'")
     if not given.url_prefix.startswith(("http://", "https://")):
@@ -74,7 +74,7 @@ def _tls(given: GivenExtender, path: str) -> ssl.SSLContext:
             context.load_cert_chain(tls.cert_file, tls.key_file)
     except OSError as error:
         raise Malformed(path, str(error)) from None
-    # As in kube-scheduler, enableHTTPS without an authority believes anybody.
+    # As in kube-scheduler, enableHTTPS without a CA file skips certificate verification.
     if tls.insecure or (given.enableHTTPS and not tls.ca_file):
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     return context

@@ -1,4 +1,4 @@
-"""The file as a whole, and its profiles."""
+"""Parsing of the scheduler configuration's top level and its profiles."""
 
 from pathlib import Path
 from typing import Any, Literal
@@ -31,9 +31,9 @@ _BOUNDARY = Boundary(camel=True)
 
 @attrs.frozen
 class SchedulerConfiguration:
-    """What a file says: a profile for each ``schedulerName``, and how long pods wait.
+    """Parsed scheduler configuration: one profile per ``schedulerName``, and backoff times.
 
-    ``rate`` bounds the scheduler's requests; None does not.
+    ``rate`` limits the scheduler's API requests; None means unlimited.
     """
 
     profiles: tuple[Profile, ...] = (DEFAULT_PROFILE,)
@@ -53,8 +53,11 @@ class _Profile:
 
 @attrs.frozen(kw_only=True)
 class _File:
-    """``parallelism`` is a most, and one task decides. Both values of the last three hold: one is
-    the default, the other is what is done here: no pages of Go's profiler, no view before leading.
+    """Schema of the configuration file.
+
+    ``parallelism`` is an upper bound, and only one task schedules. The last three fields accept
+    both values: one is the default, the other is the actual behaviour here (no pprof endpoints, no
+    cache before leading).
     """
 
     api_version: Literal["kubescheduler.config.k8s.io/v1"]
@@ -73,7 +76,7 @@ class _File:
 
 
 def load_scheduler(path: Path) -> SchedulerConfiguration:
-    """Read a file; raises InvalidConfiguration naming the file and the place in it."""
+    """Load a configuration file; raises InvalidConfiguration with the file and field path."""
     return load_configuration(path, _configuration)
 
 

@@ -1,7 +1,7 @@
-"""Which plugins a profile has at each extension point.
+"""Plugins enabled at each scheduling framework extension point.
 
-Scores and preemption may be chosen. Who filters, sorts or binds is always there, in
-kube-scheduler's order: a file may name these, and must not leave one out.
+Score plugins and preemption are configurable. Filter, sort and bind plugins always run, in
+kube-scheduler's order: a file may list them but must not disable them.
 """
 
 import attrs
@@ -48,7 +48,7 @@ class _PluginSet:
 
 @attrs.frozen
 class Plugins:
-    """``plugins``; what is said for a point goes before ``multiPoint``."""
+    """A profile's ``plugins``; an extension point's own setting overrides ``multiPoint``."""
 
     multi_point: _PluginSet = _PluginSet()
     pre_enqueue: _PluginSet = _PluginSet()
@@ -65,19 +65,19 @@ class Plugins:
     post_bind: _PluginSet = _PluginSet()
 
     def at(self, point: str) -> _PluginSet:
-        """Return what is said for a point, by its name in the file."""
+        """Return the plugin set of an extension point, given its name in the file."""
         found: _PluginSet = getattr(
             self, "".join(c if c.islower() else f"_{c.lower()}" for c in point)
         )
         return found
 
     def has(self, name: str, point: str) -> bool:
-        """Say whether a default plugin is left at a point."""
+        """Check whether a default plugin is still enabled at an extension point."""
         return self.at(point).has(name, otherwise=self.multi_point.has(name))
 
 
 def check_plugins(plugins: Plugins, path: str) -> None:
-    """Raise Malformed for a plugin that is not here, and for one that cannot be left out."""
+    """Raise Malformed if a plugin is unknown or a mandatory one is disabled."""
     offered = {
         "multiPoint": _KNOWN,
         **_FIXED,
@@ -105,8 +105,8 @@ def check_plugins(plugins: Plugins, path: str) -> None:
 
 
 def weights_of(plugins: Plugins, path: str) -> dict[str, int]:
-    """Return how much each score counts; raises Malformed."""
-    # Named without a weight a plugin counts once, whatever it counts by default.
+    """Return the weight of each score plugin; raises Malformed."""
+    # A plugin enabled without a weight gets weight 1, whatever its default.
     named = {e.name: e.weight or 1 for e in (*plugins.multi_point.enabled, *plugins.score.enabled)}
     weights = {
         name: named.get(name, usual) if plugins.has(name, "score") else 0

@@ -1,4 +1,4 @@
-"""What the file says of kube-scheduler as a process: its election, and its way to the API."""
+"""Parsing of the scheduler's ``leaderElection`` and ``clientConnection`` settings."""
 
 from typing import Literal
 
@@ -15,7 +15,7 @@ Encoding = Literal["", "application/json", "application/vnd.kubernetes.protobuf"
 
 @attrs.frozen
 class GivenElection:
-    """``leaderElection``."""
+    """``leaderElection`` as written in the file."""
 
     leader_elect: bool = True
     lease_duration: str = "0s"
@@ -28,7 +28,7 @@ class GivenElection:
 
 @attrs.frozen
 class GivenConnection:
-    """``clientConnection``; a content type changes nothing of what is asked or answered."""
+    """``clientConnection`` as written in the file; the content types have no effect."""
 
     kubeconfig: str = ""
     content_type: Encoding = ""
@@ -39,10 +39,9 @@ class GivenConnection:
 
 @attrs.frozen
 class Election:
-    """Whether one is ``held``, and the name of its Lease, "" for the usual one.
+    """Leader election settings: ``held`` enables it; ``lease`` is "" for the default Lease.
 
-    ``times_s`` are the Lease's duration, the deadline of renewing and the period of trying; None
-    for those of the cluster.
+    ``times_s`` is (lease duration, renew deadline, retry period), or None for the cluster's.
     """
 
     held: bool = True
@@ -52,14 +51,14 @@ class Election:
 
 @attrs.frozen
 class Rate:
-    """``burst`` requests at once, and ``per_s`` more for each second that passes."""
+    """Token bucket rate limit: ``burst`` requests at once, refilled at ``per_s`` per second."""
 
     per_s: float
     burst: int
 
 
 def seconds(text: str, path: str) -> float:
-    """Read a duration of Go's; raises Malformed."""
+    """Parse a Go duration into seconds; raises Malformed."""
     try:
         found = duration_s(text)
     except ValueError:
@@ -70,7 +69,7 @@ def seconds(text: str, path: str) -> float:
 
 
 def election_of(given: GivenElection) -> Election:
-    """Raises Malformed."""
+    """Validate and convert ``leaderElection``; raises Malformed."""
     if not given.leader_elect:
         return Election(held=False)
     if given.resource_namespace not in ("", "kube-system"):
@@ -90,7 +89,7 @@ def election_of(given: GivenElection) -> Election:
 
 
 def rate_of(given: GivenConnection) -> Rate | None:
-    """Return None for no bound; raises Malformed."""
+    """Return the client rate limit, or None for unlimited; raises Malformed."""
     if given.kubeconfig:
         text = "the scheduler is part of its master, and asks that as itself: leave this out"
         raise Malformed("clientConnection.kubeconfig", text)

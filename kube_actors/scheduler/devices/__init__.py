@@ -1,7 +1,7 @@
-"""Dynamic resource allocation: which devices there are, who has them, and which a claim can get.
+"""Dynamic resource allocation (DRA): the device inventory and the allocator.
 
-Pure. The ``Inventory`` is told changes; ``allocate`` searches one node's devices for all claims of
-a pod together. Source: the API reference of resource.k8s.io/v1, and KEP-4381.
+Pure. The ``Inventory`` is updated incrementally; ``allocate`` searches one node's devices for all
+claims of a pod together. Source: the API reference of resource.k8s.io/v1, and KEP-4381.
 """
 
 from kube_actors.scheduler.devices.allocation import Unallocatable, allocate

@@ -1,7 +1,7 @@
-"""Chooses devices for claims: a search that takes back what a later request turns out to need.
+"""DRA device allocator: a backtracking search over the requests of a pod's claims.
 
-Requests are served in their order, each by the first of its choices that leaves a way for the rest.
-The search is bounded, for some claims have more ways than anybody can wait for.
+Requests are served in order, each by its first alternative that leaves a solution for the rest. The
+search is bounded, because some claims have too many combinations to enumerate.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -16,18 +16,18 @@ from kube_actors.scheduler.devices.records import Device, DeviceClaim
 RESULTS_MAX = 32
 REQUESTS_MAX = 256
 STEPS_MAX = 20_000
-"""Devices that one search may look at."""
+"""Maximum number of devices that one search may examine."""
 _COST_MAX = 10_000
-"""Of one expression for one device."""
+"""CEL cost limit for evaluating one expression on one device."""
 _VERDICTS_MAX = 256
 
 
 class Unallocatable(Exception):
-    """The search could not be made, or not to its end; the text says why."""
+    """The search failed or exceeded its limit; the message gives the reason."""
 
 
 class _Grant(NamedTuple):
-    """What a request got; ``shared`` are the values that its devices have, by constraint."""
+    """Devices granted to one request; ``shared`` has their attribute value per constraint."""
 
     claim: DeviceClaim
     request: str
@@ -39,7 +39,7 @@ class _Grant(NamedTuple):
 def allocate(
     claims: Sequence[DeviceClaim], inventory: Inventory, node: str, labels: Mapping[str, str]
 ) -> list[Object] | None:
-    """Return an ``AllocationResult`` for each claim, None if the node has too little for them all.
+    """Return an ``AllocationResult`` per claim, or None if the node cannot satisfy them all.
 
     Raises ``Unallocatable``.
     """
@@ -76,12 +76,12 @@ class _Search:
     def _ways(
         self, claim: DeviceClaim, name: str, choice: Object, grants: list[_Grant]
     ) -> Iterator[_Grant]:
-        """Give every set of devices that one choice could have beside ``grants``."""
+        """Yield every set of devices that could satisfy ``choice``, given the earlier ``grants``."""
         suited, own = self._suited(name, choice), [g for g in grants if g.claim is claim]
         count = choice.get("count", len(suited) if self._whole else 0)
         if not 0 < count <= RESULTS_MAX - sum(len(each.devices) for each in own):
             return
-        # Who only looks after devices takes them from nobody, and minds nobody who has them.
+        # An adminAccess request neither blocks other claims' devices nor is blocked by them.
         admin = choice.get("adminAccess")
         others = () if admin else (g for g in grants if not g.choice.get("adminAccess"))
         given = {device.id for each in (*own, *others) for device in each.devices}
@@ -129,7 +129,10 @@ def _selects(text: str, device: Device) -> bool:
 
 
 def _is_about(rule: Object, request: str) -> bool:
-    """A constraint or a configuration is about all, or about requests with all their choices."""
+    """Check whether a constraint or configuration applies to a request.
+
+    One that names no request applies to all; naming a request includes its subrequests.
+    """
     named = rule.get("requests")
     return not named or request in named or request.partition("/")[0] in named
 

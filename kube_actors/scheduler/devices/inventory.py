@@ -1,6 +1,7 @@
-"""All devices by where they are, and which of them are taken.
+"""DRA device inventory: devices indexed by node and pool, and which of them are allocated.
 
-A device is taken from the decision on, like a pod's room: ``promised`` until that is written.
+As with an assumed pod, a device counts as taken from the decision on; the allocation stays in
+``promised`` until it is written.
 """
 
 from collections import Counter
@@ -14,7 +15,7 @@ Key = tuple[str, str]
 
 
 class Inventory:
-    """Owned by one scheduler; ``classes`` are the specs of DeviceClasses by their names."""
+    """One scheduler's cache of DRA objects; ``classes`` maps DeviceClass names to specs."""
 
     def __init__(self) -> None:
         self.classes: dict[str, Object] = {}
@@ -25,14 +26,14 @@ class Inventory:
         self._by_pool: dict[tuple[str, str], list[Slice]] = {}
 
     def set_class(self, old: Object | None, new: Object | None) -> None:
-        """Learn of a DeviceClass, of its change or of its end."""
+        """Add, update or remove a DeviceClass."""
         if old is not None:
             del self.classes[old["metadata"]["name"]]
         if new is not None:
             self.classes[new["metadata"]["name"]] = new["spec"]
 
     def set_slice(self, old: Slice | None, new: Slice | None) -> None:
-        """Learn of a slice, of its change or of its end."""
+        """Add, update or remove a ResourceSlice."""
         if old is not None:
             _drop(self._by_node, old.node, old)
             _drop(self._by_pool, old.pool, old)
@@ -41,7 +42,7 @@ class Inventory:
             self._by_pool.setdefault(new.pool, []).append(new)
 
     def set_claim(self, key: Key, new: DeviceClaim | None) -> None:
-        """Learn of a claim or of its end; the answer to a write may come before the view."""
+        """Update or remove a claim, ignoring stale versions: a write's response may come first."""
         old = self.claims.get(key)
         if old is not None:
             if new is not None and new.revision <= old.revision:
@@ -52,12 +53,12 @@ class Inventory:
             self._count(new.allocation, 1)
 
     def promise(self, key: Key, allocation: Object) -> None:
-        """Let nobody else have these devices."""
+        """Assume an allocation: mark its devices as taken."""
         self.promised[key] = allocation
         self._count(allocation, 1)
 
     def withdraw(self, key: Key) -> None:
-        """End a promise: it has been kept, or never will be."""
+        """Drop an assumed allocation once its write has succeeded or failed for good."""
         self._count(self.promised.pop(key, None), -1)
 
     def _count(self, allocation: Object | None, change: int) -> None:
@@ -69,9 +70,10 @@ class Inventory:
                     del self.taken[device]
 
     def reachable(self, node: str, labels: Mapping[str, str]) -> tuple[list[Device], bool]:
-        """Return the devices that a node can use, and whether these are all.
+        """Return the devices that a node can use, and whether that list is complete.
 
-        They are not while a driver has published only some slices of a pool's newest generation.
+        It is incomplete while a driver has published only some slices of a pool's newest
+        generation.
         """
         devices: list[Device] = []
         whole = True

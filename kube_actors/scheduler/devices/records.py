@@ -1,4 +1,4 @@
-"""What the scheduler keeps of ResourceSlices and ResourceClaims."""
+"""The scheduler's projections of ResourceSlices and ResourceClaims."""
 
 from typing import Any
 
@@ -14,9 +14,9 @@ DeviceId = tuple[str, str, str]
 
 @frozen(eq=False)
 class Device:
-    """``place`` is the node selector term of where it can be used, empty for everywhere.
+    """A DRA device; ``place`` is the node selector term for it, empty for all nodes.
 
-    ``value`` is what expressions see; ``verdicts`` keeps what each has said of it.
+    ``value`` is the input of CEL selectors; ``verdicts`` caches their results.
     """
 
     id: DeviceId
@@ -25,7 +25,7 @@ class Device:
     verdicts: dict[str, bool] = field(factory=dict, repr=False)
 
     def attribute(self, name: str) -> Any:
-        """Return ``domain/name`` with its type, so that 1 is not true; None if it has none."""
+        """Return the attribute ``domain/name`` with its type (so 1 differs from true), or None."""
         domain, _, own = name.rpartition("/")
         found = self.value["attributes"][domain].get(own)
         return None if found is None else (type(found), found)
@@ -33,7 +33,10 @@ class Device:
 
 @frozen(eq=False)
 class Slice:
-    """One of ``count`` parts of a pool: of one ``node``, of those that ``term`` selects, or all."""
+    """A ResourceSlice, one of ``count`` in its pool.
+
+    It is available on one ``node``, on the nodes that ``term`` selects, or on all.
+    """
 
     name: str
     pool: tuple[str, str]
@@ -62,9 +65,10 @@ def project_slice(obj: Object) -> Slice:
 
 @frozen
 class DeviceClaim:
-    """``asked`` is its ``spec.devices``; ``terms`` say where its ``allocation`` can be used.
+    """A ResourceClaim; ``asked`` is its ``spec.devices``.
 
-    ``consumers`` and ``owners`` are uids.
+    ``terms`` select the nodes that can use its ``allocation``. ``consumers`` and ``owners`` are
+    uids.
     """
 
     key: tuple[str, str]

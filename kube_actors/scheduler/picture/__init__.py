@@ -1,8 +1,8 @@
-"""The scheduler's picture of the cluster, told changes and never looked through.
+"""Scheduler cache: the cluster's state, updated incrementally and never rescanned.
 
-``Snapshot`` holds nodes and the pods on them; its ``census`` counts pods by domain for every rule
-that has been asked about, its ``answers`` keep what nodes have said to pods of one template. Every
-decision is made on it, and every decision changes it at once.
+``Snapshot`` holds the nodes and their pods. Its ``census`` counts pods per topology domain for each
+queried rule, and its ``answers`` cache per-node plugin results for pods of one template. Every
+scheduling decision reads the cache and updates it immediately.
 """
 
 from kube_actors.scheduler.picture.answers import Answer, Answers, Misfit

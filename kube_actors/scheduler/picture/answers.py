@@ -1,7 +1,7 @@
-"""What nodes have answered to pods of one template, until they change.
+"""Equivalence cache: per-node filter and score results for pods of one template.
 
-Whether a node has what a pod needs, and how well it would suit, depends on the node alone: an
-answer holds for every pod with the same needs until that node is touched.
+These results depend only on the node and the pod's ``Needs``, so they hold for every pod with equal
+needs until that node changes.
 """
 
 from collections import OrderedDict
@@ -17,7 +17,7 @@ KEPT_MAX = 64
 
 @attrs.frozen
 class Misfit:
-    """Why one plugin refuses one node; ``resolvable``: evicting pods there could help."""
+    """A plugin's filter failure on one node; ``resolvable`` if preemption there could help."""
 
     filter: str
     reasons: tuple[str, ...]
@@ -25,10 +25,11 @@ class Misfit:
 
 
 class Answer(NamedTuple):
-    """``points`` is the weighted sum of scores that need no comparison with other nodes.
+    """One node's filter result and scores.
 
-    ``preferred`` is the weight of preferred node affinity that matches, ``shunned`` the number of
-    PreferNoSchedule taints that are not tolerated.
+    ``points`` is the weighted sum of the scores that need no normalization across nodes.
+    ``preferred`` is the weight of the matching preferred node affinity terms, ``shunned`` the
+    number of untolerated PreferNoSchedule taints.
     """
 
     misfit: Misfit | None
@@ -38,10 +39,10 @@ class Answer(NamedTuple):
 
 
 class Answers:
-    """Everybody's answer to one ``Needs``, by slot, and in lists what is read of all at once.
+    """Cached results of all nodes for one ``Needs``, as lists indexed by node slot.
 
-    ``fits`` says who has what is needed; who is in ``unasked`` has changed since, or never was
-    asked. ``shunned`` counts the nodes whose answers are not good for everybody.
+    ``fits`` marks the feasible nodes. ``unasked`` holds the nodes that have changed or were never
+    evaluated. ``shunned`` counts the nodes with untolerated PreferNoSchedule taints.
     """
 
     __slots__ = ("fits", "points", "said", "shunned", "unasked")
@@ -54,7 +55,7 @@ class Answers:
         self.unasked = dict.fromkeys(slots)
 
     def put(self, slot: int, answer: Answer) -> None:
-        """Keep what a node has answered."""
+        """Store a node's result."""
         self.unasked.pop(slot, None)
         before = self.said[slot]
         self.shunned += (answer.shunned > 0) - (before is not None and before.shunned > 0)
@@ -63,21 +64,21 @@ class Answers:
         self.points[slot] = answer.points
 
     def grow(self, more: int) -> None:
-        """Make place for more nodes."""
+        """Extend the lists by ``more`` slots."""
         self.said.extend([None] * more)
         self.fits.extend([False] * more)
         self.points.extend([0] * more)
 
 
 class AnswerBook:
-    """The answers to the ``Needs`` (and profiles by name) that were asked about last."""
+    """LRU cache of ``Answers``, keyed by profile name and ``Needs``."""
 
     def __init__(self) -> None:
         self._kept: OrderedDict[tuple[str, Needs], Answers] = OrderedDict()
         self._slots = 0
 
     def of(self, profile: str, needs: Needs) -> Answers:
-        """Give the live answers, to be read and filled in before anything else changes."""
+        """Return the mutable cache entry, to be read and filled before the snapshot changes."""
         key = (profile, needs)
         known = self._kept.get(key)
         if known is not None:
@@ -89,7 +90,7 @@ class AnswerBook:
         return known
 
     def touch(self, slot: int) -> None:
-        """Forget what a node has answered, because it is not as it was."""
+        """Invalidate the cached results of a node that has changed."""
         more = slot + 1 - self._slots
         for known in self._kept.values():
             if more > 0:

@@ -1,4 +1,4 @@
-"""PodDisruptionBudgets as preemption weighs them: how many more of their pods may go."""
+"""PodDisruptionBudgets for preemption: how many more of their pods may be evicted."""
 
 from collections.abc import Iterable
 
@@ -11,7 +11,7 @@ from kube_actors.scheduler.pods import PodInfo
 
 @attrs.frozen
 class Budget:
-    """``allowed`` more may go; ``disrupted`` are names of pods that are counted as gone already."""
+    """A PodDisruptionBudget: ``allowed`` disruptions, and names of already ``disrupted`` pods."""
 
     namespace: str
     name: str
@@ -21,11 +21,11 @@ class Budget:
 
 
 def project_budget(budget: Object) -> Budget:
-    """Keep of a policy/v1 PodDisruptionBudget what preemption needs."""
+    """Extract the fields that preemption needs from a policy/v1 PodDisruptionBudget."""
     metadata, status = budget["metadata"], budget.get("status") or {}
     chosen = (budget.get("spec") or {}).get("selector")
     try:
-        # As kube-scheduler has it, a budget without any requirement protects nobody.
+        # As in kube-scheduler, a budget with an empty selector matches no pod.
         selector = from_label_selector(chosen) if chosen else NOTHING
     except StatusError:
         selector = NOTHING
@@ -45,7 +45,7 @@ class Budgets:
         self._known: dict[str, dict[str, Budget]] = {}
 
     def put(self, budget: Budget) -> None:
-        """Learn of a budget or of its change."""
+        """Add or update a budget."""
         self._known.setdefault(budget.namespace, {})[budget.name] = budget
 
     def remove(self, budget: Budget) -> None:
@@ -55,7 +55,7 @@ class Budgets:
             del self._known[budget.namespace]
 
     def violated_by(self, pods: Iterable[PodInfo]) -> list[PodInfo]:
-        """Give those whose leaving, one after the other, some budget does not allow."""
+        """Return the pods whose eviction, in the given order, would violate a budget."""
         spent: dict[tuple[str, str], int] = {}
         violating = []
         for pod in pods:

@@ -1,8 +1,8 @@
-"""Who is where: pods of one template are one group, and rules about pods read counts by domain.
+"""Topology counts for affinity and spread rules: matching pods per topology domain.
 
-A tally is made when a rule is first asked about, from the groups that it means, and from then on it
-is told every change. Terms that placed pods carry (whom they repel or like) are tallied for as long
-as anybody carries them.
+Pods of one template form a group. A ``Tally`` is built from the matching groups when a rule is
+first queried, and updated incrementally from then on. The (anti-)affinity terms of placed pods are
+tallied for as long as any pod has them.
 """
 
 from collections import OrderedDict
@@ -23,7 +23,10 @@ T = TypeVar("T")
 
 @attrs.frozen(cache_hash=True)
 class Question:
-    """How many pods that every scope means are in each domain; ``leaving`` ones too?"""
+    """Query for the number of pods per domain that match all ``scopes``.
+
+    ``leaving`` includes terminating pods.
+    """
 
     scopes: tuple[Scope, ...]
     span: Span
@@ -31,7 +34,7 @@ class Question:
 
 
 class _Group:
-    """Pods of one template that all stay or all leave, by slot."""
+    """Pods of one template that are all terminating or all not, counted per node slot."""
 
     __slots__ = ("company", "leaving", "places", "tallies")
 
@@ -44,7 +47,10 @@ class _Group:
 
 @attrs.define(eq=False)
 class Carried:
-    """A term of placed pods; ``tally`` counts those pods; ``required`` says by which part."""
+    """An (anti-)affinity term of placed pods; ``tally`` counts the pods that have it.
+
+    ``required`` is "near" (affinity), "apart" (anti-affinity) or "" (preferred).
+    """
 
     term: PodTerm
     required: str
@@ -53,7 +59,7 @@ class Carried:
 
 
 class Census:
-    """Mutable; the snapshot tells it of nodes and pods. ``namespaces`` is the snapshot's own."""
+    """Pod counts per topology domain, updated by the snapshot, whose ``namespaces`` it shares."""
 
     def __init__(self, namespaces: Namespaces) -> None:
         self._namespaces = namespaces
@@ -67,7 +73,7 @@ class Census:
         self._speaking: dict[Shelf, dict[Carried, None]] = {}
 
     def set_node(self, slot: int, info: NodeInfo | None, pods: Iterable[PodInfo] = ()) -> None:
-        """Learn of a node, of its change, or (None) of its end; ``pods`` are counted there."""
+        """Add, update or (with None) remove a node; ``pods`` are those counted on it."""
         if info is None:
             self._nodes.pop(slot, None)
         else:
@@ -88,7 +94,7 @@ class Census:
             self.count(pod, slot, 1)
 
     def count(self, pod: PodInfo, slot: int, change: int) -> None:
-        """Take a pod in (1) or out (-1)."""
+        """Add (1) or remove (-1) a pod."""
         key = (pod.company, pod.deleting)
         group = self._groups.get(key)
         if group is None:
@@ -105,7 +111,7 @@ class Census:
             self._forget_group(group)
 
     def tally(self, question: Question) -> Tally:
-        """Answer how many pods there are by domain; the answer stays true while it is kept."""
+        """Return the pod counts per domain; they are kept up to date while they stay cached."""
         known = self._tallies.get(question)
         if known is not None:
             self._tallies.move_to_end(question)
@@ -124,7 +130,7 @@ class Census:
         return tally
 
     def speaking_of(self, pod: Company) -> Iterator[Carried]:
-        """Give the terms of placed pods that mean a pod."""
+        """Yield the terms of placed pods that select this pod."""
         if self._speaking:
             for shelf in shelves_of_pod(pod):
                 for carried in self._speaking.get(shelf, ()):
@@ -132,7 +138,7 @@ class Census:
                         yield carried
 
     def forget_scopes(self) -> None:
-        """Namespaces have changed: whom rules mean is found out anew."""
+        """Drop the cached tallies, because changed namespace labels affect what rules select."""
         while self._tallies:
             self._forget_question(*self._tallies.popitem())
 
@@ -195,7 +201,7 @@ class Census:
 
 
 def _terms(company: Company) -> dict[tuple[str, PodTerm], None]:
-    """Everything that a pod, once placed, says of others: each term once."""
+    """Return a pod's distinct affinity and anti-affinity terms, each with its kind."""
     return dict.fromkeys(
         [
             *(("apart", term) for term in company.anti_affinity),

@@ -1,7 +1,7 @@
-"""The domains of a topology key (zones, hosts), and how many of certain pods are in each.
+"""Topology domains (zones, hosts) of a topology key, and pod counts per domain.
 
-A ``Region`` knows the domain of every node that counts; any number of ``Tally`` stand on it. Both
-are told changes: what they say costs nobody a look at all nodes or all pods.
+A ``Region`` maps each eligible node to its domain; any number of ``Tally`` objects share it. Both
+are updated incrementally, so no query scans all nodes or all pods.
 """
 
 from collections.abc import Iterator
@@ -16,10 +16,10 @@ from kube_actors.scheduler.pods import Needs
 
 @attrs.frozen(cache_hash=True)
 class Span:
-    """Which nodes are in a domain of ``key``: those with all keys ``beside`` it.
+    """A topology ``key`` and the nodes eligible for it, which must have all labels in ``beside``.
 
-    Nodes that the affinity of ``needs`` excludes do not count, nor those whose taints are not
-    ``tolerated``; None asks for neither.
+    Nodes that the node affinity of ``needs`` excludes are ineligible, as are those with taints that
+    are not ``tolerated``. None disables the respective check.
     """
 
     key: str
@@ -28,7 +28,7 @@ class Span:
     tolerated: tuple[Toleration, ...] | None = None
 
     def domain_of(self, node: NodeInfo) -> str | None:
-        """Name the node's domain, None if the node does not count."""
+        """Return the node's domain, or None if the node is not eligible."""
         labels = node.labels
         if any(key not in labels for key in self.beside):
             return None
@@ -41,10 +41,10 @@ class Span:
 
 
 class Region:
-    """``domains`` has the number of each slot's domain, 0 for none; ``len`` counts the domains.
+    """Mapping of nodes to the topology domains of one ``Span``; ``len`` counts the domains.
 
-    ``members`` has the slots in each domain. Numbers are used again, so that lists by domain stay
-    short.
+    ``domains`` has each slot's domain number, 0 for none; ``members`` has the slots of each domain.
+    Numbers are reused, so that lists indexed by domain stay short.
     """
 
     def __init__(self, span: Span) -> None:
@@ -60,11 +60,11 @@ class Region:
         return len(self._numbers)
 
     def has(self, slot: int, domain: str | None) -> bool:
-        """Say whether a slot is known to be in a domain, or with None in no domain."""
+        """Check whether a slot is recorded as in ``domain`` (None: in no domain)."""
         return slot < len(self.domains) and self._names[self.domains[slot]] == domain
 
     def place(self, slot: int, domain: str | None) -> None:
-        """Put a node, of which no pod is counted now, into a domain, or out of all with None."""
+        """Move a node into a domain (None: out of all); none of its pods may be counted yet."""
         while len(self.domains) <= slot:
             self.domains.append(0)
         before = self.domains[slot]
@@ -100,7 +100,7 @@ class Region:
 
 
 class Tally:
-    """``counts`` has the pods in each domain, by its number; ``pods`` are all of them."""
+    """Pod counts per topology domain: ``counts`` by domain number, ``pods`` in total."""
 
     __slots__ = ("_levels", "counts", "pods", "region")
 
@@ -108,35 +108,35 @@ class Tally:
         self.region = region
         self.counts = [0] * len(region.members)
         self.pods = 0
-        # The domains by how many pods they have: nobody looks at all of them for the emptiest.
+        # Domains indexed by pod count, so that finding the minimum needs no scan.
         empty = [number for number, members in enumerate(region.members) if members]
         self._levels: dict[int, dict[int, None]] = {0: dict.fromkeys(empty)}
         region.tallies[self] = None
 
     @property
     def least(self) -> int:
-        """How many pods the emptiest domain has; 0 without domains."""
+        """The smallest pod count of any domain; 0 without domains."""
         return min((level for level, domains in self._levels.items() if domains), default=0)
 
     def below(self, most: int) -> Iterator[int]:
-        """Give the slots in domains that have at most so many pods, the emptiest first."""
+        """Yield the slots of domains with at most ``most`` pods, emptiest domain first."""
         for level in sorted(self._levels):
             if level <= most:
                 for number in self._levels[level]:
                     yield from self.region.members[number]
 
     def open(self, number: int) -> None:
-        """Learn of a new domain, in which no pod is."""
+        """Add a new, empty domain."""
         if number == len(self.counts):
             self.counts.append(0)
         self._levels.setdefault(0, {})[number] = None
 
     def close(self, number: int) -> None:
-        """Learn that a domain has gone, in which no pod was."""
+        """Remove an empty domain."""
         del self._levels[0][number]
 
     def add(self, slot: int, change: int) -> None:
-        """Count pods on a node, or stop counting them."""
+        """Add ``change`` to the pod count of a node's domain."""
         domain = self.region.domains[slot]
         if not domain:
             return

@@ -1,7 +1,7 @@
-"""What the scheduler remembers of a node, and the running sums of the pods placed on it.
+"""A node in the scheduler cache, with running totals for the pods placed on it.
 
-``NodeInfo`` is the frozen projection of the API object; ``NodeState`` adds the pods that are
-bound or assumed there. A pod is added and removed by uid, so hearing twice of one pod is safe.
+``NodeInfo`` is the frozen projection of the API object; ``NodeState`` adds the pods that are bound
+or assumed there. Pods are added and removed by uid, so duplicate events are safe.
 """
 
 import sys
@@ -15,9 +15,9 @@ from kube_actors.scheduler.pods import NO_VOLUMES, PodInfo, amounts
 
 @attrs.frozen
 class NodeInfo:
-    """A node without its pods; ``allocatable`` is counted as in ``Needs.requests``.
+    """A node without its pods; ``allocatable`` has the same units as ``Needs.requests``.
 
-    ``images`` are the sizes in bytes of those that it has, by every name.
+    ``images`` maps every name of an image on the node to its size in bytes.
     """
 
     name: str
@@ -29,7 +29,7 @@ class NodeInfo:
 
 
 def project_node(node: Object) -> NodeInfo:
-    """Keep of a core/v1 Node what scheduling needs."""
+    """Extract the fields that scheduling needs from a core/v1 Node."""
     spec, status = node.get("spec") or {}, node.get("status") or {}
     return NodeInfo(
         name=sys.intern(node["metadata"]["name"]),
@@ -46,11 +46,11 @@ def project_node(node: Object) -> NodeInfo:
 
 
 class NodeState:
-    """One node with its pods; ``requested``, ``cpu`` and ``memory`` are kept as running sums.
+    """One node with its pods; ``requested``, ``cpu`` and ``memory`` are running totals.
 
-    The last two count 100m and 200 MiB for pods that ask for nothing, so that scoring still spreads
-    them, as kube-scheduler's ``NonZeroRequested`` does. ``slot`` is the node's place in every list
-    that has a value for each node; ``mounting`` are the pods with claims or disks.
+    The last two count 100m and 200 MiB for pods without requests, so that scoring still spreads
+    them, as kube-scheduler's ``NonZeroRequested`` does. ``slot`` is the node's index in every
+    per-node list; ``mounting`` holds the pods with claims or disks.
     """
 
     __slots__ = ("cpu", "info", "memory", "mounting", "pods", "ports", "requested", "slot")
@@ -66,7 +66,7 @@ class NodeState:
         self.memory = 0
 
     def count(self, pod: PodInfo, sign: int) -> None:
-        """Take a pod in (1) or out (-1)."""
+        """Add (1) or remove (-1) a pod."""
         if sign > 0:
             self.pods[pod.uid] = pod
         else:

@@ -1,4 +1,4 @@
-"""Services as the default spreading knows them: pods that have the same ones are siblings."""
+"""Service index for default topology spreading: pods of the same Services are spread together."""
 
 import attrs
 
@@ -9,7 +9,7 @@ from kube_actors.scheduler.pods import Company, Scope, SpreadConstraint
 
 @attrs.frozen
 class Service:
-    """``selector`` is sorted; an empty one has no pod."""
+    """A Service's sorted ``selector``; an empty one selects no pod."""
 
     namespace: str
     name: str
@@ -17,19 +17,19 @@ class Service:
 
 
 def project_service(service: Object) -> Service:
-    """Keep of a Service whom it selects."""
+    """Extract a Service's name and selector."""
     metadata, selector = service["metadata"], service["spec"].get("selector") or {}
     return Service(metadata["namespace"], metadata["name"], tuple(sorted(selector.items())))
 
 
 class Services:
-    """All of them, by namespace and one label that they ask for."""
+    """All Services, indexed by namespace and the first label of their selector."""
 
     def __init__(self) -> None:
         self._asking: dict[tuple[str, str, str], dict[str, Service]] = {}
 
     def change(self, old: Service | None, new: Service | None) -> None:
-        """Learn of a Service (old is None), of its change, or (new is None) its end."""
+        """Add (``old`` is None), update or remove (``new`` is None) a Service."""
         if old is not None and old.selector:
             key = (old.namespace, *old.selector[0])
             del self._asking[key][old.name]
@@ -39,14 +39,17 @@ class Services:
             self._asking.setdefault((new.namespace, *new.selector[0]), {})[new.name] = new
 
     def spread(self, pod: Company) -> tuple[SpreadConstraint, ...]:
-        """Return a pod's constraints; those of its profile hold if it has siblings."""
+        """Return a pod's spread constraints; the profile's defaults apply if it has siblings."""
         if not pod.by_default:
             return pod.spread
         siblings = self.siblings(pod)
         return tuple(attrs.evolve(each, scope=siblings) for each in pod.spread) if siblings else ()
 
     def siblings(self, pod: Company) -> Scope | None:
-        """Return who has the owner of a pod, or else is in all its Services; None without any."""
+        """Return the scope of pods with the same owner, or else in all the same Services.
+
+        None if the pod has neither.
+        """
         if pod.siblings:
             return pod.siblings
         labels, shared = pod.labels.items(), dict[str, str]()

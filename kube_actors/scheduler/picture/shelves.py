@@ -1,7 +1,8 @@
-"""Finds the rules that mean a pod, and the pods that a rule means, without asking them all.
+"""Selector index: matches rules to pods and pods to rules without comparing every pair.
 
-Both stand on shelves: a pod on one for each of its labels, a rule on those of one label that
-whoever it means must have. They need to be compared only where they meet, on one shelf at most.
+A ``Shelf`` is an index key. A pod is indexed under each of its labels, a rule under the values of
+one label that its selector requires. The two are compared only if they share a key, and they share
+at most one.
 """
 
 from collections.abc import Iterator
@@ -14,7 +15,7 @@ _OWNER = ""
 
 
 def shelves_of_pod(pod: Company) -> Iterator[Shelf]:
-    """Name every shelf on which a rule may stand that means this pod."""
+    """Yield every index key under which a rule that selects this pod may be stored."""
     namespace = pod.namespace
     yield ()
     yield (namespace,)
@@ -24,7 +25,7 @@ def shelves_of_pod(pod: Company) -> Iterator[Shelf]:
 
 
 def shelves_of_scope(scope: Scope) -> tuple[Shelf, ...]:
-    """Name the shelves of a rule; none if it means nobody."""
+    """Return the index keys of a rule; none if it selects nothing."""
     if scope.selector.nothing:
         return ()
     if scope.namespace_selector is not None:

@@ -1,9 +1,9 @@
-"""The scheduler's picture of the cluster: nodes, the pods on them, and pods it has assumed.
+"""The scheduler cache's snapshot: nodes and their bound, assumed and nominated pods.
 
-An assumed pod counts on its node from the decision on, before the API server has confirmed the
-binding: the next decision must not use the same room twice. Confirmation replaces it; a failed
-binding forgets it. A nominated pod waits for room that it has others make on a node: pods less
-important than it must not take that room first.
+An assumed pod counts on its node from the decision on, before the API server confirms the binding,
+so that the next decision cannot use the same capacity. Confirmation replaces it; a failed binding
+removes it. A nominated pod waits for capacity that preemption frees on a node, which pods of lower
+priority must not take first.
 """
 
 from bisect import bisect_left
@@ -23,11 +23,11 @@ from kube_actors.scheduler.pods import Company, PodInfo, Scope
 
 
 class Snapshot:
-    """Mutable, owned by one scheduler; every method is synchronous and idempotent.
+    """One scheduler's mutable view of the cluster; every method is synchronous and idempotent.
 
-    ``slots`` has a node or, where one was removed, None; ``order`` has the slots by a hash of the
-    nodes' names, so that any run of it is a fair sample of zones and of kinds of nodes. ``version``
-    grows with every change. ``image_holders`` says how many nodes have an image.
+    ``slots`` holds the nodes, with None where one was removed. ``order`` lists the slots by a hash
+    of the node name, so that any range of it is a fair sample of zones and node types. ``version``
+    increases with every change. ``image_holders`` counts the nodes that have each image.
     """
 
     def __init__(self) -> None:
@@ -55,7 +55,7 @@ class Snapshot:
         self.devices = Inventory()
 
     def set_namespace(self, name: str, labels: Mapping[str, str] | None) -> None:
-        """Learn of a namespace's labels, or (None) of its end."""
+        """Set a namespace's labels, or remove the namespace with None."""
         before = self._namespaces.get(name)
         if labels is None:
             self._namespaces.pop(name, None)
@@ -66,11 +66,11 @@ class Snapshot:
             self.census.forget_scopes()
 
     def means(self, scopes: Iterable[Scope], pod: Company) -> bool:
-        """Say whether all scopes mean a pod, by the namespaces' labels."""
+        """Check whether all scopes select a pod, given the current namespace labels."""
         return all(scope.means(pod, self._namespaces) for scope in scopes)
 
     def set_budget(self, old: Budget | None, new: Budget | None) -> None:
-        """Learn of a disruption budget (old is None), of its change, or (new is None) its end."""
+        """Add (``old`` is None), update or remove (``new`` is None) a disruption budget."""
         if old is not None:
             self.budgets.remove(old)
         if new is not None:
@@ -78,7 +78,7 @@ class Snapshot:
         self.version += 1
 
     def set_node(self, info: NodeInfo) -> None:
-        """Learn of a node or of its change; pods heard of before it are counted on it now."""
+        """Add or update a node; its pods that arrived before it are counted now."""
         state = self.nodes.get(info.name)
         if state is None:
             slot = self._free_slots.pop() if self._free_slots else len(self.slots)
@@ -97,7 +97,7 @@ class Snapshot:
         state.info = info
         self.census.set_node(state.slot, info, state.pods.values())
         self._touch(state)
-        # Pods may be heard of before their node is: they waited here.
+        # A pod's watch event may arrive before its node's.
         for pod in self._stray.pop(info.name, {}).values():
             self._count(pod, state, 1)
 
@@ -140,11 +140,11 @@ class Snapshot:
             self._displace(uid)
 
     def is_assumed(self, uid: str) -> bool:
-        """Tell whether a pod's binding is decided and not confirmed yet."""
+        """Check whether a pod's binding is decided but not yet confirmed."""
         return uid in self._assumed
 
     def nominate(self, pod: PodInfo, node_name: str) -> None:
-        """Keep room for a pod on the node where it has others make some; "" gives it up."""
+        """Reserve capacity for a pod on its nominated node; "" clears the nomination."""
         self._unnominate(pod.uid)
         if node_name:
             self._nominated[pod.uid] = node_name
@@ -159,17 +159,17 @@ class Snapshot:
             self.version += 1
 
     def nomination(self, uid: str) -> str:
-        """Name the node where room is kept for a pod, "" for none."""
+        """Return a pod's nominated node, or ""."""
         return self._nominated.get(uid, "")
 
     def nominated_beside(self, pod: PodInfo, node_name: str) -> Iterator[PodInfo]:
-        """Give those, at least as important as ``pod``, for whom room is kept on a node."""
+        """Yield the other pods nominated to a node whose priority is at least that of ``pod``."""
         for uid, other in self._nominees.get(node_name, {}).items():
             if other.priority >= pod.priority and uid != pod.uid and uid not in self._where:
                 yield other
 
     def kept_from(self, pod: PodInfo) -> set[int]:
-        """Give the slots of the nodes where there are such."""
+        """Return the slots of the nodes for which ``nominated_beside`` yields a pod."""
         return {
             self.nodes[name].slot
             for name in self._nominees
@@ -183,24 +183,24 @@ class Snapshot:
         self._displace(uid)
 
     def node_of(self, uid: str) -> str:
-        """Name the node that a pod is counted on, assumed or confirmed; "" for none."""
+        """Return the node that a pod is assumed on or bound to, or ""."""
         return self._where.get(uid, "")
 
     @property
     def least_priority(self) -> int | None:
-        """The priority of the least important pod on any node, None without pods."""
+        """The lowest priority of any placed pod; None without pods."""
         return min(self._priorities, default=None)
 
     def changed(self) -> None:
-        """Learn that ``storage`` is not what it was."""
+        """Invalidate cached results after a change to ``storage``, ``devices`` or ``services``."""
         self.version += 1
 
     def remember(self, question: object, answer: object) -> None:
-        """Keep what was answered, until anything changes."""
+        """Cache a result until the snapshot changes."""
         self._said[question] = answer
 
     def recall(self, question: object) -> Any:
-        """Give what was answered to the same question, None if something has changed since."""
+        """Return a cached result, or None if there is none or the snapshot has changed."""
         if self._said_at != self.version:
             self._said_at = self.version
             self._said.clear()
@@ -208,9 +208,9 @@ class Snapshot:
 
     @contextmanager
     def imagine(self, node: NodeState) -> Iterator[Callable[[PodInfo, int], None]]:
-        """Look at a node as if pods had come (1) or left (-1), until the block ends.
+        """Simulate adding (1) or removing (-1) pods on a node until the block ends.
 
-        What is known of the node stays as it is: it is for who asks anew to see the difference.
+        Cached results are not invalidated: callers must rerun the filters to see the difference.
         """
         changes: list[tuple[PodInfo, int]] = []
 
@@ -247,7 +247,7 @@ class Snapshot:
         if before == node_name and state is not None:
             known = state.pods[pod.uid]
             if _counts_alike(known, pod):
-                # Its binding is confirmed, or its status has moved on: nothing to count anew.
+                # Only the binding was confirmed or the status changed: nothing to recount.
                 state.pods[pod.uid] = pod
                 return
         self._displace(pod.uid)

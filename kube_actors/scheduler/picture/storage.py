@@ -1,7 +1,7 @@
-"""Claims, volumes and what nodes can attach, as far as they decide where a pod may run.
+"""Scheduler cache of PersistentVolumeClaims, PersistentVolumes, CSI limits and capacity.
 
-A choice of a volume for a claim counts from the decision on, like the pod's node: the next pod must
-not be promised the same volume.
+Like an assumed pod, a volume chosen for a claim counts as taken from the decision on, so that the
+next pod is not given the same volume.
 """
 
 from collections.abc import Iterator, Mapping
@@ -37,14 +37,14 @@ class Capacity:
 
     @property
     def place(self) -> tuple[tuple[str, Texts], Texts]:
-        """Its class with the labels of which it allows one value only, and these values."""
+        """The index key: (class, label keys with a single allowed value), and those values."""
         fixed = [each for each in self.nodes.demands if len(each.values) == 1]
         values = tuple(value for each in fixed for value in each.values)
         return (self.storage_class, tuple(each.key for each in fixed)), values
 
 
 def project_capacity(obj: Object) -> Capacity:
-    """Read one; without a topology it is for no node."""
+    """Read a CSIStorageCapacity; without ``nodeTopology`` it matches no node."""
     metadata, topology = obj["metadata"], obj.get("nodeTopology")
     largest = obj.get("maximumVolumeSize") or obj.get("capacity") or "0"
     return Capacity(
@@ -61,10 +61,10 @@ def project_driver(csi_driver: Object) -> tuple[str, bool]:
 
 
 class Storage:
-    """``users`` counts the pods on nodes that mount each claim.
+    """Cached storage objects; ``users`` counts the placed pods that mount each claim.
 
-    ``promised`` are volumes that a pod being bound gets for a claim, until the API says so.
-    ``measuring`` are the drivers that say where they have room.
+    ``promised`` maps volumes to the claims they were chosen for, until the API shows the binding.
+    ``measuring`` holds the CSI drivers that publish their storage capacity.
     """
 
     def __init__(self) -> None:
@@ -80,7 +80,7 @@ class Storage:
         self._room: dict[tuple[str, Texts], dict[Texts, dict[Key, Capacity]]] = {}
 
     def set_capacity(self, old: Capacity | None, new: Capacity | None) -> None:
-        """Learn of a capacity (old is None), of its change, or (new is None) of its end."""
+        """Add (``old`` is None), update or remove (``new`` is None) a CSIStorageCapacity."""
         if old is not None:
             kind, values = old.place
             del self._room[kind][values][old.key]
@@ -93,7 +93,7 @@ class Storage:
             self._room.setdefault(kind, {}).setdefault(values, {})[new.key] = new
 
     def set_volume(self, name: str, new: Volume | None) -> None:
-        """Learn of a volume, of its change, or (None) of its end."""
+        """Add, update or (with None) remove a volume."""
         if (old := self.volumes.pop(name, None)) is not None:
             del self._kept[old.kept_for][name]
             if not self._kept[old.kept_for]:
@@ -104,7 +104,7 @@ class Storage:
             self.promised.pop(name, None)
 
     def count(self, pod: PodInfo, change: int) -> None:
-        """Take in a pod that is on a node now (1) or no more (-1)."""
+        """Count a pod's claims as used (1) or released (-1)."""
         for name in pod.volumes.claims:
             key = (pod.namespace, name)
             left = self.users.get(key, 0) + change
@@ -114,7 +114,7 @@ class Storage:
                 self.users.pop(key, None)
 
     def has_room(self, claim: Claim, labels: Mapping[str, str]) -> bool:
-        """Say whether a claim's provisioner can make its volume for a node of these labels."""
+        """Check whether a claim's provisioner has capacity for a node with these labels."""
         if self.classes[claim.storage_class].provisioner not in self.measuring:
             return True
         return any(
@@ -125,11 +125,11 @@ class Storage:
         )
 
     def volume_of(self, claim: Claim) -> Volume | None:
-        """Give the volume that a claim is bound to, if it exists."""
+        """Return the volume that a claim is bound to, if it exists."""
         return self.volumes.get(claim.volume) if claim.volume else None
 
     def free_for(self, claim: Claim) -> Iterator[Volume]:
-        """Give the volumes that a claim could have."""
+        """Yield the available volumes that match a claim."""
         key = (claim.namespace, claim.name)
         for kept_for in ("/".join(key), ""):
             for volume in self._kept.get(kept_for, {}).values():

@@ -1,8 +1,8 @@
-"""kube-scheduler's default plugins, each a file: which nodes can run a pod, and which suit it best.
+"""kube-scheduler's default filter and score plugins, one per file.
 
-``node`` has what a node answers by itself, ``volumes`` and ``around`` what a pod's volumes and
-other pods say, ``profile`` how a scheduler is configured. They are pure: they read the snapshot and
-return a refusal or a score.
+``node`` has the plugins that read a single node, ``volumes`` the volume plugins, ``around`` the
+inter-pod plugins, and ``profile`` their configuration. They are pure: they read the snapshot and
+return a filter failure or a score.
 """
 
 from kube_actors.scheduler.plugins.around import AROUND, rules_around, scores_around

@@ -1,4 +1,4 @@
-"""DynamicResources: a pod runs where its ResourceClaims have their devices, or can get them."""
+"""DynamicResources plugin: filters nodes by whether they can serve the pod's ResourceClaims."""
 
 from functools import cache
 
@@ -21,7 +21,7 @@ def _misfit(text: str) -> Misfit:
 
 
 def unclaimed(pod: PodInfo, snapshot: Snapshot) -> Misfit | None:
-    """Say why a pod can use its claims on no node."""
+    """Return the failure if the pod's ResourceClaims are unusable on every node."""
     for name, is_own in pod.devices:
         claim = snapshot.devices.claims.get((pod.namespace, name))
         if not name:
@@ -40,7 +40,7 @@ def unclaimed(pod: PodInfo, snapshot: Snapshot) -> Misfit | None:
 
 
 def choose_devices(pod: PodInfo, snapshot: Snapshot, node: NodeState) -> DeviceChoice | Misfit:
-    """Choose on one node, for a pod that is not ``unclaimed``."""
+    """Choose the pod's devices on one node; ``unclaimed`` must have returned None."""
     name, labels = node.info.name, node.info.labels
     claims = [snapshot.devices.claims[pod.namespace, each] for each, _ in pod.devices]
     if not all(allows({}, claim.terms, labels, name) for claim in claims):
@@ -56,7 +56,7 @@ def choose_devices(pod: PodInfo, snapshot: Snapshot, node: NodeState) -> DeviceC
 
 
 def rules_of_devices(pod: PodInfo, snapshot: Snapshot) -> list[Rule]:
-    """Return the rule of a pod that has claims; it searches each node once."""
+    """Return the filter for a pod with ResourceClaims; it searches each node once."""
     if not pod.devices:
         return []
 

@@ -1,4 +1,4 @@
-"""Where a program is that has a say in scheduling, and what it is asked."""
+"""Configuration of a scheduler extender."""
 
 import ssl
 
@@ -9,10 +9,11 @@ from kube_actors.api import Object, containers_of
 
 @attrs.frozen
 class Extender:
-    """A verb is a path below ``url``; "" is not asked. An ``ignorable`` one may be away.
+    """An extender's settings. Each verb is a path below ``url``; an empty one is not called.
 
-    With ``resources`` it is asked only about pods that want one of them; those that it
-    ``counts_alone`` nodes need not have. ``names_only``: it knows the nodes, and is not sent them.
+    Failures of an ``ignorable`` extender are skipped. With ``resources``, it is called only for
+    pods that request one of them; the scheduler does not check those in ``counts_alone``
+    (``ignoredByScheduler``). With ``names_only`` (``nodeCacheCapable``) it is sent only node names.
     """
 
     url: str
@@ -29,6 +30,6 @@ class Extender:
     tls: ssl.SSLContext | None = None
 
     def cares_for(self, pod: Object) -> bool:
-        """Say whether it is asked about this pod."""
+        """Check whether the extender is called for this pod."""
         asked = (each["resources"].get("requests", ()) for each in containers_of(pod["spec"]))
         return not self.resources or not all(map(self.resources.isdisjoint, asked))

@@ -1,7 +1,7 @@
-"""How a scheduler is configured: one profile, as in kube-scheduler's ``profiles``.
+"""Scheduling profile, as in kube-scheduler's ``profiles``.
 
-Defaults are those of ``KubeSchedulerConfiguration`` v1. Plugins go by the names that they have
-there; what is not known is refused when a profile is made.
+Defaults and plugin names are those of ``KubeSchedulerConfiguration`` v1. Unknown plugins are
+rejected when a profile is created.
 """
 
 from collections.abc import Mapping
@@ -25,7 +25,7 @@ WEIGHTS: Mapping[str, int] = {
 
 
 class Strategy(StrEnum):
-    """Which nodes ``NodeResourcesFit`` prefers."""
+    """Scoring strategy of ``NodeResourcesFit``."""
 
     LEAST_ALLOCATED = "LeastAllocated"
     MOST_ALLOCATED = "MostAllocated"
@@ -34,9 +34,10 @@ class Strategy(StrEnum):
 
 @attrs.frozen
 class Scoring:
-    """``resources`` are weights by name.
+    """Scoring settings of ``NodeResourcesFit``; ``resources`` are (name, weight) pairs.
 
-    ``shape`` is for the ratio: (utilization in percent, score from 0 to 10), ascending.
+    ``shape`` is for RequestedToCapacityRatio: ascending (utilization in percent, score from 0 to
+    10).
     """
 
     strategy: Strategy = Strategy.LEAST_ALLOCATED
@@ -55,16 +56,21 @@ class Scoring:
 
 @attrs.frozen
 class Profile:
-    """``name`` is the ``schedulerName`` of its pods.
+    """A scheduling profile: the plugin settings for one ``schedulerName``.
 
-    ``weights`` replaces those of single plugins; 0 leaves a plugin out of scoring.
-    ``default_spread`` are the TopologySpreadConstraints of pods that have none, among their
-    siblings; None is a little by host and zone. ``percentage_of_nodes_to_score`` 0 adapts to the
-    cluster's size. ``added_affinity`` is a NodeAffinity that holds for all its pods, beside their
-    own. Nodes need not have extended resources that are ``ignored``, by name or by what is before
-    the slash. Without ``heeds_others`` what placed pods prefer counts only for a pod that prefers
-    something itself. Preemption looks for ``candidates_percent`` of the nodes where it could
-    help, or the ``_min``.
+    Attributes:
+        name: The ``schedulerName`` of its pods.
+        weights: Overrides of score plugin weights; 0 disables a plugin's score.
+        default_spread: TopologySpreadConstraints for pods without any, applied to the pods of the
+            same owner or Services. None spreads softly by host and zone.
+        percentage_of_nodes_to_score: 0 adapts to the cluster's size.
+        added_affinity: A NodeAffinity applied to all its pods in addition to their own.
+        ignored: Extended resources that nodes need not have, by name or by group (the part before
+            the slash).
+        heeds_others: If false, the preferences of placed pods count only for a pod that has
+            preferred terms itself.
+        candidates_min: Minimum number of candidate nodes that preemption looks for.
+        candidates_percent: The same, as a percentage of the nodes where preemption could help.
     """
 
     name: str = "default-scheduler"
@@ -92,7 +98,7 @@ class Profile:
             raise ValueError("percentage_of_nodes_to_score must be between 0 and 100")
 
     def weight(self, plugin: str) -> int:
-        """Return how much a plugin's score counts."""
+        """Return the weight of a score plugin."""
         return self.weights.get(plugin, WEIGHTS[plugin])
 
 

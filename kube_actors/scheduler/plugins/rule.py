@@ -1,4 +1,4 @@
-"""What a rule is that no node answers alone: a sieve for nodes, made for one pod at one moment."""
+"""Interface for filters that depend on more than one node, built per pod and snapshot."""
 
 from collections.abc import Callable, Iterator, Sequence
 from typing import Protocol
@@ -9,24 +9,24 @@ from kube_actors.scheduler.picture import Misfit, NodeState
 
 
 class Rule(Protocol):
-    """Good until the snapshot changes."""
+    """A node filter for one pod, valid until the snapshot changes."""
 
     def keep(self, slots: list[int]) -> list[int]:
         """Return those of the nodes that the rule allows, in their order."""
         ...
 
     def refuse(self, slot: int) -> Misfit | None:
-        """Say why the rule does not allow a node, None if it does."""
+        """Return why the rule rejects a node, or None if it allows it."""
         ...
 
     def allowed(self, nodes: int) -> Iterator[int] | None:
-        """Give all that the rule allows, if it knows them without looking at all ``nodes``."""
+        """Return the allowed slots if known without scanning all ``nodes``, else None."""
         ...
 
 
 @attrs.frozen
 class EachNode:
-    """A rule that must look at every node by itself; ``nodes`` are the snapshot's by slot."""
+    """A rule that runs ``check`` on each node; ``nodes`` is the snapshot's list by slot."""
 
     nodes: Sequence[NodeState | None]
     check: Callable[[NodeState], Misfit | None]
@@ -42,4 +42,4 @@ class EachNode:
         return self.check(node)
 
     def allowed(self, nodes: int) -> None:
-        """Only a look at each node tells."""
+        """Return None: every node must be checked."""

@@ -1,8 +1,8 @@
-"""What the scheduler reads of pods, as frozen values that pods of one template share.
+"""The scheduler's projection of pods, as frozen values shared by pods of one template.
 
-``Needs`` is what a pod asks of a node, ``Company`` what it is to other pods and asks of them. Equal
-ones are the same object as a rule, and compare quickly, so that everything known of one pod is
-known of its like.
+``Needs`` holds a pod's requirements on a node, ``Company`` its labels and inter-pod constraints.
+Equal values are usually the same object and compare quickly, so results computed for one pod can be
+reused for equivalent pods.
 """
 
 from kube_actors.scheduler.pods.company import (

@@ -1,8 +1,8 @@
-"""What a pod is to other pods, and whom it wants near, far or evenly around it.
+"""A pod's labels, pod (anti-)affinity terms and topology spread constraints.
 
-Pods of one template share one ``Company``, told apart by ``said``, the JSON of everything that was
-read. Matching follows core/v1: (anti-)affinity terms, topology spread constraints, and the labels
-that ``matchLabelKeys`` and ``mismatchLabelKeys`` take from the pod itself.
+Pods of one template share one ``Company``, identified by ``said``, the JSON of all fields read.
+Matching follows core/v1, including the labels that ``matchLabelKeys`` and ``mismatchLabelKeys``
+take from the pod itself.
 """
 
 import sys
@@ -31,9 +31,9 @@ SOFT = "preferredDuringSchedulingIgnoredDuringExecution"
 
 @attrs.frozen(cache_hash=True)
 class Scope:
-    """Whom a rule means: pods by namespace and labels, or by who controls them (``owner``).
+    """The pods that a rule selects: by namespace and labels, or by controller (``owner``).
 
-    ``namespaces`` are named ones; those whose labels ``namespace_selector`` matches count as well.
+    A pod's namespace must be in ``namespaces`` or match ``namespace_selector``.
     """
 
     selector: LabelSelector
@@ -42,7 +42,7 @@ class Scope:
     owner: str = ""
 
     def means(self, pod: "Company", namespaces: Namespaces) -> bool:
-        """Say whether a pod is meant; ``namespaces`` are all with their labels."""
+        """Check whether the scope selects a pod; ``namespaces`` maps names to labels."""
         if self.owner and self.owner != pod.owner:
             return False
         if not self.selector.matches(pod.labels):
@@ -57,7 +57,7 @@ class Scope:
 
 @attrs.frozen(cache_hash=True)
 class PodTerm:
-    """One (anti-)affinity term; ``weight`` is 0 for what is required, negative for the unwanted."""
+    """A pod (anti-)affinity term; ``weight`` is 0 if required, negative for anti-affinity."""
 
     scope: Scope
     topology_key: str
@@ -66,7 +66,7 @@ class PodTerm:
 
 @attrs.frozen(cache_hash=True)
 class SpreadConstraint:
-    """``honor_affinity``, ``honor_taints``: which nodes count (KEP-3094's inclusion policies)."""
+    """A topology spread constraint; the ``honor_*`` fields are KEP-3094's inclusion policies."""
 
     max_skew: int
     topology_key: str
@@ -79,11 +79,12 @@ class SpreadConstraint:
 
 @attrs.frozen
 class Company:
-    """``owner`` is the uid of who keeps this pod and others like it running, "" for nobody.
+    """A pod's identity and constraints for inter-pod plugins.
 
-    ``preferred`` holds affinity and, with negative weights, anti-affinity. ``siblings`` are the
-    pods of its owner, None without one. A ``spread`` that is ``by_default`` does not say yet whom
-    it means.
+    ``owner`` is the uid of its ReplicaSet, ReplicationController or StatefulSet, or "".
+    ``preferred`` holds affinity and, with negative weights, anti-affinity. ``siblings`` selects the
+    pods of its owner, None without one. With ``by_default``, ``spread`` holds the profile's default
+    constraints, whose scope is not resolved yet.
     """
 
     said: bytes = attrs.field(repr=False)
@@ -99,7 +100,7 @@ class Company:
 
 
 def company_of(pod: Object, default_spread: Sequence[Mapping[str, Any]] = ()) -> Company:
-    """Read a core/v1 Pod; what was read before comes back as the same object."""
+    """Return the ``Company`` of a core/v1 Pod; equal inputs return the same cached object."""
     metadata, spec = pod["metadata"], pod.get("spec") or {}
     affinity = spec.get("affinity") or {}
     owners = [
@@ -165,7 +166,7 @@ def _pod_term(entry: Any, namespace: str, labels: Mapping[str, str]) -> PodTerm:
 
 
 def _spread_among(constraint: Object, labels: Mapping[str, str]) -> LabelSelector:
-    """An empty selector counts no pod here (``countPodsMatchSelector``), where elsewhere all."""
+    """Build a constraint's selector; an empty one matches no pod (``countPodsMatchSelector``)."""
     selector = _narrowed(constraint.get("labelSelector"), labels, constraint.get("matchLabelKeys"))
     return NOTHING if selector.empty else selector
 

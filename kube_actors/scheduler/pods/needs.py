@@ -1,8 +1,7 @@
-"""What a pod needs of the one node it runs on, whoever else is there.
+"""A pod's requirements on its node, independent of other pods.
 
-Pods of one template need the same, and are given the same ``Needs``: what a node has answered to
-one of them it need not be asked for the next. They are told apart by ``asked``, the JSON of
-everything that was read.
+Pods of one template share one ``Needs``, so a node's cached result for one applies to the next. It
+is identified by ``asked``, the JSON of all fields read.
 """
 
 from collections.abc import Set
@@ -29,10 +28,11 @@ _ASSUMED = {"cpu": "100m", "memory": "200Mi"}
 
 @attrs.frozen
 class Needs:
-    """``cpu`` and ``memory`` are what scoring counts: a little for each silent container.
+    """A pod's resource requests, host ports, tolerations, node affinity and images.
 
-    ``checked`` are the ``requests`` for which a node must have room.
-    ``names`` are the only nodes that the required terms allow, None when they name none.
+    ``cpu`` and ``memory`` are used for scoring and include a small default for each container
+    without requests. ``checked`` are the ``requests`` that the filter enforces. ``names`` are the
+    only nodes that the required terms allow, None if they name none.
     """
 
     asked: bytes = attrs.field(repr=False)
@@ -50,7 +50,7 @@ class Needs:
 
 
 def needs_of(spec: Object, ignored: Set[str] = frozenset()) -> Needs:
-    """Read a pod's spec; what was read before comes back as the same object.
+    """Return the ``Needs`` of a pod spec; equal inputs return the same cached object.
 
     ``ignored`` are extended resources, or groups of them, that are not checked.
     """
@@ -116,7 +116,7 @@ def _is_among(resource: str, ignored: Set[str]) -> bool:
 
 
 def _named(terms: tuple[NodeTerm, ...] | None) -> tuple[str, ...] | None:
-    """Find the only nodes that terms allow: a daemon's pod is for one, and asks no other."""
+    """Return the node names that the terms pin a pod to (as for DaemonSet pods), or None."""
     if not terms:
         return None
     found: dict[str, None] = {}

@@ -1,6 +1,6 @@
-"""What the scheduler remembers of a pod: a frozen projection, never the decoded tree.
+"""A pod in the scheduler cache: a frozen projection, never the full decoded object.
 
-What pods of one template have in common is shared between them: ``needs`` and ``company``.
+Pods of one template share their ``needs`` and ``company``.
 """
 
 import sys
@@ -17,10 +17,10 @@ TERMINAL = ("Succeeded", "Failed")
 
 @readonly
 class PodInfo:
-    """A pod as far as scheduling reads it.
+    """The fields of a pod that scheduling reads.
 
-    ``started`` is the status's own text; ``preempted`` says that a scheduler marked it for
-    eviction. ``devices`` are its ResourceClaims, as ``device_claims_of`` names them.
+    ``started`` is the ``status.startTime`` string; ``preempted`` is true if a scheduler marked the
+    pod for eviction. ``devices`` are its ResourceClaims, as returned by ``device_claims_of``.
     """
 
     name: str
@@ -53,7 +53,7 @@ class PodInfo:
 
     @property
     def terminal(self) -> bool:
-        """Whether every container has ended for good: it needs no room any more."""
+        """True if the pod has succeeded or failed, and so uses no resources."""
         return self.phase in TERMINAL
 
 
@@ -67,14 +67,14 @@ def _preempted(status: Object) -> bool:
 
 
 def _never_resized(status: Object) -> bool:
-    """What a pod asks for counts from when it asks, unless its node says that it never can be."""
+    """Check whether a resize is Infeasible; otherwise new requests count immediately."""
     return any(c.get("reason") == "Infeasible" for c in status.get("conditions") or ())
 
 
 def project_pod(
     pod: Object, ignored: Set[str] = frozenset(), default_spread: Sequence[Mapping[str, Any]] = ()
 ) -> PodInfo:
-    """Keep of a core/v1 Pod what scheduling needs; the rest is what its ``Profile`` says."""
+    """Project a core/v1 Pod for scheduling; the other arguments come from its ``Profile``."""
     metadata, spec, status = pod["metadata"], pod.get("spec") or {}, pod.get("status") or {}
     return PodInfo(
         name=sys.intern(metadata["name"]),

@@ -1,4 +1,4 @@
-"""What pods request and nodes offer, as the integers that scheduling counts in."""
+"""Conversion of resource quantities to the integers that the scheduler uses."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -9,5 +9,5 @@ Amounts = dict[str, int]
 
 
 def amounts(quantities: Mapping[str, Any] | None) -> Amounts:
-    """Return millicores, bytes and pieces by resource, rounded up; None is no resources."""
+    """Return millicores, bytes or counts per resource, rounded up; None means no resources."""
     return in_units(read_amounts(quantities))

@@ -1,4 +1,4 @@
-"""Which claims and disks a pod mounts."""
+"""The PersistentVolumeClaims and inline disks that a pod mounts."""
 
 from collections.abc import Iterator
 
@@ -9,9 +9,9 @@ from kube_actors.api import Object
 
 @attrs.frozen
 class Disk:
-    """A disk named in a pod itself; pods may share it if all of them only read (``read_only``).
+    """An inline disk volume; pods may share it if all mount it ``read_only``.
 
-    ``names`` has more than one for a disk that several monitors serve: one in common is enough.
+    An RBD disk has one entry in ``names`` per monitor; one common name means the same disk.
     """
 
     kind: str
@@ -19,7 +19,7 @@ class Disk:
     read_only: bool
 
     def conflicts(self, other: "Disk") -> bool:
-        """Say whether two pods with these disks cannot be on one node."""
+        """Check whether two pods with these disks conflict on one node."""
         if self.kind != other.kind or (self.read_only and other.read_only):
             return False
         return any(name in other.names for name in self.names)
@@ -27,7 +27,7 @@ class Disk:
 
 @attrs.frozen
 class PodVolumes:
-    """``claims`` are names in the pod's namespace; ``ephemeral`` are those made for this pod."""
+    """A pod's volumes: ``claims`` by name, of which ``ephemeral`` are created for this pod."""
 
     claims: tuple[str, ...] = ()
     ephemeral: frozenset[str] = frozenset()
@@ -38,7 +38,7 @@ NO_VOLUMES = PodVolumes()
 
 
 def volumes_of(pod: Object) -> PodVolumes:
-    """Read a pod's volumes; most have none that matter, and share one answer."""
+    """Read a pod's volumes; pods without claims or disks share ``NO_VOLUMES``."""
     claims: list[str] = []
     ephemeral: list[str] = []
     disks: list[Disk] = []
@@ -59,7 +59,7 @@ def _disks(volume: Object) -> Iterator[Disk]:
     if disk := volume.get("gcePersistentDisk"):
         yield Disk("gce", (disk["pdName"],), bool(disk.get("readOnly")))
     if disk := volume.get("awsElasticBlockStore"):
-        # Never shared, whoever reads only.
+        # Never shareable, even read-only.
         yield Disk("aws", (disk["volumeID"],), False)
     if disk := volume.get("iscsi"):
         yield Disk("iscsi", (disk["iqn"],), bool(disk.get("readOnly")))

@@ -1,7 +1,7 @@
-"""What the pods around a node say: spreading over domains, and affinity between pods.
+"""Inter-pod plugins: PodTopologySpread and InterPodAffinity.
 
-``rules_around`` gives the sieves that a node must pass for one pod at one moment, ``scores_around``
-how well the nodes suit that are left. Both read counts that the snapshot's census keeps.
+``rules_around`` returns the filters for one pod on the current snapshot, and ``scores_around``
+scores the feasible nodes. Both read the topology counts in ``snapshot.census``.
 """
 
 from kube_actors.scheduler.picture import Snapshot
@@ -13,11 +13,11 @@ from kube_actors.scheduler.pods import PodInfo
 __all__ = ["AROUND", "rules_around", "scores_around"]
 
 AROUND = frozenset({"InterPodAffinity", "PodTopologySpread"})
-"""Who refuses a node for the pods around it."""
+"""Plugins that reject a node because of the pods in its topology domain."""
 
 
 def rules_around(pod: PodInfo, snapshot: Snapshot) -> list[Rule]:
-    """Return what can refuse a node, in kube-scheduler's order."""
+    """Return the inter-pod filters for a pod, in kube-scheduler's order."""
     return [*pod_topology_spread.rules(pod, snapshot), *inter_pod_affinity.rules(pod, snapshot)]
 
 

@@ -1,4 +1,4 @@
-"""InterPodAffinity: whom a pod wants near or far, and who wants it near or far."""
+"""InterPodAffinity plugin: the affinity and anti-affinity of a pod and of placed pods."""
 
 from collections.abc import Iterator
 
@@ -22,53 +22,56 @@ REPELLED = Misfit(
 
 @attrs.frozen
 class Near:
-    """The domain must hold a friend; ``first`` of its kind, a pod may begin in any domain."""
+    """Affinity filter: the node's domain must contain a matching pod.
+
+    The ``first`` pod of a group that matches its own terms may go to any domain.
+    """
 
     tally: Tally
     first: bool
 
     def keep(self, slots: list[int]) -> list[int]:
-        """Keep the nodes where friends are."""
+        """Keep the nodes that satisfy the affinity term."""
         domains, counts = self.tally.region.domains, self.tally.counts
         if self.first:
             return [slot for slot in slots if domains[slot]]
         return [slot for slot in slots if counts[domains[slot]]]
 
     def refuse(self, slot: int) -> Misfit | None:
-        """Say that nobody is near."""
+        """Return the failure if the node does not satisfy the affinity term."""
         return None if self.keep([slot]) else ALONE
 
     def allowed(self, nodes: int) -> None:
-        """Friends are seldom so many that looking at all nodes would be long."""
+        """Return None: matching pods are rarely so many that scanning all nodes is slow."""
 
 
 @attrs.frozen
 class Apart:
-    """The domain must not hold any of those counted."""
+    """Anti-affinity filter: the node's domain must contain no pod that ``tally`` counts."""
 
     tally: Tally
     misfit: Misfit
 
     def keep(self, slots: list[int]) -> list[int]:
-        """Keep the nodes where none of them are."""
+        """Keep the nodes whose domain has no counted pod."""
         domains, counts = self.tally.region.domains, self.tally.counts
         return [slot for slot in slots if not counts[domains[slot]]]
 
     def refuse(self, slot: int) -> Misfit | None:
-        """Say who is in the way."""
+        """Return the failure if the node's domain has a counted pod."""
         return None if self.keep([slot]) else self.misfit
 
     def allowed(self, nodes: int) -> Iterator[int] | None:
-        """Give the nodes where none of them are, where each is a domain."""
+        """Return the allowed nodes if each node is its own domain, else None."""
         return self.tally.below(0) if len(self.tally.region) == nodes else None
 
 
 def rules(pod: PodInfo, snapshot: Snapshot) -> list[Rule]:
-    """Make ready for this moment: the pod's own affinity, its anti-affinity, then the others'."""
+    """Build filters for the pod's affinity and anti-affinity, then placed pods' anti-affinity."""
     company, census = pod.company, snapshot.census
     found: list[Rule] = []
     if company.affinity:
-        # A friend is who matches all terms at once.
+        # A pod counts only if it matches all terms.
         scopes = tuple(term.scope for term in company.affinity)
         near = [census.tally(Question(scopes, Span(t.topology_key))) for t in company.affinity]
         first = not any(tally.pods for tally in near) and snapshot.means(scopes, company)
@@ -86,9 +89,9 @@ def rules(pod: PodInfo, snapshot: Snapshot) -> list[Rule]:
 def scores(
     pod: PodInfo, snapshot: Snapshot, slots: list[int], profile: Profile
 ) -> list[int] | None:
-    """Score from 0 to 100, times the plugin's weight, by what the pod and those placed prefer.
+    """Score from 0 to 100, times the plugin's weight, by the terms of the pod and placed pods.
 
-    None when nobody has a wish.
+    Returns None if no term distinguishes the nodes.
     """
     if not (profile.heeds_others or pod.company.preferred):
         return None

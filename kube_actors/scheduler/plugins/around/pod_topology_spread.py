@@ -1,8 +1,8 @@
-"""PodTopologySpread: matching pods are to be spread evenly over the domains of a topology key.
+"""PodTopologySpread plugin: spreads matching pods evenly over the domains of a topology key.
 
-Hard constraints refuse nodes, soft ones weigh them (KEP-895, with KEP-3022's least number of
-domains and KEP-3094's choice of the nodes that count). A pod without constraints is spread by the
-profile's default ones among its siblings.
+Hard constraints filter nodes, soft ones score them (KEP-895, with KEP-3022's ``minDomains`` and
+KEP-3094's node inclusion policies). A pod without constraints gets the profile's default ones,
+applied to the pods of its owner or Services.
 """
 
 import math
@@ -25,7 +25,7 @@ UNLABELLED = Misfit("PodTopologySpread", (f"{_UNMATCHED} (missing required label
 
 @attrs.frozen
 class Spread:
-    """One hard constraint: no domain may hold more than ``most`` before the pod comes."""
+    """Filter for a hard constraint: the node's domain may hold at most ``most`` pods so far."""
 
     tally: Tally
     most: int
@@ -36,14 +36,14 @@ class Spread:
         return [slot for slot in slots if (at := domains[slot]) and counts[at] <= most]
 
     def refuse(self, slot: int) -> Misfit | None:
-        """Tell a node without the label from one whose domain is full."""
+        """Return the failure for a node that lacks the label or whose domain is full."""
         domain = self.tally.region.domains[slot]
         if not domain:
             return UNLABELLED
         return SKEWED if self.tally.counts[domain] > self.most else None
 
     def allowed(self, nodes: int) -> Iterator[int] | None:
-        """Give the nodes that are not too full, where each is a domain."""
+        """Return the allowed nodes if each node is its own domain, else None."""
         return self.tally.below(self.most) if len(self.tally.region) == nodes else None
 
 
@@ -52,7 +52,7 @@ def _tallies(
 ) -> list[Tally]:
     needs = pod.needs
     choosy = needs.node_selector or needs.required_terms is not None
-    # A node that lacks one of the keys could not be chosen: it is no domain of the others.
+    # A node that lacks one of the keys is infeasible, so it does not count for the other keys.
     keys = tuple(c.topology_key for c in constraints)
     return [
         snapshot.census.tally(
@@ -72,7 +72,7 @@ def _tallies(
 
 
 def rules(pod: PodInfo, snapshot: Snapshot) -> list[Spread]:
-    """Make the pod's hard constraints ready for this moment."""
+    """Build the filters for the pod's hard constraints on the current snapshot."""
     hard = [c for c in snapshot.services.spread(pod.company) if c.hard]
     found = []
     for constraint, tally in zip(hard, _tallies(pod, hard, snapshot), strict=True):
@@ -101,8 +101,8 @@ def scores(
         crowds = _by_default(siblings, snapshot) if siblings else []
     if not crowds:
         return None
-    # Many nodes are alike: the counts of a node are put together into one number, and what that is
-    # worth is reckoned once.
+    # Many nodes have equal counts: pack each node's counts into one integer and compute the score
+    # once per distinct value.
     kinds = [0] * len(slots)
     weights, outside = [], [False] * len(slots)
     for position, (tally, skew) in enumerate(crowds):

@@ -1,8 +1,8 @@
-"""What a node answers to a pod by itself, whoever else is in the cluster.
+"""Node-local plugins: filters and scores that depend only on the pod and one node.
 
-One file per plugin of kube-scheduler, each a pure ``refuse``, a ``score``, or both; ``ask`` puts
-them together in kube-scheduler's order. An answer is good for every pod that needs the same, until
-the node changes: nothing here may read anything but the two.
+One file per kube-scheduler plugin, each with a pure filter (``refuse``), a ``score``, or both;
+``ask`` runs them in kube-scheduler's order. Results are cached for all pods with equal needs until
+the node changes, so these plugins must read nothing else.
 """
 
 from kube_actors.scheduler.plugins.node.affinity import UNNAMED

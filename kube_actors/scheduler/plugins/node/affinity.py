@@ -1,4 +1,4 @@
-"""NodeAffinity: node selector and required terms refuse, preferred terms weigh."""
+"""NodeAffinity plugin: filters by node selector and required terms, scores by preferred terms."""
 
 from kube_actors.api.selectors import allows
 from kube_actors.scheduler.picture import Misfit, NodeState
@@ -10,7 +10,7 @@ UNNAMED = Misfit("NodeAffinity", ("node(s) didn't satisfy plugin(s) [NodeAffinit
 
 
 def refuse(needs: Needs, node: NodeState) -> Misfit | None:
-    """Refuse a node that the selector or the required terms exclude."""
+    """Reject a node that the selector or the required terms exclude."""
     if not needs.node_selector and needs.required_terms is None:
         return None
     info = node.info

@@ -1,4 +1,4 @@
-"""Asks a node whether it has what a pod needs, and how well it would suit."""
+"""Runs the node-local filter and score plugins on one node."""
 
 from collections.abc import Callable
 
@@ -25,7 +25,7 @@ FILTERS: tuple[Callable[[Needs, NodeState], Misfit | None], ...] = (
 
 
 def refuse(needs: Needs, node: NodeState) -> Misfit | None:
-    """Return the first plugin's refusal, None when the node has what is needed."""
+    """Return the first filter failure, or None if the node passes all filters."""
     for check in FILTERS:
         misfit = check(needs, node)
         if misfit is not None:
@@ -34,7 +34,7 @@ def refuse(needs: Needs, node: NodeState) -> Misfit | None:
 
 
 def ask(needs: Needs, node: NodeState, profile: Profile, snapshot: Snapshot) -> Answer:
-    """Get a node's whole answer."""
+    """Filter a node and, if it passes, score it."""
     misfit = refuse(needs, node)
     if misfit is not None:
         return Answer(misfit)

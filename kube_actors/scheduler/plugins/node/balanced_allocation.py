@@ -5,9 +5,9 @@ from kube_actors.scheduler.pods import Needs
 
 
 def score(needs: Needs, node: NodeState) -> int:
-    """Score 100 less half the difference between the shares requested; 0 for who requests neither.
+    """Score 100 minus half the gap between CPU and memory use; 0 if the pod requests neither.
 
-    With two resources that is 100 less the standard deviation, as kube-scheduler has it.
+    With two resources that equals kube-scheduler's 100 minus the standard deviation.
     """
     cpu, memory = needs.requests.get("cpu", 0), needs.requests.get("memory", 0)
     if not cpu and not memory:

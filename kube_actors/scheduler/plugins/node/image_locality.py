@@ -15,7 +15,7 @@ MOST_BYTES = 1000 * MEGABYTE
 
 
 def full_name(image: str) -> str:
-    """Add the tag that is meant when there is none."""
+    """Append ``:latest`` to an image name without a tag."""
     return image if ":" in image.rpartition("/")[2] else f"{image}:latest"
 
 

@@ -1,4 +1,4 @@
-"""NodePorts: a host port is taken once per node, address and protocol."""
+"""NodePorts plugin: a host port can be used once per node, address and protocol."""
 
 from kube_actors.api import ports_collide
 from kube_actors.scheduler.picture import Misfit, NodeState
@@ -10,7 +10,7 @@ TAKEN = Misfit(
 
 
 def refuse(needs: Needs, node: NodeState) -> Misfit | None:
-    """Refuse a node where a pod has a host port that this one wants."""
+    """Reject a node on which one of the pod's host ports is in use."""
     for wanted in needs.host_ports:
         if any(ports_collide(wanted, taken) for taken in node.ports):
             return TAKEN

@@ -1,4 +1,4 @@
-"""NodeResourcesFit: there must be room for what a pod requests; the best is configured."""
+"""NodeResourcesFit plugin: filters by free resources and scores by the configured strategy."""
 
 from collections.abc import Callable
 from itertools import pairwise
@@ -11,9 +11,9 @@ TOO_MANY_PODS = "Too many pods"
 
 
 def refuse(needs: Needs, node: NodeState) -> Misfit | None:
-    """Refuse a node without room, and name every resource that is short.
+    """Reject a node with insufficient resources, listing each of them.
 
-    Evictions could help unless a request alone is greater than the whole node.
+    Preemption could help unless a request exceeds the node's whole allocatable amount.
     """
     allocatable, requested = node.info.allocatable, node.requested
     short = []

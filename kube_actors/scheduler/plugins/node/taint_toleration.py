@@ -1,4 +1,4 @@
-"""TaintToleration: NoSchedule and NoExecute taints refuse, PreferNoSchedule ones make unwelcome."""
+"""TaintToleration plugin: filters by NoSchedule and NoExecute, scores by PreferNoSchedule."""
 
 from kube_actors.api import repelled
 from kube_actors.scheduler.picture import Misfit, NodeState
@@ -8,7 +8,7 @@ TAINTED = Misfit("TaintToleration", ("node(s) had untolerated taint(s)",))
 
 
 def refuse(needs: Needs, node: NodeState) -> Misfit | None:
-    """Refuse a node with a taint that the pod does not tolerate."""
+    """Reject a node with a taint that the pod does not tolerate."""
     taints = node.info.taints
     return TAINTED if taints and repelled(needs.tolerations, taints) else None
 

@@ -1,4 +1,4 @@
-"""NodeUnschedulable: a cordoned node takes only who tolerates the taint that cordoning means."""
+"""NodeUnschedulable plugin: a cordoned node accepts only pods that tolerate its taint."""
 
 from kube_actors.api import UNSCHEDULABLE, Taint, repelled
 from kube_actors.scheduler.picture import Misfit, NodeState
@@ -9,7 +9,7 @@ CORDONED = Misfit("NodeUnschedulable", ("node(s) were unschedulable",))
 
 
 def refuse(needs: Needs, node: NodeState) -> Misfit | None:
-    """Refuse a cordoned node."""
+    """Reject a cordoned node, unless the pod tolerates the unschedulable taint."""
     if node.info.unschedulable and repelled(needs.tolerations, _TAINT):
         return CORDONED
     return None

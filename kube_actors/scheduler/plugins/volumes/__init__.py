@@ -1,8 +1,8 @@
-"""What a pod's volumes say: where they are, who has them, how many a node can attach.
+"""Volume plugins: VolumeRestrictions, NodeVolumeLimits, VolumeBinding and VolumeZone.
 
-``obstacle`` is what keeps the pod from every node, ``rules_of_volumes`` are the sieves for single
-nodes, ``choose_volumes`` says what must be written before the pod can be bound to its node. Pods
-without claims and disks cost nothing here.
+``obstacle`` finds failures that rule out every node, ``rules_of_volumes`` returns the per-node
+filters, and ``choose_volumes`` returns the volume bindings to write before the pod is bound. Pods
+without claims or disks skip these plugins.
 """
 
 from kube_actors.scheduler.picture import Snapshot
@@ -26,7 +26,7 @@ __all__ = ["VOLUME_PLUGINS", "VolumeChoice", "choose_volumes", "obstacle", "rule
 
 
 def rules_of_volumes(pod: PodInfo, snapshot: Snapshot) -> list[Rule]:
-    """Return what can refuse a node, in kube-scheduler's order."""
+    """Return the volume filters for a pod, in kube-scheduler's order."""
     if pod.volumes is NO_VOLUMES:
         return []
     return [

@@ -1,8 +1,8 @@
-"""VolumeBinding: claims must have their volumes, or get them where the pod will be.
+"""VolumeBinding plugin: a pod's claims must be bound, or bindable on the chosen node.
 
-A claim of a class that waits for its first consumer is given a volume here: one that there is and
-that the node reaches, the smallest that is large enough, or a new one, which its provisioner makes
-for the node that the claim's annotation names. Every other claim must be bound before.
+A WaitForFirstConsumer claim gets its volume here: the smallest sufficient existing volume that the
+node can reach, or a new one, provisioned for the node named in the claim's annotation. All other
+claims must already be bound.
 """
 
 from collections.abc import Iterable
@@ -25,14 +25,14 @@ UNBOUND = "pod has unbound immediate PersistentVolumeClaims"
 
 @attrs.frozen
 class VolumeChoice:
-    """What a claim gets on the chosen node: an existing volume, or with "" a new one."""
+    """The volume chosen for a claim: an existing volume's name, or "" to provision one."""
 
     claim: Claim
     volume: str
 
 
 def obstacle(pod: PodInfo, snapshot: Snapshot) -> Misfit | None:
-    """Say what about its claims keeps a pod from every node."""
+    """Return the failure if the pod's claims rule out every node."""
     storage, volumes = snapshot.storage, pod.volumes
     for name in volumes.claims:
         claim = storage.claims.get((pod.namespace, name))
@@ -63,7 +63,7 @@ def obstacle(pod: PodInfo, snapshot: Snapshot) -> Misfit | None:
 
 
 def rules(pod: PodInfo, snapshot: Snapshot) -> list[Rule]:
-    """Make ready for this moment; ``obstacle`` has found nothing."""
+    """Build the VolumeBinding filter; ``obstacle`` must have returned None."""
     if not pod.volumes.claims:
         return []
 
@@ -98,7 +98,7 @@ def choose_volumes(
         )
         if volume is None and not _can_make(claim, node, storage):
             return UNFOUND
-        # What is being made has taken its room already.
+        # A volume that is already being provisioned has used its capacity.
         if volume is None and not (claim.selected_node or storage.has_room(claim, info.labels)):
             return FULL
         chosen.append(VolumeChoice(claim, volume.name if volume else ""))

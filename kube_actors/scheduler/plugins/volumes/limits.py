@@ -1,4 +1,4 @@
-"""NodeVolumeLimits: a node can attach so many volumes of a CSI driver, as its CSINode says."""
+"""NodeVolumeLimits plugin: enforces each CSINode's limit on attached volumes per driver."""
 
 from collections import Counter
 
@@ -10,7 +10,7 @@ FULL = Misfit("NodeVolumeLimits", ("node(s) exceed max volume count",), resolvab
 
 
 def rules(pod: PodInfo, snapshot: Snapshot) -> list[Rule]:
-    """Make ready for this moment."""
+    """Build the NodeVolumeLimits filter for a pod."""
     storage = snapshot.storage
     wanted = _attached(pod, storage) if storage.limits else {}
 
@@ -30,7 +30,7 @@ def rules(pod: PodInfo, snapshot: Snapshot) -> list[Rule]:
 
 
 def _attached(pod: PodInfo, storage: Storage) -> dict[tuple[str, str], None]:
-    """Name the CSI volumes of a pod, each by its driver and handle."""
+    """Return the CSI volumes of a pod as (driver, handle) keys."""
     found: dict[tuple[str, str], None] = {}
     for name in pod.volumes.claims:
         claim = storage.claims.get((pod.namespace, name))
@@ -41,7 +41,7 @@ def _attached(pod: PodInfo, storage: Storage) -> dict[tuple[str, str], None]:
             if volume.driver:
                 found[volume.driver, volume.handle] = None
         elif claim.storage_class in storage.classes:
-            # It will be made by this driver: until then it goes by its claim.
+            # Not provisioned yet: identify the volume by its provisioner and claim.
             provisioner = storage.classes[claim.storage_class].provisioner
             found[provisioner, f"{claim.namespace}/{claim.name}"] = None
     return found

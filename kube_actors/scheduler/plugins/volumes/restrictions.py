@@ -16,13 +16,13 @@ ONE_POD = Misfit(
 
 
 def rules(pod: PodInfo, snapshot: Snapshot) -> list[Rule]:
-    """Make ready for this moment."""
+    """Build the filters for ReadWriteOncePod claims and conflicting disks."""
     found: list[Rule] = []
     storage = snapshot.storage
     keys = [(pod.namespace, name) for name in pod.volumes.claims]
     alone = [k for k in keys if k in storage.claims and storage.claims[k].one_pod]
     if alone:
-        # Asked anew each time: preemption looks at what would be if the other pod left.
+        # Check on every call: preemption simulates removing the other pod.
         found.append(
             EachNode(
                 snapshot.slots,

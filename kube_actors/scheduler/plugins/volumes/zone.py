@@ -15,14 +15,14 @@ LABELS = {
 
 
 def rules(pod: PodInfo, snapshot: Snapshot) -> list[Rule]:
-    """Make ready for this moment."""
+    """Build the VolumeZone filter for a pod."""
     storage = snapshot.storage
     places: list[tuple[str, list[str]]] = []
     for name in pod.volumes.claims:
         claim = storage.claims.get((pod.namespace, name))
         volume = storage.volume_of(claim) if claim else None
         if volume is not None:
-            # Several zones are written as one value: a volume that is copied to all of them.
+            # A replicated volume lists several zones in one value, separated by "__".
             places += [
                 (key, volume.labels[key].split("__")) for key in LABELS if key in volume.labels
             ]
