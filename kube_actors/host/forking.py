@@ -38,7 +38,8 @@ def close_on_fork(resource: Resource) -> Resource:
     if isinstance(resource, int):
         _descriptors.add(resource)
     else:
-        _sockets.add(resource)
+        # asyncio's transports hand out a proxy of their socket, which takes no weak reference.
+        _sockets.add(getattr(resource, "_sock", resource))
     return resource
 
 

@@ -288,7 +288,7 @@ def test_a_crash_between_closing_a_segment_and_naming_the_next_loses_nothing(
         while len(list(tmp_path.glob("*.seg"))) < 2:
             index += 1
             log.append(HardState(4, 1, index - 1), [Entry(index, 4, entry(index).data)])
-        patch.setattr(os, "rename", power_cut)
+        patch.setattr(os, "replace", power_cut)
         index = append_until_it_fails(log, index)
     log.close()
     log = LogFiles(tmp_path, SEGMENT)
