@@ -1,0 +1,276 @@
+"""The built-in faults of processes, networks, disks, clocks, pods and the API."""
+
+from typing import Any, Final, Literal
+
+import attrs
+from attrs import field, frozen
+
+from kube_actors.boundary import Boundary, Malformed
+from kube_actors.debug import KINDS, FaultRule
+from kube_actors.faults.catalogue import (
+    Fault,
+    FaultSpec,
+    FieldSpec,
+    TargetedFault,
+    about,
+    add_to_catalogue,
+    register,
+    selector_tuple,
+)
+
+_ANY: Final = ("master", "node", "actor")
+_MACHINES: Final = ("master", "node")
+_STORES: Final = ("master", "store")
+_PODS: Final = ("pod",)
+_SECONDS_MAX: Final = 1e9
+_API_PREFIX: Final = "api-"
+_BOUNDARY: Final = Boundary(omit_defaults=True)
+
+Direction = Literal["both", "out", "in"]
+
+
+@register("kill", "process", _ANY)
+@frozen
+class Kill(TargetedFault):
+    """Stop the target at once, as a power cut does; it stays down until healed."""
+
+
+@register("crash", "process", _ANY, lasting=False)
+@frozen
+class Crash(TargetedFault):
+    """End the target as an exception does; its supervisor restarts it."""
+
+
+@register("pause", "process", _ANY)
+@frozen
+class Pause(TargetedFault):
+    """Hold all that the target sends and receives, as SIGSTOP does; a node's pods stop too."""
+
+
+@register("shutdown", "process", ("node",))
+@frozen
+class Shutdown(TargetedFault):
+    """Shut a node down gracefully: it ends its pods, then stays down until healed."""
+
+
+@register("partition", "network", _ANY)
+@frozen
+class Partition(TargetedFault):
+    """Cut the links between groups, or between a single group and everything else.
+
+    Each of ``targets`` is one group, such as ``master/1,master/2``. Links inside a group stay, and
+    with several groups so do the links to whatever is in none of them.
+    """
+
+    one_way: bool = field(
+        default=False,
+        kw_only=True,
+        metadata=about("Cut only what a group sends to the groups after it, or to the rest."),
+    )
+
+
+@frozen
+class LinkFault(TargetedFault):
+    """Base class of faults on the links between each target and its peers."""
+
+    peers: tuple[str, ...] = field(
+        default=(),
+        kw_only=True,
+        converter=selector_tuple,
+        metadata=about("Selectors of the other end; everything else by default."),
+    )
+    direction: Direction = field(
+        default="both", kw_only=True, metadata=about("both, out (from the target) or in.")
+    )
+
+    def __attrs_post_init__(self) -> None:
+        TargetedFault.__attrs_post_init__(self)
+        if self.direction not in ("both", "out", "in"):
+            raise Malformed("direction", f"expected both, out or in, got {self.direction!r}")
+
+
+@frozen
+class RandomLinkFault(LinkFault):
+    """Base class of link faults that affect each message with some probability."""
+
+    probability: float = field(metadata=about("The probability for each message.", 0, 1))
+
+
+@register("loss", "network", _ANY)
+@frozen
+class Loss(RandomLinkFault):
+    """Drop messages."""
+
+
+@register("delay", "network", _ANY)
+@frozen
+class Delay(LinkFault):
+    """Delay messages; they keep their order."""
+
+    delay_s: float = field(metadata=about("Seconds added in each direction.", 0, _SECONDS_MAX))
+    jitter_s: float = field(
+        default=0.0, metadata=about("Up to this many seconds more, at random.", 0, _SECONDS_MAX)
+    )
+
+
+@register("reorder", "network", _ANY)
+@frozen
+class Reorder(RandomLinkFault):
+    """Hold messages for up to 50 ms, so that later ones overtake them."""
+
+
+@register("duplicate", "network", _ANY)
+@frozen
+class Duplicate(RandomLinkFault):
+    """Deliver messages twice."""
+
+
+@register("corrupt", "network", _ANY)
+@frozen
+class Corrupt(RandomLinkFault):
+    """Flip one bit of messages; the receiver's checksum rejects them."""
+
+
+@register("disk-slow", "disk", _STORES)
+@frozen
+class DiskSlow(TargetedFault):
+    """Make each write of a store member take longer."""
+
+    delay_s: float = field(metadata=about("Seconds added to each write.", 0, _SECONDS_MAX))
+
+
+@register("disk-full", "disk", _STORES)
+@frozen
+class DiskFull(TargetedFault):
+    """Fail each write with "no space left"; nothing of it is stored."""
+
+
+@register("disk-failure", "disk", _STORES)
+@frozen
+class DiskFailure(TargetedFault):
+    """Fail each write, and each attempt to open the disk, with an I/O error."""
+
+
+@register("torn-write", "disk", _STORES)
+@frozen
+class TornWrite(TargetedFault):
+    """Crash the member during its next write, of which only a part is stored; then it is over."""
+
+
+@register("bit-rot", "disk", _STORES)
+@frozen
+class BitRot(TargetedFault):
+    """Restart the member with a corrupt log; healing rebuilds it from the other members."""
+
+
+@register("disk-loss", "disk", _STORES)
+@frozen
+class DiskLoss(TargetedFault):
+    """Restart the member with an empty disk; healing rebuilds it from the other members."""
+
+
+@register("clock-skew", "clock", _MACHINES)
+@frozen
+class ClockSkew(TargetedFault):
+    """Step a machine's wall clock; healing steps it back."""
+
+    offset_s: float = field(
+        metadata=about("Seconds ahead; negative for behind.", -_SECONDS_MAX, _SECONDS_MAX)
+    )
+
+
+@register("clock-drift", "clock", _MACHINES)
+@frozen
+class ClockDrift(TargetedFault):
+    """Run a machine's clock fast or slow; healing sets it right again."""
+
+    rate: float = field(metadata=about("The clock's seconds per true second.", 0.01, 100))
+
+
+@register("pod-kill", "pod", _PODS, lasting=False)
+@frozen
+class PodKill(TargetedFault):
+    """Delete the pod through the API."""
+
+    grace_s: int = field(default=0, metadata=about("The grace period.", 0, _SECONDS_MAX))
+
+
+@frozen
+class ContainerFault(TargetedFault):
+    """Base class of faults on the containers of a pod."""
+
+    container: str = field(
+        default="", kw_only=True, metadata=about("The container's name; all by default.")
+    )
+
+
+@register("container-exit", "pod", _PODS, lasting=False)
+@frozen
+class ContainerExit(ContainerFault):
+    """End a running container at once; the pod's restart policy applies."""
+
+    exit_code: int = field(default=137, metadata=about("The exit code that it reports.", 0, 255))
+
+
+@register("oom-kill", "pod", _PODS, lasting=False)
+@frozen
+class OomKill(ContainerFault):
+    """End a running container with exit code 137 and the reason OOMKilled."""
+
+
+@register("unready", "pod", _PODS)
+@frozen
+class Unready(ContainerFault):
+    """Report containers as not ready, whatever their probes say."""
+
+
+@register("slow-start", "pod", _PODS)
+@frozen
+class SlowStart(TargetedFault):
+    """Keep containers that are about to start in ContainerCreating for longer."""
+
+    delay_s: float = field(metadata=about("Seconds added to each start.", 0, _SECONDS_MAX))
+
+
+@register("pull-failure", "pod", _PODS)
+@frozen
+class PullFailure(TargetedFault):
+    """Fail the image pull of containers that are about to start, with ErrImagePull."""
+
+
+@frozen
+class ApiRule(Fault):
+    """A fault in the API server's responses to HTTP clients; the rule says which and for whom.
+
+    The cluster's own components and ``Cluster.client`` do not use HTTP and are not affected.
+    """
+
+    rule: FaultRule = field(validator=attrs.validators.instance_of(FaultRule))
+
+    @property
+    def name(self) -> str:
+        """The rule's kind with the prefix ``api-``."""
+        return _API_PREFIX + self.rule.fault
+
+    def _fields_to_data(self) -> dict[str, Any]:
+        return {key: value for key, value in _BOUNDARY.write(self.rule).items() if key != "fault"}
+
+    @classmethod
+    def from_fields(cls, name: str, fields: dict[str, Any]) -> "ApiRule":
+        """Decode the fields of a ``FaultRule``. Raises Malformed."""
+        return cls(_BOUNDARY.read(FaultRule, {**fields, "fault": name.removeprefix(_API_PREFIX)}))
+
+
+def _register_api_kinds() -> None:
+    fields = [FieldSpec.of(each) for each in attrs.fields(FaultRule)[1:]]
+    specific = {name for kind in KINDS.values() for name in kind.parameters} | {"events"}
+    for name, kind in KINDS.items():
+        own = (*kind.parameters, *(("events",) if kind.of_events else ()))
+        taken = tuple(each for each in fields if each.name in own or each.name not in specific)
+        meaning = f"{kind.meaning[0].upper()}{kind.meaning[1:]}."
+        add_to_catalogue(
+            FaultSpec(_API_PREFIX + name, "api", meaning, taken, ("api",), True, ApiRule)
+        )
+
+
+_register_api_kinds()

@@ -1,0 +1,219 @@
+"""The ``Fault`` base class and the catalogue in which every kind of fault is registered.
+
+A fault is a frozen attrs class. Its docstring's first line is its meaning and its fields are its
+parameters; the file format, the command line and the reference table are derived from them.
+"""
+
+import math
+from collections.abc import Callable, Collection, Iterable, Mapping
+from types import MappingProxyType
+from typing import Any, ClassVar, Final, TypeVar
+
+import attrs
+
+from kube_actors.boundary import Boundary, Malformed, shown
+from kube_actors.faults.selectors import parse_selectors
+
+_BOUNDARY: Final = Boundary(omit_defaults=True)
+_TYPES: Final[Mapping[object, str]] = {float: "number", int: "integer", bool: "boolean"}
+
+
+class UnsupportedFault(ValueError):
+    """A system, or one of its targets, cannot have this fault. The message names both."""
+
+
+def about(meaning: str, least: float = -math.inf, most: float = math.inf) -> dict[str, Any]:
+    """Return the attrs metadata of a fault's field: its help text and its inclusive range."""
+    return {"meaning": meaning, "range": (least, most)}
+
+
+def selector_tuple(value: str | Iterable[str | Iterable[str]]) -> tuple[str, ...]:
+    """Normalize one selector or several; an inner list becomes a union. Raises ValueError."""
+    try:
+        texts = tuple(
+            each if isinstance(each, str) else ",".join(each)
+            for each in ((value,) if isinstance(value, str) else value)
+        )
+    except TypeError:
+        raise ValueError(
+            f"a target is a string such as 'store/1' or 'leader', not {value!r}"
+        ) from None
+    for text in texts:
+        parse_selectors(text)
+    return texts
+
+
+@attrs.frozen
+class Fault:
+    """Base class of all faults. Constructing one with an invalid field raises ValueError."""
+
+    _name: ClassVar[str]
+
+    def __attrs_post_init__(self) -> None:
+        for field in attrs.fields(type(self)):
+            _check_field(field, getattr(self, field.name))
+
+    @property
+    def name(self) -> str:
+        """The fault's name in the catalogue."""
+        return self._name
+
+    @property
+    def spec(self) -> "FaultSpec":
+        """The fault's entry in the catalogue."""
+        return CATALOGUE[self.name]
+
+    def to_data(self) -> dict[str, Any]:
+        """Return JSON data that ``fault_from_data`` reads. Fields at their default are left out."""
+        fields = self._fields_to_data()
+        lists = {key: list(value) for key, value in fields.items() if isinstance(value, tuple)}
+        return {"fault": self.name, **fields, **lists}
+
+    def _fields_to_data(self) -> dict[str, Any]:
+        return dict(_BOUNDARY.write(self))
+
+    @classmethod
+    def from_fields(cls, name: str, fields: dict[str, Any]) -> "Fault":
+        """Decode the fields of the fault called ``name`` from JSON data. Raises Malformed."""
+        return _BOUNDARY.read(cls, fields)
+
+    def __str__(self) -> str:
+        """Describe the fault in one line, such as ``loss node/node-2 probability=0.25``."""
+        data = self.to_data()
+        words = [data.pop("fault"), *data.pop("targets", ())]
+        for key, value in data.items():
+            words.append(f"{key}={','.join(map(str, value)) if isinstance(value, list) else value}")
+        return " ".join(words)
+
+
+def _check_field(field: "attrs.Attribute[Any]", value: object) -> None:
+    if field.type in (str, bool) and not isinstance(value, field.type):
+        raise Malformed(field.name, f"expected a {_TYPES.get(field.type, 'string')}, got {value!r}")
+    if field.type not in (int, float):
+        return
+    if isinstance(value, bool) or not isinstance(value, int if field.type is int else int | float):
+        raise Malformed(field.name, f"expected {_TYPES[field.type]}, got {value!r}")
+    least, most = field.metadata.get("range", (-math.inf, math.inf))
+    if not least <= value <= most:
+        raise Malformed(field.name, f"must be from {least:g} to {most:g}, not {value}")
+
+
+@attrs.frozen
+class TargetedFault(Fault):
+    """A fault on the targets that its selectors match."""
+
+    targets: tuple[str, ...] = attrs.field(
+        converter=selector_tuple, metadata=about("Selectors of the targets.")
+    )
+
+    def __attrs_post_init__(self) -> None:
+        if not self.targets:
+            raise Malformed("targets", f"{self.name} needs at least one target")
+        Fault.__attrs_post_init__(self)
+
+
+@attrs.frozen
+class FieldSpec:
+    """One parameter of a fault. ``type`` is number, integer, boolean, string or strings."""
+
+    name: str
+    type: str
+    meaning: str
+    required: bool = False
+    default: Any = None
+
+    @classmethod
+    def of(cls, field: "attrs.Attribute[Any]") -> "FieldSpec":
+        """Describe an attrs field."""
+        required = field.default is attrs.NOTHING
+        kind = "strings" if field.type == tuple[str, ...] else _TYPES.get(field.type, "string")
+        default = None if required else [] if kind == "strings" else field.default
+        return cls(field.name, kind, field.metadata.get("meaning", ""), required, default)
+
+
+@attrs.frozen
+class FaultSpec:
+    """One entry of the catalogue.
+
+    Attributes:
+        group: process, network, disk, clock, pod or api; extensions add their own.
+        targets: The kinds of target that support it: master, node, actor, store, pod or api.
+        lasting: True if it is active until healed; False if it is over at once.
+    """
+
+    name: str
+    group: str
+    meaning: str
+    fields: tuple[FieldSpec, ...]
+    targets: tuple[str, ...]
+    lasting: bool
+    fault_class: type[Fault] = attrs.field(repr=False)
+
+    def to_data(self) -> dict[str, Any]:
+        """Return the entry as JSON data."""
+        return {
+            "name": self.name,
+            "group": self.group,
+            "meaning": self.meaning,
+            "fields": [attrs.asdict(field) for field in self.fields],
+            "targets": list(self.targets),
+            "lasting": self.lasting,
+        }
+
+
+_SPECS: Final[dict[str, FaultSpec]] = {}
+CATALOGUE: Final[Mapping[str, FaultSpec]] = MappingProxyType(_SPECS)
+"""Every kind of fault by name, in the order of registration."""
+
+F = TypeVar("F", bound=Fault)
+
+
+def add_to_catalogue(spec: FaultSpec) -> None:
+    """Add an entry. Raises ValueError if its name is taken."""
+    if spec.name in _SPECS:
+        raise ValueError(f"there is already a fault called {spec.name!r}")
+    _SPECS[spec.name] = spec
+
+
+def register(
+    name: str, group: str, targets: tuple[str, ...], *, lasting: bool = True
+) -> Callable[[type[F]], type[F]]:
+    """Return a class decorator, to go above ``@attrs.frozen``, that registers a fault."""
+
+    def decorate(kind: type[F]) -> type[F]:
+        meaning = (kind.__doc__ or "").partition("\n")[0].replace("``", "`")
+        fields = sorted(attrs.fields(kind), key=lambda field: field.kw_only)
+        specs = tuple(map(FieldSpec.of, fields))
+        add_to_catalogue(FaultSpec(name, group, meaning, specs, targets, lasting, kind))
+        kind._name = name
+        return kind
+
+    return decorate
+
+
+def fault_from_data(data: object) -> Fault:
+    """Decode ``{"fault": NAME, FIELD: VALUE, ...}``. A string may stand for a list of one string.
+
+    Raises:
+        Malformed: The name is unknown, or a field is unknown, missing or invalid.
+    """
+    if not isinstance(data, dict):
+        raise Malformed("", f"expected an object, got {shown(data)}")
+    fields = dict(data)
+    name = fields.pop("fault", None)
+    if not isinstance(name, str) or name not in CATALOGUE:
+        problem = "it is missing" if name is None else f"unknown fault {shown(name)}"
+        raise Malformed("fault", f"{problem}; the faults are {', '.join(CATALOGUE)}")
+    spec = CATALOGUE[name]
+    for field in spec.fields:
+        if field.type == "strings" and isinstance(fields.get(field.name), str):
+            fields[field.name] = [fields[field.name]]
+    return spec.fault_class.from_fields(name, fields)
+
+
+def require_supported(fault: Fault, supported: Collection[str], system: str) -> None:
+    """Raise UnsupportedFault unless ``fault`` is among the names that ``system`` supports."""
+    if fault.name not in supported:
+        raise UnsupportedFault(
+            f"{system} does not support the fault {fault.name}; it supports {', '.join(supported)}"
+        )

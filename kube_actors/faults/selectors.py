@@ -1,0 +1,166 @@
+"""Target selectors: the strings that say which parts of a system a fault applies to.
+
+====================================  ==========================================================
+``master/2``, ``store/1``, ``mine/1``   a name
+``node/*``, ``pod/shop/web-*``          a glob, with ``*`` and ``?``
+``node[zone=a]``, ``pod[app=web]``      a label selector, after a kind or a glob
+``leader``, ``follower``                the store members with that role now
+``master/leader``, ``master/follower``  the masters that run them
+``2 of node/*``, ``50% of pod[a=b]``    a sample; ``... seed 7`` fixes it
+``master/1,master/2``                   a union
+====================================  ==========================================================
+
+A pod is ``pod/NAMESPACE/NAME``. ``pod/NAME`` is in ``default``; ``pod[...]`` is in any namespace.
+"""
+
+import math
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from fnmatch import fnmatchcase
+from functools import lru_cache
+from random import Random
+from typing import TYPE_CHECKING, Final
+
+from attrs import field, frozen
+
+if TYPE_CHECKING:
+    from kube_actors.api.selectors import LabelSelector
+
+ROLES: Final = ("leader", "follower")
+_NAMES_SHOWN_MAX: Final = 60
+_SELECTOR: Final = re.compile(
+    r"(?:(?P<count>[0-9]{1,9})(?P<percent>%?) +of +)?"
+    r"(?P<pattern>[^\s\[\],]+)(?:\[(?P<labels>[^\[\]]+)\])?"
+    r"(?: +seed +(?P<seed>[0-9]{1,20}))?"
+)
+_COMMA_OUTSIDE_BRACKETS: Final = re.compile(r",(?![^\[]*\])")
+
+
+class UnknownTarget(KeyError):
+    """A selector matches no target, or too few. The message lists the targets that exist."""
+
+    def __str__(self) -> str:
+        # KeyError would put the message in quotes.
+        return str(self.args[0])
+
+
+@frozen
+class Target:
+    """One part of a system that selectors can match; ``role`` is one of ``ROLES`` or empty."""
+
+    name: str
+    labels: Mapping[str, str] = field(factory=dict, hash=False)
+    role: str = ""
+
+
+@frozen
+class Selector:
+    """One parsed selector. ``count`` is 0 for all matches, and a percentage with ``percent``."""
+
+    text: str
+    pattern: str
+    labels: "LabelSelector | None" = field(default=None, eq=False)
+    role: str = ""
+    count: int = 0
+    percent: bool = False
+    seed: int | None = None
+
+    @property
+    def is_name(self) -> bool:
+        """True if the selector is the plain name of one target."""
+        is_glob = "*" in self.pattern or "?" in self.pattern
+        return not (is_glob or self.labels is not None or self.role or self.count)
+
+    def matches(self, target: Target) -> bool:
+        """Test the name, role and labels of a target. Sampling is left to ``select``."""
+        return (
+            fnmatchcase(target.name, self.pattern)
+            and self.role in ("", target.role)
+            and (self.labels is None or self.labels.matches(target.labels))
+        )
+
+
+@lru_cache(maxsize=256)
+def parse_selectors(text: str) -> tuple[Selector, ...]:
+    """Parse a selector, or a union of them with commas. Raises ValueError."""
+    return tuple(_parse(part.strip()) for part in _COMMA_OUTSIDE_BRACKETS.split(text))
+
+
+def _parse(text: str) -> Selector:
+    found = _SELECTOR.fullmatch(text)
+    if found is None:
+        raise ValueError(
+            f"{text!r} is not a selector: write a name (master/2), a glob (node/*), labels "
+            "(node[zone=a]), a role (leader) or a sample (2 of node/*)"
+        )
+    pattern, role, percent = found["pattern"], "", bool(found["percent"])
+    count = int(found["count"] or 0)
+    if (found["count"] and not count) or (percent and count > 100):
+        raise ValueError(f"{text!r}: a sample is at least 1, and at most 100%")
+    if found["seed"] and not count:
+        raise ValueError(f"{text!r}: only a sample has a seed, as in '2 of node/* seed 7'")
+    kind, _, name = pattern.partition("/")
+    if pattern in ROLES:
+        pattern, role = "store/*", pattern
+    elif kind in ("master", "store") and name in ROLES:
+        pattern, role = f"{kind}/*", name
+    elif found["labels"] and not name:
+        pattern = f"{kind}/*"
+    elif kind == "pod" and "/" not in name:
+        pattern = f"pod/default/{name}"
+    labels = _parse_labels(text, found["labels"]) if found["labels"] else None
+    seed = int(found["seed"]) if found["seed"] else None
+    return Selector(text, pattern, labels, role, count, percent, seed)
+
+
+def _parse_labels(text: str, labels: str) -> "LabelSelector":
+    # Imported here because the command line loads the catalogue to build its verbs.
+    from kube_actors.api import StatusError
+    from kube_actors.api.selectors import parse_label_selector
+
+    try:
+        return parse_label_selector(labels)
+    except StatusError as error:
+        raise ValueError(f"{text!r}: {error}") from None
+
+
+def select(
+    texts: str | Iterable[str], targets: Sequence[Target], random: Random
+) -> tuple[str, ...]:
+    """Return the names of the targets that the selectors match, each once.
+
+    Args:
+        texts: One selector string or several.
+        targets: The candidates.
+        random: The source of samples that state no seed.
+
+    Raises:
+        UnknownTarget: One of the selectors matches nothing, or fewer than its sample.
+        ValueError: One of the strings is not a selector.
+    """
+    names: dict[str, None] = {}
+    for text in (texts,) if isinstance(texts, str) else texts:
+        for selector in parse_selectors(text):
+            names.update(dict.fromkeys(_select_one(selector, targets, random)))
+    return tuple(names)
+
+
+def _select_one(selector: Selector, targets: Sequence[Target], random: Random) -> list[str]:
+    matched = sorted({target.name for target in targets if selector.matches(target)})
+    if not matched:
+        problem = "is called" if selector.is_name else "matches"
+        raise UnknownTarget(f"nothing here {problem} {selector.text!r}: {_choices(targets)}")
+    if not selector.count:
+        return matched
+    count = math.ceil(len(matched) * selector.count / 100) if selector.percent else selector.count
+    if count > len(matched):
+        raise UnknownTarget(f"{selector.text!r} matches only {', '.join(matched)}")
+    source = random if selector.seed is None else Random(selector.seed)
+    return sorted(source.sample(matched, count))
+
+
+def _choices(targets: Sequence[Target]) -> str:
+    names = sorted({target.name for target in targets})
+    more = len(names) - _NAMES_SHOWN_MAX
+    listed = ", ".join(names[:_NAMES_SHOWN_MAX]) + (f" and {more} more" if more > 0 else "")
+    return f"choose from {listed}" if names else "there are no targets of this kind"
