@@ -83,6 +83,7 @@ ALLOWED = {
     "kube_actors/cli/sim/run.py": {"time.monotonic"},
     "kube_actors/cli/sim/shrink.py": {"time.monotonic"},
     "kube_actors/simulation/campaign.py": {"time.monotonic"},
+    "kube_actors/simulation/workers.py": {"time.monotonic"},
     # Runs as a process of its own, inside a pod.
     "kube_actors/node/images/web.py": {"time.monotonic"},
 }

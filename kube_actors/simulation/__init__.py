@@ -12,6 +12,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final
 
 if TYPE_CHECKING:
+    from kube_actors.invariants import Invariant, InvariantViolation, Violation, Violations
     from kube_actors.simulation import determinism
     from kube_actors.simulation.campaign import (
         Campaign,
@@ -19,6 +20,7 @@ if TYPE_CHECKING:
         replay_command,
         run_campaign,
     )
+    from kube_actors.simulation.delta_debugging import Minimized, minimize
     from kube_actors.simulation.mutant import (
         Caught,
         Mutant,
@@ -41,6 +43,7 @@ if TYPE_CHECKING:
     from kube_actors.simulation.schedule import Fault, FaultSchedule, ScheduleError, VerbRule
     from kube_actors.simulation.shrink import Shrunk, shrink_schedule
     from kube_actors.simulation.virtual_time import backend_options
+    from kube_actors.simulation.workers import Lost, WorkerPool, run_in_order
 
 __all__ = [
     "Campaign",
@@ -48,6 +51,10 @@ __all__ = [
     "Fault",
     "FaultSchedule",
     "Finding",
+    "Invariant",
+    "InvariantViolation",
+    "Lost",
+    "Minimized",
     "Mutant",
     "Patch",
     "Recording",
@@ -59,6 +66,9 @@ __all__ = [
     "UnknownMutant",
     "UnknownScenario",
     "VerbRule",
+    "Violation",
+    "Violations",
+    "WorkerPool",
     "backend_options",
     "determinism",
     "failures_as_findings",
@@ -66,15 +76,18 @@ __all__ = [
     "find_scenario",
     "load_mutants",
     "load_scenarios",
+    "minimize",
     "parse_seeds",
     "register",
     "replay_command",
     "run_campaign",
+    "run_in_order",
     "shrink_schedule",
 ]
 
 _FILES: Final = {
     "campaign": ("Campaign", "parse_seeds", "replay_command", "run_campaign"),
+    "delta_debugging": ("Minimized", "minimize"),
     "mutant": ("Caught", "Mutant", "Patch", "UnknownMutant", "find_mutants", "load_mutants"),
     "recording": ("Recording", "RecordingError"),
     "scenario": (
@@ -90,6 +103,7 @@ _FILES: Final = {
     "schedule": ("Fault", "FaultSchedule", "ScheduleError", "VerbRule"),
     "shrink": ("Shrunk", "shrink_schedule"),
     "virtual_time": ("backend_options",),
+    "workers": ("Lost", "WorkerPool", "run_in_order"),
 }
 _FILE_OF: Final = {name: file for file, names in _FILES.items() for name in names}
 
@@ -98,4 +112,6 @@ def __getattr__(name: str) -> Any:
     # The checker and recordings stand alone, and the command line starts without a simulator.
     if name in _FILE_OF:
         return getattr(import_module(f"{__name__}.{_FILE_OF[name]}"), name)
+    if name in ("Invariant", "InvariantViolation", "Violation", "Violations"):
+        return getattr(import_module("kube_actors.invariants"), name)
     raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -5,7 +5,6 @@ finding, and the others go on in a new worker. Which worker ran a seed changes n
 what a campaign returns is in the order of the seeds and the same with any number of workers.
 """
 
-import gc
 import shlex
 import signal
 import threading
@@ -13,23 +12,21 @@ import time
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
+from functools import partial
 from hashlib import sha256
 from importlib import import_module
-from multiprocessing import get_context
-from multiprocessing.connection import Connection, wait
 from random import Random
-from typing import Any, Final
+from typing import Final
 
 from attrs import Factory, define, frozen
 
-from kube_actors._dependencies import DependencyError
 from kube_actors.simulation.rarity import ROUND_RUNS, Rarity
 from kube_actors.simulation.scenario import Finding, Run, failures_as_findings, find_scenario
 from kube_actors.simulation.schedule import FaultSchedule
 from kube_actors.simulation.shrink import Shrunk, shrink_schedule
+from kube_actors.simulation.workers import Lost, WorkerPool
 
 NOTHING: Final = FaultSchedule()
-PATIENCE_S: Final = 0.25
 SEEDS_MAX: Final = 10**12
 SOUND_MAX: Final = 20_000
 """Of how many sound runs more is kept than their number: a page of more squares shows nothing."""
@@ -113,8 +110,7 @@ def run_campaign(
     """
     if not scenarios or not seeds:
         raise ValueError("a campaign needs at least one scenario and one seed")
-    for module in modules:
-        import_module(module)
+    _import_all(modules)
     for name in scenarios:
         find_scenario(name)
     campaign = Campaign()
@@ -124,12 +120,20 @@ def run_campaign(
     if seek_rare:
         rounds = _rare_rounds(rarity, seeds, limit_s)
     with _ctrl_c() as asked_to_stop:
-        pool = _Pool(tasks, jobs, clock, tuple(modules), asked_to_stop)
+        pool = WorkerPool(
+            do_task,
+            jobs,
+            prepare=partial(_import_all, tuple(modules)),
+            # A shrinking task checks its own limit between runs, so it may need one run more.
+            limit_s=lambda task: task.limit_s + (limit_s if task.run else 0.0),
+            clock=clock,
+            stopped=asked_to_stop,
+        )
         try:
             for tasks in rounds:
-                pool.tasks = tasks
-                for task, outcome in pool.results():
-                    run = outcome if isinstance(outcome, Run) else _lost(task, str(outcome))
+                for task, outcome in pool.results(tasks):
+                    assert not isinstance(outcome, Shrunk)
+                    run = _lost(task, outcome.reason) if isinstance(outcome, Lost) else outcome
                     campaign.record(run)
                     rarity.record(run)
                     on_run(campaign, run)
@@ -139,9 +143,7 @@ def run_campaign(
                     break
             pool.close()
             if campaign.found and shrink_s > 0:
-                todo = _to_shrink(campaign, jobs, shrink_s)
-                pool = _Pool(todo, jobs, clock, tuple(modules), asked_to_stop, grace_s=limit_s)
-                for task, outcome in pool.results():
+                for task, outcome in pool.results(_to_shrink(campaign, jobs, shrink_s)):
                     if isinstance(outcome, Shrunk) and task.run is not None:
                         campaign.shrunk[task.scenario, task.seed] = outcome
                         on_shrunk(task.run, outcome)
@@ -203,122 +205,9 @@ def _lost(task: Task, text: str) -> Run:
     return Run(task.scenario, task.seed, (finding,), 0, 0.0, "", NOTHING)
 
 
-@define
-class _Worker:
-    process: Any
-    connection: Connection
-    started: bool = False
-    task: Task | None = None
-    begun_s: float = 0.0
-
-
-@define
-class _Pool:
-    """Workers that each do one task at a time; a dead or stuck one is replaced."""
-
-    tasks: Iterator[Task]
-    jobs: int
-    clock: Callable[[], float]
-    modules: tuple[str, ...]
-    asked_to_stop: Callable[[], bool]
-    grace_s: float = 0.0
-    workers: list[_Worker] = Factory(list)
-
-    def results(self) -> Iterator[tuple[Task, Any]]:
-        """Yield every task with its outcome, until asked to stop; a text says why there is none."""
-        for worker in self.workers:
-            self._give(worker)
-        for _ in range(self.jobs - len(self.workers)):
-            self.workers.append(self._hire())
-        while busy := [w for w in self.workers if w.task is not None or not w.started]:
-            ready = wait([worker.connection for worker in busy], PATIENCE_S)
-            if self.asked_to_stop():
-                return
-            for worker in busy:
-                task = worker.task
-                if task is None:
-                    self._begin(worker, worker.connection in ready)
-                    continue
-                if worker.connection in ready:
-                    try:
-                        outcome = worker.connection.recv()
-                    except (EOFError, OSError):
-                        worker.process.join(5)
-                        code = worker.process.exitcode
-                        yield task, f"the process that ran it died with code {code}"
-                        self._replace(worker)
-                        continue
-                    if isinstance(outcome, DependencyError):
-                        raise outcome
-                    self._give(worker)
-                    yield task, outcome
-                elif self.clock() - worker.begun_s > task.limit_s + self.grace_s:
-                    yield task, f"it did not end within {task.limit_s:g} seconds"
-                    self._replace(worker)
-
-    def _hire(self) -> _Worker:
-        context = get_context("spawn")
-        ours, theirs = context.Pipe()
-        process = context.Process(target=_work, args=(theirs, self.modules), daemon=True)
-        process.start()
-        theirs.close()
-        return _Worker(process, ours)
-
-    def _begin(self, worker: _Worker, ready: bool) -> None:
-        """Give a new worker its first task once it says that it is there."""
-        if ready:
-            try:
-                worker.connection.recv()
-            except EOFError:
-                worker.process.join(5)
-                code = worker.process.exitcode
-                raise RuntimeError(f"a worker died with code {code} before its first run") from None
-            worker.started = True
-            self._give(worker)
-
-    def _give(self, worker: _Worker) -> None:
-        worker.task = next(self.tasks, None)
-        worker.begun_s = self.clock()
-        if worker.task is not None:
-            try:
-                worker.connection.send(worker.task)
-            except OSError:
-                pass  # It died: reading from it says so.
-
-    def _replace(self, worker: _Worker) -> None:
-        worker.process.kill()
-        worker.process.join()
-        worker.connection.close()
-        new = self._hire()
-        worker.process, worker.connection = new.process, new.connection
-        worker.started, worker.task = False, None
-
-    def close(self) -> None:
-        """End every worker."""
-        for worker in self.workers:
-            worker.process.kill()
-        for worker in self.workers:
-            worker.process.join()
-            worker.connection.close()
-        self.workers.clear()
-
-
-def _work(connection: Connection, modules: tuple[str, ...]) -> None:
-    """Do tasks until nobody gives any more. Ctrl-C is the parent's to handle."""
-    signal.signal(signal.SIGINT, signal.SIG_IGN)
+def _import_all(modules: Sequence[str]) -> None:
     for module in modules:
         import_module(module)
-    gc.freeze()  # What was imported never becomes garbage: do not look at it again and again.
-    connection.send(None)
-    while True:
-        try:
-            task: Task = connection.recv()
-        except EOFError:
-            return
-        try:
-            connection.send(do_task(task))
-        except DependencyError as error:
-            connection.send(error)
 
 
 def do_task(task: Task) -> Run | Shrunk:

@@ -1,15 +1,11 @@
-"""Makes a failing schedule smaller: fewer faults, shorter windows, fewer requests.
+"""Shrinking of a failing ``FaultSchedule``: fewer faults, shorter windows, fewer requests."""
 
-Delta debugging: try without large parts, then without smaller ones, then with each fault that is
-left made weaker, as long as the same property fails. It is only as patient as it is told to be,
-and always returns the smallest schedule that was seen to fail.
-"""
-
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from typing import Final
 
-from attrs import define, evolve, frozen
+from attrs import evolve, frozen
 
+from kube_actors.simulation.delta_debugging import minimize
 from kube_actors.simulation.scenario import Finding, Run
 from kube_actors.simulation.schedule import Fault, FaultSchedule, ScheduleError
 
@@ -50,76 +46,25 @@ def shrink_schedule(
     """
     if not run.findings:
         raise ValueError(f"seed {run.seed} of {run.scenario} has no finding to shrink")
-    search = _Search(repeat, run.findings[0], run.schedule, runs_max, expired)
-    before = None
-    while search.best != before and not search.over:
-        before = search.best
-        search.drop()
-        search.weaken()
-    return Shrunk(run.schedule, search.best, search.finding, search.runs)
+    first = run.findings[0]
 
-
-@define
-class _Search:
-    repeat: Callable[[FaultSchedule], Run]
-    finding: Finding
-    best: FaultSchedule
-    runs_max: int
-    expired: Callable[[], bool]
-    runs: int = 0
-
-    @property
-    def over(self) -> bool:
-        return self.runs >= self.runs_max or self.expired()
-
-    def fails(self, faults: Sequence[Fault]) -> bool:
-        """Try a schedule; keep it if the same property fails."""
-        if self.over:
-            return False
-        self.runs += 1
-        schedule = FaultSchedule.of(faults)
+    def reproduce(faults: tuple[Fault, ...]) -> Finding | None:
         try:
-            findings = self.repeat(schedule).findings
-        except ScheduleError:
-            # A verb that needs all its targets cannot be aimed at fewer.
-            return False
-        for finding in findings:
-            if finding.property == self.finding.property:
-                self.best = schedule
-                self.finding = finding
-                return True
-        return False
+            findings = repeat(FaultSchedule.of(faults)).findings
+        except ScheduleError:  # A verb that needs all its targets cannot take fewer.
+            return None
+        return next((each for each in findings if each.property == first.property), None)
 
-    def drop(self) -> None:
-        """Leave out runs of faults, half of them at first, single ones at last."""
-        size = max(_real(self.best) // 2, 1)
-        while not self.over:
-            at = 0
-            while True:
-                fixed = [f for f in self.best.faults if f.verb == OPERATIONS]
-                faults = [f for f in self.best.faults if f.verb != OPERATIONS]
-                if at >= len(faults) or self.over:
-                    break
-                if not self.fails([*fixed, *faults[:at], *faults[at + size :]]):
-                    at += size
-            if size == 1:
-                return
-            size //= 2
-
-    def weaken(self) -> None:
-        """Make each fault that is left shorter, aim it at fewer, and ask for fewer requests."""
-        for position in range(len(self.best.faults)):
-            for smaller in (_fewer, _shorter, _narrower):
-                while True:
-                    faults = list(self.best.faults)
-                    if position >= len(faults):
-                        return
-                    other = smaller(faults[position])
-                    if other is None:
-                        break
-                    faults[position] = other
-                    if not self.fails(faults):
-                        break
+    smallest = minimize(
+        run.schedule.faults,
+        first,
+        reproduce,
+        weaken=(_fewer, _shorter, _narrower),
+        keep=lambda fault: fault.verb == OPERATIONS,
+        runs_max=runs_max,
+        expired=expired,
+    )
+    return Shrunk(run.schedule, FaultSchedule.of(smallest.faults), smallest.failure, smallest.runs)
 
 
 def _fewer(fault: Fault) -> Fault | None:

@@ -1,17 +1,13 @@
 """Many runs of one trial: mishaps by seeds or each in turn, and what breaks made small."""
 
-import multiprocessing
-import os
 import re
-import threading
-from collections import deque
-from collections.abc import Callable, Generator, Iterable, Sequence
-from concurrent.futures import ProcessPoolExecutor
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import closing
 from functools import partial
 from itertools import islice
 from typing import NamedTuple
 
+from kube_actors.simulation import Lost, minimize, run_in_order
 from kube_actors.trials.comparison import Mask
 from kube_actors.trials.mishaps import Mishap, draw, places
 from kube_actors.trials.record import Record
@@ -20,8 +16,6 @@ from kube_actors.trials.trial import BadTrial, Trial
 from kube_actors.trials.verdict import Finding, Verdict
 
 _Live = Callable[[int, Sequence[Mishap]], Record]
-_inherited: list[_Live] = []
-"""A worker's: a story may hold functions, which reach it by its fork and could not be sent."""
 
 
 class _Plan(NamedTuple):
@@ -68,8 +62,11 @@ def search(
         raise BadTrial(f"no fault can be injected into this test ({faults}): choose other faults")
     live = partial(live_through, trial, faultless=verdict.faultless, mask=verdict.mask)
     known: set[tuple[str, str]] = set()
-    with closing(_records(live, plans, jobs)) as records:
+    records = run_in_order(lambda plan: live(plan.seed, plan.mishaps), plans, jobs=jobs)
+    with closing(records):
         for plan, record in zip(plans, records, strict=True):
+            if isinstance(record, Lost):
+                raise BadTrial(f"the run of {plan.again} was lost: {record.reason}")
             _count(verdict, plan, record)
             if verdict.runs > explored:
                 verdict.digests[plan.seed] = record.digest
@@ -110,38 +107,12 @@ def _sort(oracle: str, record: Record) -> tuple[str, str]:
 
 def _shrunk(live: _Live, plan: _Plan, record: Record, oracle: str, run: int) -> Finding:
     kept = tuple(plan.mishaps[number] for number in sorted(record.happened))
-    repeats = oracle in live(plan.seed, kept).breaches
-    untried = list(kept) if repeats else []
-    while untried:
-        spared = untried.pop()
-        fewer = tuple(each for each in kept if each != spared)
-        if oracle in (again := live(plan.seed, fewer)).breaches:
-            kept, record, untried = fewer, again, list(fewer)
-    return Finding(oracle, kept, record, run, plan.again, repeats)
 
+    def reproduce(faults: tuple[Mishap, ...]) -> Record | None:
+        again = live(plan.seed, faults)
+        return again if oracle in again.breaches else None
 
-def _records(live: _Live, plans: Sequence[_Plan], jobs: int) -> Generator[Record, None, None]:
-    if jobs == 1 or "fork" not in multiprocessing.get_all_start_methods():
-        yield from (live(plan.seed, plan.mishaps) for plan in plans)
-        return
-    forks = multiprocessing.get_context("fork")
-    with ProcessPoolExecutor(jobs, forks, _begin_worker, (live,)) as pool:
-        begun = (pool.submit(_in_worker, plan) for plan in plans)
-        ahead = deque(islice(begun, jobs))
-        while ahead:
-            ahead.extend(islice(begun, 1))
-            yield ahead.popleft().result()
-
-
-def _begin_worker(live: _Live) -> None:
-    def end_with_parent() -> None:
-        if parent := multiprocessing.parent_process():
-            parent.join()
-        os._exit(1)
-
-    _inherited.append(live)
-    threading.Thread(target=end_with_parent, daemon=True).start()
-
-
-def _in_worker(plan: _Plan) -> Record:
-    return _inherited[0](plan.seed, plan.mishaps)
+    if reproduce(kept) is None:
+        return Finding(oracle, kept, record, run, plan.again, repeats=False)
+    smallest = minimize(kept, record, reproduce)
+    return Finding(oracle, smallest.faults, smallest.failure, run, plan.again)
