@@ -18,11 +18,11 @@ from report import Row, publish
 from kube_actors import Cluster
 from kube_actors.actor import Clock
 from kube_actors.cluster import Timings
+from kube_actors.invariants import Violations
 from kube_actors.simulation import determinism
-from kube_actors.simulation.cluster import ClusterWorld
+from kube_actors.simulation.cluster import PROMISES, ClusterWorld
 from kube_actors.simulation.cluster.clients import Acknowledged, register
 from kube_actors.simulation.cluster.history import History
-from kube_actors.simulation.cluster.promises import Breaches
 from kube_actors.simulation.cluster.workload import Workload
 from kube_actors.store import disks_from_snapshot
 
@@ -52,8 +52,8 @@ async def idle(cluster: Cluster, seconds: float) -> None:
 
 
 async def busy(cluster: Cluster, seconds: float) -> None:
-    breaches = Breaches()
-    acknowledged = Acknowledged(History(breaches), breaches)
+    violations = Violations(PROMISES)
+    acknowledged = Acknowledged(History(violations), violations)
     user = Workload(cluster.client, "client/user", Random(1), acknowledged)
     with anyio.move_on_after(seconds):
         await user.run()

@@ -242,9 +242,12 @@ def parse_seeds(text: str) -> range:
     return range(begin, end + 1)
 
 
-def replay_command(run: Run, schedule_file: str = "", modules: Sequence[str] = ()) -> str:
+def replay_command(
+    run: Run | Finding, schedule_file: str = "", modules: Sequence[str] = (), mutant: str = ""
+) -> str:
     """Say what to type to see a run again; ``modules`` are where its scenario was found."""
     parts = [f"kube-actors sim replay {run.seed} --scenario {run.scenario}"]
     parts += [f"--import {module}" for module in modules]
+    parts += [f"--mutant {shlex.quote(mutant)}"] if mutant else []
     parts += [f"--schedule {shlex.quote(schedule_file)}"] if schedule_file else []
     return " ".join(parts)

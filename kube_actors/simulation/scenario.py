@@ -7,11 +7,12 @@ all of those that ship.
 
 from collections.abc import Callable
 from importlib import import_module
-from typing import Final, Protocol
+from typing import Final, Protocol, cast
 
-from attrs import frozen
+from attrs import field, frozen
 
 from kube_actors._dependencies import DependencyError
+from kube_actors.invariants import Violation
 from kube_actors.simulation.recording import Recording
 from kube_actors.simulation.schedule import FaultSchedule, ScheduleError
 
@@ -25,9 +26,9 @@ class UnknownScenario(ValueError):
 
 @frozen
 class Finding:
-    """A promise that a run broke: ``property`` names it, ``text`` says how.
+    """A ``Violation`` together with the scenario and the seed that reproduce it.
 
-    ``step`` counts the events of the run, ``time_s`` is simulated.
+    ``property`` is the name of the invariant; the other fields are the violation's.
     """
 
     scenario: str
@@ -36,6 +37,15 @@ class Finding:
     text: str
     step: int
     time_s: float
+    # Outside the repr, which the digest of a Raft run covers.
+    object: str = field(default="", repr=False)
+    faults: tuple[str, ...] = field(default=(), repr=False)
+
+    @classmethod
+    def of(cls, scenario: str, seed: int, found: Violation) -> "Finding":
+        """Attribute a violation to a run."""
+        where = (found.step, found.time_s, found.object, found.faults)
+        return cls(scenario, seed, found.invariant, found.text, *where)
 
 
 @frozen
@@ -102,17 +112,22 @@ def load_scenarios() -> dict[str, Scenario]:
 
 
 def find_scenario(name: str) -> Scenario:
-    """Return a scenario, importing no more than is needed to find it.
+    """Return a registered scenario, or one of the small ones in which mutants are found.
 
-    Raises UnknownScenario naming those that there are.
+    It imports no more than is needed. Raises UnknownScenario with the names that exist.
     """
     for module in SHIPPED:
         if name in SCENARIOS:
             break
         _import_shipped(module)
-    if name not in SCENARIOS:
-        raise UnknownScenario(f"there is no scenario {name!r}; there are {', '.join(SCENARIOS)}")
-    return SCENARIOS[name]
+    if name in SCENARIOS:
+        return SCENARIOS[name]
+    for module in SHIPPED:
+        for mutant in import_module(f"{module}.mutants").MUTANTS:
+            if (scenario := cast("Scenario", mutant.scenario)).name == name:
+                return scenario
+    known = f"{', '.join(SCENARIOS)}, and those that `sim mutants` names"
+    raise UnknownScenario(f"there is no scenario {name!r}; there are {known}")
 
 
 def _import_shipped(module: str) -> None:

@@ -14,6 +14,7 @@ from attrs import field, frozen
 from kube_actors.boundary import Boundary, InputError, Malformed, decode_text, parse_json
 
 FAULTS_MAX: Final = 10_000
+FORMAT_VERSION: Final = 1
 _BOUNDARY: Final = Boundary(omit_defaults=True)
 
 
@@ -46,6 +47,11 @@ class Fault:
     def to_json(self) -> str:
         """Write one line of JSON, without what has its default."""
         return json.dumps(_BOUNDARY.write(self))
+
+    def __str__(self) -> str:
+        amount = [f"amount={self.amount:g}"] if self.amount else []
+        until = [] if self.until_s is None else [f"to {self.until_s:g} s"]
+        return " ".join([self.verb, *self.targets, *amount, f"from {self.at_s:g} s", *until])
 
 
 @frozen
@@ -98,11 +104,15 @@ class FaultSchedule:
         """Write one fault per line; ``from_json_lines`` reads it back."""
         return "".join(fault.to_json() + "\n" for fault in self.faults)
 
+    def to_text(self) -> str:
+        """Return the content of a schedule file: the format version, then one fault per line."""
+        return json.dumps({"schedule": FORMAT_VERSION}) + "\n" + self.to_json_lines()
+
     @classmethod
     def from_json_lines(cls, text: str | bytes) -> "FaultSchedule":
-        """Read what ``to_json_lines`` wrote; empty lines and ``#`` lines are skipped.
+        """Read ``to_text`` or ``to_json_lines`` output; empty lines and ``#`` lines are skipped.
 
-        Raises ScheduleError naming the first line that is no fault.
+        Raises ScheduleError naming the first line that is not a valid fault.
         """
         found: list[tuple[Fault, int]] = []
         try:
@@ -113,7 +123,8 @@ class FaultSchedule:
             if line.strip() and not line.lstrip().startswith("#"):
                 if len(found) == FAULTS_MAX:
                     raise ScheduleError(number, f"more than {FAULTS_MAX} faults")
-                found.append((_read_fault(number, line), number))
+                if (fault := _read_line(number, line)) is not None:
+                    found.append((fault, number))
         found.sort(key=lambda pair: pair[0].at_s)
         return cls(tuple(fault for fault, _ in found), tuple(line for _, line in found))
 
@@ -156,20 +167,23 @@ def _problem(
 
 
 def _reject_newer(fields: object) -> None:
-    """Schedules of format version 1 state no version, so a line that states one is a later one."""
+    """Reject a line that states a later format version. A file without one has version 1."""
     if not isinstance(fields, dict):
         return
     for version in map(fields.get, ("schedule", "format", "version")):
-        if isinstance(version, float) and version > 1:
-            text = f"schedule format version {version:g}; this release reads up to 1"
+        if isinstance(version, float) and version > FORMAT_VERSION:
+            text = f"schedule format version {version:g}; this release reads up to {FORMAT_VERSION}"
             raise Malformed("", f"{text}: upgrade kube_actors")
 
 
-def _read_fault(line: int, text: str) -> Fault:
+def _read_line(line: int, text: str) -> Fault | None:
+    """Return the fault of a line, or None for the line that states the format version."""
     try:
         # Whole numbers too are times and amounts; one beyond all bounds becomes an endless one.
         fields = parse_json(text, parse_int=float)
         _reject_newer(fields)
+        if fields == {"schedule": FORMAT_VERSION}:
+            return None
         fault = _BOUNDARY.read(Fault, fields)
     except Malformed as error:
         raise ScheduleError(line, str(error)) from None

@@ -13,7 +13,7 @@ from typing import Any
 from attrs import astuple, evolve, field, frozen
 
 from kube_actors.client import Client
-from kube_actors.simulation import FaultSchedule, Finding, Run, Shrunk, shrink_schedule
+from kube_actors.simulation import FaultSchedule, Run, Shrunk, shrink_schedule
 from kube_actors.simulation.cluster import PROMISES, Change, ClusterWorld, Part, Plan
 from kube_actors.simulation.cluster.faults import VERBS, Shape, draw_schedule
 from kube_actors.testing.kills import KILL, draw_kills, live
@@ -154,13 +154,7 @@ class World:
             witness.attend(world)
         if always is not None:
             world.history.listeners.append(partial(_judge, world, always))
-        world.run()
-        findings = tuple(
-            Finding("world", seed, breach.promise, breach.text, breach.step, breach.time_s)
-            for breach in world.breaches.first.values()
-        )
-        steps, time_s = world.network.steps, world.simulated_s
-        return Run("world", seed, findings, steps, time_s, world.digest, schedule)
+        return evolve(world.result("world"), schedule=schedule)
 
     def _tell(self, plan: Plan, always: Always | None, run: Run) -> None:
         __tracebackhide__ = True
@@ -203,7 +197,7 @@ def _judge(world: ClusterWorld, always: Always, change: Change) -> None:
     try:
         always(change)
     except AssertionError as error:
-        world.breaches.found("expectation", f"{change.key} at {change.revision}: {error}")
+        world.violations.report("expectation", f"{change.key} at {change.revision}: {error}")
 
 
 def _once(setup: Operator) -> Part:

@@ -27,8 +27,9 @@ from kube_actors.api import StatusError
 from kube_actors.apiserver import ApiServerConfig, run_apiserver
 from kube_actors.client import Client, Informer
 from kube_actors.controllers import ControllersConfig, run_controllers
+from kube_actors.invariants import Violations
+from kube_actors.simulation.cluster import PROMISES
 from kube_actors.simulation.cluster.judges import WithinRights
-from kube_actors.simulation.cluster.promises import Breaches
 from kube_actors.simulation.surroundings import LoggedNetwork
 from kube_actors.store import MemberConfig, MemoryDisk, run_member
 
@@ -69,8 +70,8 @@ class Plane:
 @asynccontextmanager
 async def plane(seed: int = 1) -> AsyncIterator[Plane]:
     """Run a store and an API server; yields once requests are served."""
-    network, breaches = LoggedNetwork(seed), Breaches()
-    network.listeners.append(WithinRights(breaches).hear)
+    network, violations = LoggedNetwork(seed), Violations(PROMISES)
+    network.listeners.append(WithinRights(violations).hear)
     clock = Clock(EPOCH_S)
     disk = MemoryDisk()
 
@@ -91,7 +92,7 @@ async def plane(seed: int = 1) -> AsyncIterator[Plane]:
             made = Plane(system, network, supervisor, client, actor)
             await made.until(lambda: client.get("ns", "kube-system"))
             yield made
-    assert breaches.first == {}
+    assert violations.first == {}
 
 
 class Kubelet:

@@ -38,6 +38,8 @@ def tell(run: "simulation.Run") -> None:
             f"{finding.scenario} seed {finding.seed}: {finding.property}: {finding.text} "
             f"(step {finding.step}, {finding.time_s:.3f} s)"
         )
+        if finding.faults:
+            echo(f"  active faults: {'; '.join(finding.faults)}")
 
 
 def tell_events(campaign: "simulation.Campaign") -> None:

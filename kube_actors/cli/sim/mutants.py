@@ -45,6 +45,8 @@ def mutants(names: tuple[str, ...], world: str | None, seeds: int | None, as_jso
         caught.append(one)
         if not as_json:
             echo(_line(one))
+            if one.finding is not None:
+                echo(f"    {_replay(one)}")
     bugs = [one for one in caught if not one.mutant.harmless]
     found = sum(one.finding is not None for one in bugs)
     wrong = [one.mutant.name for one in caught if not one.as_expected]
@@ -96,4 +98,10 @@ def _described(mutant: "simulation.Mutant") -> dict[str, Any]:
 def _outcome(one: "simulation.Caught") -> dict[str, Any]:
     finding = one.finding
     told = finding and {"seed": finding.seed, "property": finding.property, "text": finding.text}
-    return {**_described(one.mutant), "seeds": one.seeds, "finding": told}
+    return {**_described(one.mutant), "seeds": one.seeds, "finding": told, "replay": _replay(one)}
+
+
+def _replay(one: "simulation.Caught") -> str | None:
+    if one.finding is None:
+        return None
+    return simulation.replay_command(one.finding, mutant=one.mutant.name)

@@ -22,7 +22,7 @@ def write_pages(
         href = ""
         if run.digest:  # else the process died or hung: it would do so here as well
             path = directory / f"{name}.schedule"
-            path.write_text(schedule.to_json_lines(), "utf-8")
+            path.write_text(schedule.to_text(), "utf-8")
             recording = simulation.Recording(run.scenario, run.seed)
             find_scenario(run.scenario).run(run.seed, schedule=schedule, recording=recording)
             shown = simulation.replay_command(run, str(path), modules)

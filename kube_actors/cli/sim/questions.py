@@ -10,6 +10,7 @@ from importlib import import_module
 from pathlib import Path
 
 import click
+from click.core import ParameterSource
 
 from kube_actors import simulation
 from kube_actors.cli.output import echo
@@ -21,6 +22,11 @@ SEED = click.IntRange(0)
 SEED.name = "seed"
 scenario_option = click.option(
     "--scenario", default="raft-5", show_default=True, help="Which one; see `sim list`."
+)
+mutant_option = click.option(
+    "--mutant",
+    metavar="NAME",
+    help="Inject this mutant (see `sim mutants`); the scenario then defaults to the mutant's.",
 )
 import_option = click.option(
     "--import", "modules", multiple=True, metavar="MODULE", help="Where scenarios of yours are."
@@ -67,6 +73,21 @@ def find_scenario(name: str) -> "simulation.Scenario":
         return simulation.find_scenario(name)
     except simulation.UnknownScenario as error:
         raise click.UsageError(str(error)) from None
+
+
+def scenario_with_mutant(name: str, mutant: str | None) -> "simulation.Scenario":
+    """Find a scenario, and inject a mutant until the command ends. Raises UsageError."""
+    if mutant is None:
+        return find_scenario(name)
+    try:
+        (bug,) = simulation.find_mutants([mutant])
+    except simulation.UnknownMutant as error:
+        raise click.UsageError(str(error)) from None
+    context = click.get_current_context()
+    is_default = context.get_parameter_source("scenario") is ParameterSource.DEFAULT
+    found = bug.scenario if is_default or name == bug.scenario.name else find_scenario(name)
+    context.with_resource(bug.planted())
+    return found
 
 
 def read_schedule(path: Path | None) -> "simulation.FaultSchedule | None":

@@ -13,17 +13,19 @@ from kube_actors.cli.sim.questions import (
     FOUND_EXIT,
     SEED,
     check_writable,
-    find_scenario,
     import_modules,
     import_option,
+    mutant_option,
     read_schedule,
     scenario_option,
+    scenario_with_mutant,
 )
 
 
 @click.command()
 @click.argument("seed", type=SEED)
 @scenario_option
+@mutant_option
 @click.option("--schedule", type=InputPath())
 @click.option("--report", type=click.Path(dir_okay=False, path_type=Path), metavar="FILE.html")
 @click.option("--trace", type=click.Path(dir_okay=False, path_type=Path), metavar="FILE.json")
@@ -32,6 +34,7 @@ from kube_actors.cli.sim.questions import (
 def replay(
     seed: int,
     scenario: str,
+    mutant: str | None,
     schedule: Path | None,
     report: Path | None,
     trace: Path | None,
@@ -42,7 +45,8 @@ def replay(
     from kube_actors.simulation.report import html, perfetto
 
     import_modules(modules)
-    found = find_scenario(scenario)
+    found = scenario_with_mutant(scenario, mutant)
+    scenario = found.name
     given = read_schedule(schedule)
     for path in (report, trace):
         if path is not None:
@@ -50,7 +54,7 @@ def replay(
     recording = simulation.Recording(scenario, seed) if report or trace else None
     outcome = run_seed(found, seed, given, schedule, recording)
     if faults:
-        echo_report(outcome.schedule.to_json_lines())
+        echo_report(outcome.schedule.to_text())
     echo(
         f"{scenario} seed {seed}: {outcome.steps} steps, {outcome.simulated_s:.2f} simulated s, "
         f"digest {outcome.digest}",
@@ -59,7 +63,7 @@ def replay(
     for text in outcome.withheld:
         echo(f"withheld at {text}", err=faults)
     if recording is not None:
-        command = simulation.replay_command(outcome, str(schedule or ""), modules)
+        command = simulation.replay_command(outcome, str(schedule or ""), modules, mutant or "")
         if report:
             title = f"{scenario} seed {seed}"
             report.write_text(

@@ -14,17 +14,19 @@ from kube_actors.cli.sim.questions import (
     FOUND_EXIT,
     SEED,
     check_writable,
-    find_scenario,
     import_modules,
     import_option,
+    mutant_option,
     read_schedule,
     scenario_option,
+    scenario_with_mutant,
 )
 
 
 @click.command()
 @click.argument("seed", type=SEED)
 @scenario_option
+@mutant_option
 @click.option("--schedule", type=InputPath())
 @click.option("--out", type=click.Path(dir_okay=False, path_type=Path), help="Write it here.")
 @click.option("--time", "time_s", default=60.0, show_default=True, type=Limit())
@@ -32,6 +34,7 @@ from kube_actors.cli.sim.questions import (
 def shrink(
     seed: int,
     scenario: str,
+    mutant: str | None,
     schedule: Path | None,
     out: Path | None,
     time_s: float,
@@ -40,7 +43,8 @@ def shrink(
     """Find the shortest schedule with which SEED still fails."""
     end_s = time.monotonic() + time_s
     import_modules(modules)
-    found = find_scenario(scenario)
+    found = scenario_with_mutant(scenario, mutant)
+    scenario = found.name
     outcome = run_seed(found, seed, read_schedule(schedule), schedule, None)
     if out is not None:
         check_writable(out)
@@ -55,8 +59,9 @@ def shrink(
     echo(f"{smaller.finding.property}: {smaller.finding.text}")
     echo(smaller.describe())
     if out is None:
-        echo_report(smaller.after.to_json_lines())
+        echo_report(smaller.after.to_text())
     else:
-        out.write_text(smaller.after.to_json_lines(), "utf-8")
-        echo(f"replay: {simulation.replay_command(outcome, str(out), modules)}")
+        out.write_text(smaller.after.to_text(), "utf-8")
+        command = simulation.replay_command(outcome, str(out), modules, mutant or "")
+        echo(f"replay: {command}")
     sys.exit(FOUND_EXIT)

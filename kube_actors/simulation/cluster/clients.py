@@ -16,9 +16,9 @@ from kube_actors.actor import ActorError, ActorSystem, Overloaded, Unreachable
 from kube_actors.api import StatusError
 from kube_actors.client import ApiRequest, Client
 from kube_actors.cluster import ADMIN_GROUP, ADMIN_USER
+from kube_actors.invariants import Violations
 from kube_actors.simulation.cluster.history import History, Object
 from kube_actors.simulation.cluster.judges import WatchJudge
-from kube_actors.simulation.cluster.promises import Breaches
 from kube_actors.simulation.linearizability import CasRegister, Event, Verdict, check, explain
 from kube_actors.simulation.surroundings import LoggedNetwork
 
@@ -41,9 +41,9 @@ async def visiting(
 class Acknowledged:
     """``acknowledged-write-kept``: every object that a write gave back stands in the history."""
 
-    def __init__(self, history: History, breaches: Breaches) -> None:
+    def __init__(self, history: History, violations: Violations) -> None:
         self._history = history
-        self._breaches = breaches
+        self._violations = violations
         self._waiting: list[tuple[int, str, str, str]] = []
         self.count = 0
 
@@ -77,7 +77,7 @@ class Acknowledged:
 
     def _lost(self, who: str, key: str, revision: int, why: str) -> None:
         text = f"{who} was told of {key} at revision {revision}: {why}"
-        self._breaches.found("acknowledged-write-kept", text, lane=who)
+        self._violations.report("acknowledged-write-kept", text, object=who)
 
 
 class Registers:
@@ -150,12 +150,12 @@ class Registers:
             outcome = "info"
         self._note(process, outcome, function, value, name)
 
-    def judge(self, breaches: Breaches) -> None:
-        """``registers-linearizable``: judge the whole history; what is undecided is no breach."""
+    def judge(self, violations: Violations) -> None:
+        """Check ``registers-linearizable`` on the whole history; undecided counts as a pass."""
         model = CasRegister()
         judgement = check(self.events, model, steps_max=JUDGE_STEPS_MAX, explain=True)
         if judgement.verdict is Verdict.NOT:
-            breaches.found("registers-linearizable", explain(judgement, model))
+            violations.report("registers-linearizable", explain(judgement, model))
 
     def _note(self, process: str, type: str, function: str, value: Any, key: str) -> None:
         self.events.append(Event(process, type, function, value, key, f"{len(self.events) + 1}"))

@@ -7,7 +7,8 @@ its members unwisely: what needs any of that is counted in the store world alone
 from typing import Any, Final
 
 from kube_actors.api import StatusError
-from kube_actors.simulation.surroundings import STORE_HAPPENINGS, Happening, Happenings
+from kube_actors.simulation.coverage import CoveragePoint, CoveragePoints
+from kube_actors.simulation.surroundings import STORE_HAPPENINGS
 
 _STORE_WORLD_ONLY: Final = (
     "store: asked for what is compacted",
@@ -25,31 +26,31 @@ def _is_too_old(answer: Any) -> bool:
     return isinstance(answer, StatusError) and answer.code == 410
 
 
-HAPPENINGS: Final[Happenings] = {
+HAPPENINGS: Final[CoveragePoints] = {
     **{name: one for name, one in STORE_HAPPENINGS.items() if name not in _STORE_WORLD_ONLY},
-    "lease of a leader taken": Happening(
+    "lease of a leader taken": CoveragePoint(
         "controllers or a scheduler take the lead from another, or from nobody",
         "client.election.leader_elector:LeaderElector._claim",
         lambda elector, before: before.holder != elector.identity,
     ),
-    "watch too old": Happening(
+    "watch too old": CoveragePoint(
         "a watch comes back after the server has forgotten what it missed: 410",
         "apiserver.cache.resource:ResourceCache.since",
         answered=_is_too_old,
     ),
-    "node taken for dead": Happening(
+    "node taken for dead": CoveragePoint(
         "a node was not heard of for too long", "controllers.nodes.lifecycle:silent_conditions"
     ),
-    "pod bound": Happening(
+    "pod bound": CoveragePoint(
         "the scheduler gives a pod to a node", "scheduler.pod_writer:PodWriter.bind"
     ),
-    "pod without a node": Happening(
+    "pod without a node": CoveragePoint(
         "no node has room for a pod", "scheduler.pod_writer:PodWriter.say_why"
     ),
-    "dependent deleted": Happening(
+    "dependent deleted": CoveragePoint(
         "the garbage collector deletes what an owner left", "controllers.garbage:_delete"
     ),
-    "acting on a stale object": Happening(
+    "acting on a stale object": CoveragePoint(
         "a write is refused, for its object has changed",
         "client.verbs:status_of",
         answered=lambda error: error.code == 409,

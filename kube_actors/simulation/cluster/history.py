@@ -12,7 +12,7 @@ import orjson
 from attrs import frozen
 
 from kube_actors.api.apply import unpacked
-from kube_actors.simulation.cluster.promises import Breaches
+from kube_actors.invariants import Violations
 from kube_actors.store import Event, EventType
 
 Object = dict[str, Any]
@@ -41,8 +41,8 @@ class Change:
 class History:
     """Revisions 1 to ``revision``, each with what it changed, and the objects as they are now."""
 
-    def __init__(self, breaches: Breaches) -> None:
-        self.breaches = breaches
+    def __init__(self, violations: Violations) -> None:
+        self.violations = violations
         self.changes: dict[int, tuple[Change, ...]] = {}
         self.objects: dict[str, Object] = {}
         self.by_resource: dict[str, list[Change]] = {}
@@ -60,16 +60,16 @@ class History:
         for number, part in by_revision.items():
             if number <= told:
                 text = f"store/{member} told revision {number} after {told}"
-                self.breaches.found("store-history-whole", text, lane=f"store/{member}")
+                self.violations.report("store-history-whole", text, object=f"store/{member}")
                 continue
             if number > told + 1:
                 text = f"store/{member} went from revision {told} to {number}"
-                self.breaches.found("store-history-whole", text, lane=f"store/{member}")
+                self.violations.report("store-history-whole", text, object=f"store/{member}")
             told = number
             self._compare(member, number, part)
         if revision > told:
             text = f"store/{member} is at revision {revision} and told only {told}"
-            self.breaches.found("store-history-whole", text, lane=f"store/{member}")
+            self.violations.report("store-history-whole", text, object=f"store/{member}")
         self.told[member] = max(told, revision)
 
     def begins(self, member: int, revision: int) -> None:
@@ -91,7 +91,7 @@ class History:
                 f"store/{member} has {[_key(e) for e in events]} at revision {revision}, another"
                 f" member had {[c.key for c in known]}"
             )
-            self.breaches.found("store-history-whole", text, lane=f"store/{member}")
+            self.violations.report("store-history-whole", text, object=f"store/{member}")
 
     def _append(self, revision: int, events: list[Event]) -> None:
         changes = []

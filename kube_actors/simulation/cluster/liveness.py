@@ -1,7 +1,7 @@
 """The phase without faults: what was asked must come true, with the dead still dead.
 
 It ends as soon as all is well and stays so for a moment; after the plan's patience whatever is
-still missing is a breach of its promise.
+still missing is a violation of its promise.
 """
 
 from collections.abc import Awaitable, Callable, Sequence
@@ -12,11 +12,11 @@ from attrs import frozen
 from kube_actors.actor import Actor, ActorError
 from kube_actors.api import StatusError
 from kube_actors.client import Client
+from kube_actors.invariants import Violations
 from kube_actors.simulation.cluster.clients import register
 from kube_actors.simulation.cluster.history import History
 from kube_actors.simulation.cluster.judges import WatchJudge, unfinished
 from kube_actors.simulation.cluster.observers import hashes
-from kube_actors.simulation.cluster.promises import Breaches
 from kube_actors.store.messages import GetStatus, Hashed, MemberStatus
 from kube_actors.store.state import STEP_VERSIONS_MAX
 
@@ -36,7 +36,7 @@ class Aftermath:
     """
 
     history: History
-    breaches: Breaches
+    violations: Violations
     watches: Sequence[WatchJudge]
     dead: tuple[str, ...]
     living: tuple[int, ...]
@@ -68,7 +68,7 @@ async def recover(client: Client, left: Aftermath) -> None:
         quiet = 0 if missing else quiet + 1
     for promise, text in missing:
         text = f"after {left.patience_s:g} s without faults: {text}"
-        left.breaches.found(promise, text)
+        left.violations.report(promise, text)
     left.settle(True)
     await _judge_steps(left, client.actor)
     await _compare_members(left, client.actor)
@@ -113,7 +113,7 @@ async def _judge_steps(left: Aftermath, actor: Actor) -> None:
             continue  # Who does not answer at all is found by others.
         if status.step_versions > STEP_VERSIONS_MAX:
             text = f"store/{member} went through {status.step_versions} versions without a pause"
-            left.breaches.found("steps-bounded", text, lane=f"store/{member}")
+            left.violations.report("steps-bounded", text, object=f"store/{member}")
 
 
 async def _compare_members(left: Aftermath, actor: Actor) -> None:
@@ -127,4 +127,4 @@ async def _compare_members(left: Aftermath, actor: Actor) -> None:
         if len(set(said.values())) <= 1:
             return
     text = f"at revision {revision} members have {said}"
-    left.breaches.found("store-members-equal", text)
+    left.violations.report("store-members-equal", text)

@@ -36,7 +36,7 @@ def observing(history: History, refusing: Callable[[int], bool]) -> Iterator[Non
             if keyspace.revision != history.told[place]:
                 if refusing(place):
                     text = f"store/{place} met damage on its disk, and goes on"
-                    history.breaches.found("damage-refused", text, lane=f"store/{place}")
+                    history.violations.report("damage-refused", text, object=f"store/{place}")
                 _tell(history, place, keyspace)
             publish()
 

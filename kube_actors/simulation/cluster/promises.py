@@ -2,8 +2,6 @@
 
 from typing import Final
 
-from kube_actors.simulation import surroundings
-
 PROMISES: Final[dict[str, str]] = {
     "pod-bound-once": "A pod that has been given to a node is never given to another one.",
     "rollout-availability": (
@@ -61,9 +59,3 @@ PROMISES: Final[dict[str, str]] = {
     "crash": "Nothing in a run raises what nobody expects.",
 }
 """Every promise by name."""
-
-
-class Breaches(surroundings.Breaches):
-    """Of a cluster's promises."""
-
-    promises = PROMISES

@@ -9,8 +9,8 @@ import orjson
 
 from kube_actors.actor import ActorError, Blob
 from kube_actors.client import ApiRequest, Client
+from kube_actors.invariants import Violations
 from kube_actors.simulation.cluster.faults import Chaos
-from kube_actors.simulation.cluster.promises import Breaches
 
 LOOK_S = 0.5
 PATIENCE_S = 4.0
@@ -19,7 +19,7 @@ PATIENCE_S = 4.0
 PATH = "/api/v1/namespaces/default/configmaps"
 
 
-async def probe(client: Client, master: int, chaos: Chaos, breaches: Breaches) -> None:
+async def probe(client: Client, master: int, chaos: Chaos, violations: Violations) -> None:
     """Ask one apiserver for a read and a write for ever; judge while it has no majority."""
     lost_since_s, written = -1.0, 0
     while True:
@@ -41,17 +41,17 @@ async def probe(client: Client, master: int, chaos: Chaos, breaches: Breaches) -
         took_s = anyio.current_time() - began_s
         if chaos.has_majority(master) or not chaos.is_untouched(master):
             continue
-        judge(breaches, master, read, wrote, took_s)
+        judge(violations, master, read, wrote, took_s)
 
 
-def judge(breaches: Breaches, master: int, read: str, wrote: str, took_s: float) -> None:
+def judge(violations: Violations, master: int, read: str, wrote: str, took_s: float) -> None:
     """Judge what an apiserver without a majority answered: HTTP codes, or an error's name."""
     if read != "200":
         text = f"apiserver/{master} answered a read with {read}"
-        breaches.found("read-only-without-majority", text)
+        violations.report("read-only-without-majority", text)
     if wrote != "503" or took_s > PATIENCE_S:
         text = f"apiserver/{master} answered a write with {wrote} in {took_s:.1f} s"
-        breaches.found("read-only-without-majority", text)
+        violations.report("read-only-without-majority", text)
 
 
 async def _status(client: Client, request: ApiRequest) -> str:

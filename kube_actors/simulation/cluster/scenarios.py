@@ -5,7 +5,7 @@ A run of one seed on asyncio and one on trio are two runs: a scenario's name say
 
 from attrs import frozen
 
-from kube_actors.simulation.cluster.faults import VERBS, Shape, draw_schedule
+from kube_actors.simulation.cluster.faults import Shape
 from kube_actors.simulation.cluster.users import (
     apply_by_turns,
     claim_and_release,
@@ -22,7 +22,6 @@ from kube_actors.simulation.cluster.world import ClusterWorld, Plan
 from kube_actors.simulation.recording import Recording
 from kube_actors.simulation.scenario import Run, register
 from kube_actors.simulation.schedule import FaultSchedule
-from kube_actors.simulation.surroundings import live_through
 
 _LINKS = ("partition", "isolate", "cut", "delay", "drop", "duplicate", "reorder", "corrupt")
 
@@ -48,21 +47,15 @@ class ClusterScenario:
 
         Raises ScheduleError, before anything runs, if the schedule is impossible in this shape.
         """
-        shape = self.plan.shape
-        drawn = draw_schedule(seed, shape) if schedule is None else schedule
-        drawn.check(VERBS, tuple(shape.targets), end_s=shape.faults_s)
-
-        def make() -> ClusterWorld:
-            return ClusterWorld(
-                seed,
-                backend=self.backend,
-                schedule=drawn,
-                plan=self.plan,
-                recording=recording,
-                until=self.until,
-            )
-
-        return live_through(self.name, seed, drawn, make)
+        world = ClusterWorld(
+            seed,
+            backend=self.backend,
+            schedule=schedule,
+            plan=self.plan,
+            recording=recording,
+            until=self.until,
+        )
+        return world.result(self.name)
 
 
 GENERAL = Plan(read_only_probe=True)

@@ -1,9 +1,8 @@
-"""A whole cluster from one seed: its weather, its users, its judges, and what they found.
+"""One simulated run of a whole cluster: its workload, faults and checkers.
 
-A run boots the cluster, lets the schedule of faults loose on it while users write, read and watch,
-then stops the faults (the dead stay dead) and waits until everything is as it was asked. What is
-broken on the way is a ``Breach``; an exception that nobody expects is one too. On one backend the
-same seed gives the same bytes; the two backends live through two schedules of one world.
+A run boots the cluster and plays the fault schedule while clients write, read and watch. It then
+heals every fault but the permanent ones and waits for convergence. An unexpected exception is a
+violation too. A seed gives the same bytes on one backend; asyncio and trio interleave differently.
 """
 
 from collections.abc import Awaitable, Callable
@@ -14,7 +13,6 @@ from random import Random
 import anyio
 from attrs import field, frozen
 
-from kube_actors._dependencies import DependencyError
 from kube_actors.actor import ActorSystem
 from kube_actors.client import Client
 from kube_actors.cluster import Cluster, NodeSpec, Timings
@@ -46,13 +44,13 @@ from kube_actors.simulation.cluster.judges import (
 )
 from kube_actors.simulation.cluster.liveness import Aftermath, recover
 from kube_actors.simulation.cluster.observers import observing
-from kube_actors.simulation.cluster.promises import Breaches
+from kube_actors.simulation.cluster.promises import PROMISES
 from kube_actors.simulation.cluster.read_only import probe
 from kube_actors.simulation.cluster.small_limits import small_limits
 from kube_actors.simulation.cluster.workload import PODS_MAX, Workload
 from kube_actors.simulation.recording import Recording
 from kube_actors.simulation.schedule import FaultSchedule
-from kube_actors.simulation.surroundings import Counts, Crashes, LoggedNetwork, SimulatedDisk, place
+from kube_actors.simulation.surroundings import ActorSimulation, SimulatedDisk
 
 EPOCH_S = 1_767_225_600.0
 JUDGE_S = 0.25
@@ -98,8 +96,8 @@ class Crossroads:
     schedule: FaultSchedule | None
 
 
-class ClusterWorld:
-    """One seed's world. ``run`` lives through it once; what was found is in ``breaches``."""
+class ClusterWorld(ActorSimulation):
+    """One seed's world. ``run`` lives through it once; what was found is in ``violations``."""
 
     cluster: Cluster
     system: ActorSystem
@@ -119,32 +117,25 @@ class ClusterWorld:
 
         Raises ScheduleError if the schedule is impossible here, ValueError on the backend.
         """
-        if backend not in determinism.BACKENDS:
-            raise ValueError(f"unknown backend {backend!r}: use asyncio or trio")
-        self.seed = seed
-        self.backend = backend
         self.plan = plan or Plan()
         shape = self.plan.shape
-        self.schedule = draw_schedule(seed, shape) if schedule is None else schedule
-        self.schedule.check(VERBS, tuple(shape.targets), end_s=shape.faults_s)
-        self.network = LoggedNetwork(seed, recording)
+        schedule = draw_schedule(seed, shape) if schedule is None else schedule
+        schedule.check(VERBS, tuple(shape.targets), end_s=shape.faults_s)
+        super().__init__(
+            seed, schedule, PROMISES, HAPPENINGS, backend=backend, recording=recording, until=until
+        )
         self.clocks = MachineClocks(EPOCH_S)
-        self.breaches = Breaches(self._moment, recording, self._found)
-        self._until = until
-        self._life: anyio.CancelScope | None = None
-        self.history = History(self.breaches)
-        keep = OwnersKeep(self.history, self.breaches)
-        self.network.listeners += [keep.hear, WithinRights(self.breaches).hear]
+        self.history = History(self.violations)
+        keep = OwnersKeep(self.history, self.violations)
+        self.network.listeners += [keep.hear, WithinRights(self.violations).hear]
         self.history.listeners += [
-            *history_judges(self.history, self.breaches),
-            LeaseExclusive(self.breaches, self.plan.timings.renew_deadline_s, self.clocks.true_s),
+            *history_judges(self.history, self.violations),
+            LeaseExclusive(self.violations, self.plan.timings.renew_deadline_s, self.clocks.true_s),
             keep,
         ]
-        self.acknowledged = Acknowledged(self.history, self.breaches)
+        self.acknowledged = Acknowledged(self.history, self.violations)
         self.registers = Registers(self.network)
         self.watches: list[WatchJudge] = []
-        self.counts = Counts(HAPPENINGS)
-        self.simulated_s = 0.0
         self.dead: tuple[str, ...] = ()
         self._draw = Random(f"{seed}/world")
         self._disks: dict[int, SimulatedDisk] = {}
@@ -161,11 +152,6 @@ class ClusterWorld:
         masters = range(1, self.plan.shape.masters + 1)
         return tuple(number for number in masters if f"master/{number}" not in self.dead)
 
-    @property
-    def withheld(self) -> tuple[str, ...]:
-        """Which faults the budget did not allow, and when they should have begun."""
-        return tuple(self.chaos.withheld) if hasattr(self, "chaos") else ()
-
     def _hurt(self) -> tuple[int, ...]:
         return self.chaos.damage.hurt if hasattr(self, "chaos") else ()
 
@@ -178,22 +164,10 @@ class ClusterWorld:
         return self.network.digest_at_mark
 
     def run(self) -> None:
-        """Live through it; raises nothing that happens inside."""
-        try:
-            with (
-                Crashes(self.breaches, self._hurt).listening(),
-                self.counts.counting(),
-                small_limits(self.seed),
-                observing(self.history, self._refuses),
-            ):
-                determinism.run(self._begin, backend=self.backend, seed=self.seed)
-        except determinism.Livelock as error:
-            self.breaches.found("time-passes", str(error))
-        except DependencyError:
-            raise
-        except Exception as error:
-            self.breaches.found("crash", place(error))
-        self.registers.judge(self.breaches)
+        """Run once. An exception inside the run becomes the violation ``crash``."""
+        with self._monitored(), small_limits(self.seed), observing(self.history, self._refuses):
+            determinism.run(self._begin, backend=self.backend, seed=self.seed)
+        self.registers.judge(self.violations)
 
     def fork(
         self, at_step: int, then: Part | None = None, *, schedule: FaultSchedule | None = None
@@ -225,14 +199,10 @@ class ClusterWorld:
         )
         return [NodeSpec(runtime="simulated", script=script)] * self.plan.shape.nodes
 
-    def _found(self, promise: str) -> None:
-        if promise in self._until and self._life is not None:
-            self._life.cancel()
-
     async def _begin(self) -> None:
-        with anyio.CancelScope() as self._life:
+        with anyio.CancelScope() as self._scope:
             await self._live()
-        self._life = None
+        self._scope = None
         for revision, changes in sorted(self.history.changes.items()):
             for change in changes:
                 self.network.note(f"{revision} {change.key}\n".encode() + change.value)
@@ -254,7 +224,7 @@ class ClusterWorld:
             disk=self._disks.__getitem__,
         ) as self.cluster:
             self.system = self.cluster.system
-            self.chaos = chaos = Chaos(
+            self._player = self.chaos = chaos = Chaos(
                 self.cluster, self.network, self._disks, self.clocks, self.schedule, shape
             )
             async with anyio.create_task_group() as lookers:
@@ -276,7 +246,7 @@ class ClusterWorld:
     def _aftermath(self) -> Aftermath:
         return Aftermath(
             self.history,
-            self.breaches,
+            self.violations,
             self.watches,
             self.dead,
             self.living,
@@ -296,7 +266,7 @@ class ClusterWorld:
             for number in range(1, masters + 1):
                 for kind, resource in WATCHED:
                     name = f"client/watch-{kind}-{number}"
-                    judge = WatchJudge(name, resource, self.history, self.breaches)
+                    judge = WatchJudge(name, resource, self.history, self.violations)
                     self.watches.append(judge)
                     lookers.start_soon(
                         self._visit, name, number, partial(watch_for_ever, kind=kind, judge=judge)
@@ -311,11 +281,11 @@ class ClusterWorld:
                     )
                     users.start_soon(self._visit, who, number, use)
                 if self.plan.read_only_probe:
-                    ask = partial(probe, master=number, chaos=chaos, breaches=self.breaches)
+                    ask = partial(probe, master=number, chaos=chaos, violations=self.violations)
                     users.start_soon(self._visit, f"client/probe-{number}", number, ask)
             for number in range(1, self.plan.users + 1):
                 users.start_soon(self._work, number)
-            await chaos.run()
+            await chaos.play()
             users.cancel_scope.cancel()
 
     async def _work(self, number: int) -> None:
@@ -372,11 +342,3 @@ class ClusterWorld:
         self.acknowledged.settle(final=final)
         for watch in self.watches:
             watch.settle()
-
-    def _moment(self) -> tuple[int, float]:
-        try:
-            self.simulated_s = anyio.current_time()
-        except anyio.NoEventLoopError:
-            # After the end: what it was then.
-            pass
-        return self.network.steps, self.simulated_s

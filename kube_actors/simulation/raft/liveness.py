@@ -8,7 +8,7 @@ and no joint configuration left. With pre-vote and check-quorum, terms must not 
 from typing import Final
 
 from kube_actors.simulation.raft.group import SimulatedGroup
-from kube_actors.simulation.raft.judges import InvariantViolation
+from kube_actors.simulation.raft.judges import violated
 from kube_actors.simulation.raft.member import SimulatedMember
 from kube_actors.simulation.raft.registers import READ, WRITE, Operation
 from kube_actors.simulation.raft.weather import TICK_US
@@ -31,15 +31,13 @@ def run_liveness(group: SimulatedGroup) -> None:
         now_us = group.events.now_us
         led = led or group.administrator.leader() is not None
         if not led and now_us > begin_us + LEADER_TIMEOUTS * timeout_us:
-            raise InvariantViolation("liveness", f"no leader in {LEADER_TIMEOUTS} timeouts")
+            raise violated("liveness", f"no leader in {LEADER_TIMEOUTS} timeouts")
         if now_us > begin_us + EVERYTHING_TIMEOUTS * timeout_us:
-            raise InvariantViolation(
-                "liveness", f"{phase.missing} after {EVERYTHING_TIMEOUTS} timeouts"
-            )
+            raise violated("liveness", f"{phase.missing} after {EVERYTHING_TIMEOUTS} timeouts")
         group.events.run_until(now_us + LOOK_TICKS * TICK_US)
     grown = max(m.state.term for m in group.members.values() if m.state) - terms
     if group.weather.quiet and grown > TERMS_MAX:
-        raise InvariantViolation("bounded terms", f"{grown} terms after the faults stopped")
+        raise violated("bounded terms", f"{grown} terms after the faults stopped")
     check_same(group)
 
 
@@ -50,7 +48,7 @@ def check_same(group: SimulatedGroup) -> None:
         if member.state is not None and member.state.log.applied == last:
             values = {key: value for key, value in member.registers.values.items() if value}
             if values != group.ledger.values:
-                raise InvariantViolation(
+                raise violated(
                     "one state", f"{member.id} holds {values}, the model {group.ledger.values}"
                 )
 

@@ -12,7 +12,7 @@ from random import Random
 from typing import TYPE_CHECKING, Any, Final
 
 from kube_actors.raft import InstallSnapshot, Message
-from kube_actors.simulation.raft.coverage import Coverage
+from kube_actors.simulation.coverage import Coverage
 from kube_actors.simulation.raft.weather import Weather
 
 if TYPE_CHECKING:

@@ -11,6 +11,7 @@ from typing import Final
 
 from attrs import evolve, frozen
 
+from kube_actors.invariants import InvariantViolation
 from kube_actors.simulation.raft.faults import (
     CLOCK,
     LEADERSHIP,
@@ -38,7 +39,6 @@ from kube_actors.simulation.raft.faults import (
     targets_of,
     unknown_change,
 )
-from kube_actors.simulation.raft.judges import InvariantViolation
 from kube_actors.simulation.raft.member import SimulatedMember
 from kube_actors.simulation.raft.recorder import Recorder
 from kube_actors.simulation.raft.weather import (
@@ -98,7 +98,7 @@ class RaftScenario:
         try:
             world.run()
         except InvariantViolation as error:
-            finding = self._finding(seed, world, error.rule, error.text)
+            finding = self._finding(seed, world, error.violation.invariant, error.violation.text)
         except Exception as error:
             where = traceback.extract_tb(error.__traceback__)[-1]
             text = f"{type(error).__name__}: {error} (in {where.name}, line {where.lineno})"
@@ -113,7 +113,8 @@ class RaftScenario:
 
     def _finding(self, seed: int, world: RaftWorld, rule: str, text: str) -> Finding:
         events = world.group.events
-        return Finding(self.name, seed, rule, text, events.step, events.now_s)
+        faults = tuple(map(str, world.injector.in_force))
+        return Finding(self.name, seed, rule, text, events.step, events.now_s, faults=faults)
 
     def _run(
         self, seed: int, world: RaftWorld, finding: Finding | None, schedule: FaultSchedule

@@ -9,7 +9,7 @@ from bisect import bisect_right
 from collections.abc import Callable, Iterable, Sequence
 from operator import attrgetter
 
-from kube_actors.simulation.store.promises import Breaches
+from kube_actors.invariants import Violations
 from kube_actors.store import Event, EventType, KeyValue
 
 FIRST_REVISION = 1
@@ -21,12 +21,12 @@ _MOD = attrgetter("mod_revision")
 class History:
     """Every revision up to ``revision`` is known; ``told`` says how far each member has got."""
 
-    def __init__(self, breaches: Breaches) -> None:
+    def __init__(self, violations: Violations) -> None:
         self.revision = FIRST_REVISION
         self.told: dict[int, int] = {}
         self.events: dict[int, tuple[Event, ...]] = {}
         self.listeners: list[Callable[[Event], None]] = []
-        self._breaches = breaches
+        self._violations = violations
         self._keys: dict[bytes, list[KeyValue]] = {}
 
     def tell(self, place: int, revision: int, events: Iterable[Event]) -> None:
@@ -55,7 +55,7 @@ class History:
 
     def _torn(self, place: int, text: str) -> None:
         lane = f"store/{place}"
-        self._breaches.found("history-whole", f"{lane} {text}", lane=lane)
+        self._violations.report("history-whole", f"{lane} {text}", object=lane)
 
     def _compare(self, place: int, revision: int, events: tuple[Event, ...]) -> None:
         known = self.events.get(revision)
@@ -85,7 +85,7 @@ class History:
                     f"{kv.key!r} at revision {kv.mod_revision} says created {kv.create_revision},"
                     f" version {kv.version}; it should be {created} and {version}"
                 )
-                self._breaches.found("history-whole", text)
+                self._violations.report("history-whole", text)
         versions.append(kv)
 
     # What can be asked.

@@ -1,6 +1,6 @@
 """The phase without faults: every member serves again, and everybody has been told everything.
 
-It ends as soon as all is well; after ``PATIENCE_S`` whatever is still missing is a breach of its
+It ends as soon as all is well; after ``PATIENCE_S`` whatever is still missing is a violation of its
 promise.
 """
 
@@ -9,12 +9,12 @@ from typing import Protocol
 import anyio
 
 from kube_actors.actor import ActorError, Blob
+from kube_actors.invariants import Violations
 from kube_actors.simulation.store.faults import Chaos
 from kube_actors.simulation.store.group import Place, StoreGroup
 from kube_actors.simulation.store.history import History
 from kube_actors.simulation.store.judges import LeaseJudge, WatchJudge
 from kube_actors.simulation.store.operator import Operator
-from kube_actors.simulation.store.promises import Breaches
 from kube_actors.store import GetHash, Hashed, NoSpace, Put, Range, Txn, member_address
 
 LOOK_S = 0.25
@@ -32,7 +32,7 @@ class Left(Protocol):
     history: History
     watches: list[WatchJudge]
     leases: LeaseJudge
-    breaches: Breaches
+    violations: Violations
 
     def settle(self, *, final: bool = False) -> None:
         """Judge what can be judged by now."""
@@ -57,7 +57,7 @@ async def recover(left: Left) -> None:
         left.settle()
         missing += _behind(left)
     for promise, text in missing:
-        left.breaches.found(promise, f"after {PATIENCE_S:g} s without faults: {text}")
+        left.violations.report(promise, f"after {PATIENCE_S:g} s without faults: {text}")
     left.settle(final=True)
     await _compare(left)
 
@@ -107,13 +107,13 @@ async def _compare(left: Left) -> None:
         # A compaction makes no revision: who has not heard of it yet soon has.
         await anyio.sleep(LOOK_S)
     if len(set(said.values())) > 1:
-        left.breaches.found("members-equal", f"at revision {revision} members have {said}")
+        left.violations.report("members-equal", f"at revision {revision} members have {said}")
     for address, saved in left.operator.saved:
         if saved.revision <= revision:
             there = len(left.history.within(b"\0", b"\0", saved.revision))
             if saved.keys != there:
                 text = f"a snapshot saved at {address} at revision {saved.revision} has"
-                left.breaches.found(
+                left.violations.report(
                     "members-equal", f"{text} {saved.keys} keys, the history {there}"
                 )
 

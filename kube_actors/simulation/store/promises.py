@@ -2,8 +2,6 @@
 
 from typing import Final
 
-from kube_actors.simulation import surroundings
-
 PROMISES: Final[dict[str, str]] = {
     "history-whole": "Revisions follow one another, and every member has the same.",
     "write-kept": "What was acknowledged stands in the history at the revision that was said.",
@@ -34,9 +32,3 @@ PROMISES: Final[dict[str, str]] = {
     "crash": "Nothing in a run raises what nobody expects.",
 }
 """Every promise by name."""
-
-
-class Breaches(surroundings.Breaches):
-    """Of the store's promises."""
-
-    promises = PROMISES

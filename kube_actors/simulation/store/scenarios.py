@@ -20,7 +20,6 @@ from kube_actors.simulation.store.faults import (
 )
 from kube_actors.simulation.store.weather import Weather, draw, draw_crowded, draw_membership
 from kube_actors.simulation.store.world import StoreWorld
-from kube_actors.simulation.surroundings import live_through
 
 DrawSchedule = Callable[[Random, Weather], FaultSchedule]
 
@@ -53,11 +52,8 @@ class StoreScenario:
         if schedule is not None:
             schedule.check(VERBS, weather.addresses, end_s=weather.faults_s)
             drawn = schedule
-
-        def make() -> StoreWorld:
-            return StoreWorld(seed, weather, drawn, backend=self.backend, recording=recording)
-
-        return live_through(self.name, seed, drawn, make)
+        world = StoreWorld(seed, weather, drawn, backend=self.backend, recording=recording)
+        return world.result(self.name)
 
 
 def of(*verbs: str, share: float = 0.4, turns: int = 1) -> DrawSchedule:

@@ -3,7 +3,7 @@
 Every member, client and message is the real one, on virtual time; only time, chance, links and
 disks are simulated. A run lets the schedule of faults loose while users write, read, watch and hold
 leases, then stops the faults and waits until everybody has everything. What is broken on the way is
-a ``Breach``.
+a ``Violation``.
 """
 
 from collections.abc import Awaitable, Callable
@@ -12,7 +12,6 @@ from random import Random
 import anyio
 from anyio.abc import TaskGroup
 
-from kube_actors._dependencies import DependencyError
 from kube_actors.actor import Actor, ActorError, ActorSystem, Supervisor
 from kube_actors.simulation import determinism
 from kube_actors.simulation.linearizability import CasRegister, Verdict, check, explain
@@ -31,7 +30,7 @@ from kube_actors.simulation.store.judges import (
 )
 from kube_actors.simulation.store.liveness import recover
 from kube_actors.simulation.store.operator import Operator
-from kube_actors.simulation.store.promises import Breaches
+from kube_actors.simulation.store.promises import PROMISES
 from kube_actors.simulation.store.users import (
     Holder,
     Told,
@@ -42,9 +41,7 @@ from kube_actors.simulation.store.users import (
 from kube_actors.simulation.store.weather import Weather
 from kube_actors.simulation.surroundings import (
     STORE_HAPPENINGS,
-    Counts,
-    Crashes,
-    LoggedNetwork,
+    ActorSimulation,
     SimulatedDisk,
     place,
 )
@@ -57,8 +54,8 @@ LINEARIZABILITY_STEPS_MAX = 100_000
 RANGES = ((b"r/", b"r0"), (b"t/", b"t0"), (b"\0", b"\0"), (b"r/1", b""))
 
 
-class StoreWorld:
-    """One seed's world. ``run`` lives through it once; what was found is in ``breaches``."""
+class StoreWorld(ActorSimulation):
+    """One seed's world. ``run`` lives through it once; what was found is in ``violations``."""
 
     group: StoreGroup
     chaos: Chaos
@@ -73,68 +70,48 @@ class StoreWorld:
         backend: str = "asyncio",
         recording: Recording | None = None,
     ) -> None:
-        self.seed = seed
+        # Any violation ends the run: a broken store may never recover.
+        super().__init__(
+            seed,
+            schedule,
+            PROMISES,
+            STORE_HAPPENINGS,
+            backend=backend,
+            recording=recording,
+            until=PROMISES,
+        )
         self.weather = weather
-        self.backend = backend
-        self.schedule = schedule
         self.segment_bytes = Random(f"{seed}/segments").choice(SEGMENT_BYTES)
-        self.network = LoggedNetwork(seed, recording)
-        self.simulated_s = 0.0
-        self.breaches = Breaches(self._moment, recording, self._found)
-        self.history = History(self.breaches)
-        self.answers = Answers(self.history, self.breaches)
-        self.fates = Fates(self.history, self.breaches)
-        self.leases = LeaseJudge(self.breaches, self._now_s)
+        self.history = History(self.violations)
+        self.answers = Answers(self.history, self.violations)
+        self.fates = Fates(self.history, self.violations)
+        self.leases = LeaseJudge(self.violations, self._now_s)
         self.history.listeners.append(self.leases)
-        self.told = Told(self.answers, self.fates, self.breaches, self.network)
+        self.told = Told(self.answers, self.fates, self.violations, self.network)
         self.watches: list[WatchJudge] = []
-        self.counts = Counts(STORE_HAPPENINGS)
-        self._life: anyio.CancelScope | None = None
-
-    @property
-    def withheld(self) -> tuple[str, ...]:
-        """Which faults the budget did not allow, and when they should have begun."""
-        return tuple(self.chaos.withheld) if hasattr(self, "chaos") else ()
 
     def run(self) -> None:
-        """Live through it; raises nothing that happens inside."""
-        try:
-            with Crashes(self.breaches, self._hurt).listening(), self.counts.counting():
-                determinism.run(self._begin, backend=self.backend, seed=self.seed)
-                self._judge_files()
-        except determinism.Livelock as error:
-            self.breaches.found("time-passes", str(error))
-        except DependencyError:
-            raise
-        except Exception as error:
-            self.breaches.found("crash", place(error))
+        """Run once. An exception inside the run becomes the violation ``crash``."""
+        with self._monitored():
+            determinism.run(self._begin, backend=self.backend, seed=self.seed)
+            self._judge_files()
         self._judge_registers()
-
-    def _now_s(self) -> float:
-        self.simulated_s = anyio.current_time()
-        return self.simulated_s
-
-    def _moment(self) -> tuple[int, float]:
-        return self.network.steps, self.simulated_s
-
-    def _found(self, promise: str) -> None:
-        # What follows from a broken promise is of no use, and a broken store may never recover.
-        if self._life is not None:
-            self._life.cancel()
 
     def _hurt(self) -> tuple[int, ...]:
         return self.group.hurt if hasattr(self, "group") else ()
 
     def _died(self, where: Place, error: Exception) -> None:
         if where.at not in self.group.hurt:
-            self.breaches.found("crash", f"{where.address}: {place(error)}", lane=where.address)
+            self.violations.report(
+                "crash", f"{where.address}: {place(error)}", object=where.address
+            )
 
     # How it lives.
 
     async def _begin(self) -> None:
-        with anyio.CancelScope() as self._life:
+        with anyio.CancelScope() as self._scope:
             await self._live()
-        self._life = None
+        self._scope = None
         self._now_s()
         self.fates.judge()
         self.network.note(repr(sorted(self.history.events.items())).encode())
@@ -155,7 +132,8 @@ class StoreWorld:
         ):
             self.group = StoreGroup(supervisor, self.weather, disks, self._died)
             self.operator = Operator(actor, self.group, self.history, lookers, spares)
-            self.chaos = Chaos(self.group, self.network, self.operator, self.schedule, self._now_s)
+            self.chaos = Chaos(self.group, self.network, self.operator, self.schedule)
+            self._player = self.chaos
             for at in self.weather.places:
                 lookers.start_soon(self._observe, system, self.group.places[at])
             lookers.start_soon(self._judge)
@@ -180,7 +158,7 @@ class StoreWorld:
         for number in range(1, weather.watchers + 1):
             who = f"client/watch-{number}"
             ends = RANGES[number % len(RANGES)]
-            judge = WatchJudge(who, *ends, self.history, self.breaches)
+            judge = WatchJudge(who, *ends, self.history, self.violations)
             self.watches.append(judge)
             watch = watch_in_a_session if number % 2 else watch_for_ever
 
@@ -191,7 +169,7 @@ class StoreWorld:
                 watch: Callable[..., Awaitable[None]] = watch,
                 judge: WatchJudge = judge,
             ) -> None:
-                await watch(client, judge, random, self.breaches)
+                await watch(client, judge, random, self.violations)
 
             lookers.start_soon(self._visit, system, who, number, follow)
 
@@ -267,7 +245,7 @@ class StoreWorld:
         for where in self.group.places.values():
             if where.disk.broke_its_word:
                 text = f"{where.address} votes or stores under the number of the disk it lost"
-                self.breaches.found("damage-refused", text, lane=where.address)
+                self.violations.report("damage-refused", text, object=where.address)
         if self.told.full:
             self.told.full = False
             self.operator.begin("make-room", (), 0.0)
@@ -275,11 +253,11 @@ class StoreWorld:
     def _judge_files(self) -> None:
         for where in self.group.places.values():
             disk = where.disk
-            if self.breaches.first or not disk.deeds:
+            if self.violations.first or not disk.deeds:
                 continue
             if how := differs_in_files([*disk.deeds, disk.held], self.segment_bytes):
                 text = f"{where.address}'s log in segments of {self.segment_bytes} bytes: {how}"
-                self.breaches.found("files-faithful", text, lane=where.address)
+                self.violations.report("files-faithful", text, object=where.address)
 
     def _judge_registers(self) -> None:
         judgement = check(
@@ -289,4 +267,4 @@ class StoreWorld:
             explain=True,
         )
         if judgement.verdict is Verdict.NOT:
-            self.breaches.found("registers-linearizable", explain(judgement, CasRegister()))
+            self.violations.report("registers-linearizable", explain(judgement, CasRegister()))

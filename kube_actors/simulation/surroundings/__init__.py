@@ -5,32 +5,27 @@ hears of crashes, what is kept of broken promises, what happened how often, and 
 through. Knows neither the cluster world nor the store world.
 """
 
-from kube_actors.simulation.surroundings.breaches import Breach, Breaches
-from kube_actors.simulation.surroundings.counting import Counts, Happening, Happenings
+from kube_actors.simulation.surroundings.base import ActorSimulation
 from kube_actors.simulation.surroundings.crashes import Crashes, place
 from kube_actors.simulation.surroundings.disk import Deed, SimulatedDisk
 from kube_actors.simulation.surroundings.disk_bugs import (
     forgets_what_was_synced,
     serves_what_is_damaged,
 )
-from kube_actors.simulation.surroundings.life import live_through
 from kube_actors.simulation.surroundings.network_log import LoggedNetwork, lane_of
+from kube_actors.simulation.surroundings.player import SchedulePlayer
 from kube_actors.simulation.surroundings.store_happenings import STORE_HAPPENINGS
 
 __all__ = [
-    "Breach",
-    "Breaches",
-    "Counts",
+    "ActorSimulation",
     "Crashes",
     "Deed",
-    "Happening",
-    "Happenings",
     "LoggedNetwork",
     "STORE_HAPPENINGS",
+    "SchedulePlayer",
     "SimulatedDisk",
     "forgets_what_was_synced",
     "lane_of",
-    "live_through",
     "place",
     "serves_what_is_damaged",
 ]

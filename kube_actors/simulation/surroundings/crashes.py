@@ -5,8 +5,8 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any
 
+from kube_actors.invariants import Violations
 from kube_actors.raft import SafetyViolation
-from kube_actors.simulation.surroundings.breaches import Breaches
 from kube_actors.store import DiskError
 
 EXPECTED = (DiskError,)
@@ -20,20 +20,20 @@ class Crashes(logging.Handler):
     leader says, and that ends it: ``hurt`` names the members of whom that is expected.
     """
 
-    def __init__(self, breaches: Breaches, hurt: Callable[[], tuple[int, ...]]) -> None:
+    def __init__(self, violations: Violations, hurt: Callable[[], tuple[int, ...]]) -> None:
         super().__init__()
-        self._breaches = breaches
+        self._violations = violations
         self._hurt = hurt
 
     def emit(self, record: logging.LogRecord) -> None:
-        """Take an unexpected exception in a log record for a breach of ``crash``."""
+        """Take an unexpected exception in a log record for a violation of ``crash``."""
         error = record.exc_info[1] if record.exc_info else None
         if error is None or isinstance(error, EXPECTED) or type(error).__name__ == ESCALATED:
             return
         who = record.getMessage().partition(" ")[0].rstrip(":")
         if isinstance(error, SafetyViolation) and who in map("store/{}".format, self._hurt()):
             return
-        self._breaches.found("crash", f"{record.getMessage()} ({place(error)})")
+        self._violations.report("crash", f"{record.getMessage()} ({place(error)})")
 
     @contextmanager
     def listening(self) -> Iterator[None]:

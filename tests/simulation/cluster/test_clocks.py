@@ -3,11 +3,11 @@
 import pytest
 
 from kube_actors.actor import Clock
-from kube_actors.simulation.cluster import Change
+from kube_actors.invariants import Violations
+from kube_actors.simulation.cluster import PROMISES, Change
 from kube_actors.simulation.cluster.faults import MachineClocks
 from kube_actors.simulation.cluster.faults.clocks import MachineClock, machine_of
 from kube_actors.simulation.cluster.judges import LeaseExclusive
-from kube_actors.simulation.cluster.promises import Breaches
 
 LEASE = "/registry/coordination.k8s.io/leases/kube-system/kube-scheduler"
 
@@ -77,8 +77,8 @@ def test_an_actor_reads_the_clock_of_its_machine(address: str, machine: str) -> 
 def test_a_lease_that_changes_hands_too_early_is_found(
     after_s: float, given_back: bool, found: int
 ) -> None:
-    breaches = Breaches()
-    judge = LeaseExclusive(breaches, 2.0, lambda holder, read_s: read_s - 50.0 * ("2" in holder))
+    violations = Violations(PROMISES)
+    judge = LeaseExclusive(violations, 2.0, lambda holder, read_s: read_s - 50.0 * ("2" in holder))
 
     def tell(holder: str, seconds: float) -> None:
         spec = {"holderIdentity": holder, "renewTime": f"2026-01-01T00:00:{seconds:09.6f}Z"}
@@ -89,7 +89,7 @@ def test_a_lease_that_changes_hands_too_early_is_found(
     if given_back:
         tell("", 3.0)
     tell("master-2", 3.0 + after_s + 50.0)
-    assert len(breaches.first) == found
+    assert len(violations.first) == found
     assert judge.handed_over == (not given_back)
 
 

@@ -8,9 +8,9 @@ from attrs import evolve
 from kube_actors.controllers import registry
 from kube_actors.controllers.loop import Update
 from kube_actors.controllers.namespaces import deletion as namespace
+from kube_actors.invariants import Violations
 from kube_actors.simulation.cluster import ClusterWorld, Part, Plan
 from kube_actors.simulation.cluster.faults import Shape
-from kube_actors.simulation.cluster.promises import Breaches
 
 SHAPE = Shape(masters=1, nodes=1, faults_s=2.0, verbs=("pause",))
 
@@ -25,11 +25,11 @@ async def _a_space_comes_and_goes(world: ClusterWorld) -> None:
         await client.delete("namespaces", "space")
 
 
-def _live(part: Part) -> Breaches:
+def _live(part: Part) -> Violations:
     plan = Plan(shape=SHAPE, users=0, registers=False, settle_s=10.0, setup=(part,))
     world = ClusterWorld(0, plan=plan)
     world.run()
-    return world.breaches
+    return world.violations
 
 
 def test_what_is_left_of_a_namespace_is_found(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -14,11 +14,12 @@ from kube_actors.actor.talk import Envelope
 from kube_actors.actor.talk.envelope import CALL, ITEM
 from kube_actors.api import StatusError
 from kube_actors.cluster import NodeSpec
+from kube_actors.invariants import Violations
 from kube_actors.node import Script, Stage
 from kube_actors.simulation import determinism
+from kube_actors.simulation.cluster import PROMISES
 from kube_actors.simulation.cluster.clients import Acknowledged
 from kube_actors.simulation.cluster.history import History
-from kube_actors.simulation.cluster.promises import Breaches
 from kube_actors.simulation.cluster.workload import Workload
 
 LAG_S = 10.0
@@ -45,14 +46,14 @@ class Lagging(MemoryNetwork):
 
 
 async def calls_while_stalled(seed: int) -> Counter[str]:
-    network, draw, breaches = Lagging(seed), Random(seed), Breaches()
+    network, draw, violations = Lagging(seed), Random(seed), Violations(PROMISES)
     nodes = [NodeSpec(runtime="simulated", script=Script(start=Stage(delay_s=1.0)))] * 2
     timings, clock = Timings.quick(), Clock(1.8e9)
     async with Cluster(
         1, nodes, listen=None, seed=seed, clock=clock, network=network, timings=timings
     ) as cluster:
         client = cluster.client
-        user = Workload(client, "client/user", draw, Acknowledged(History(breaches), breaches))
+        user = Workload(client, "client/user", draw, Acknowledged(History(violations), violations))
         with anyio.move_on_after(draw.uniform(1, 12)):
             await user.run()
         network.stalled = True

@@ -5,12 +5,12 @@ from typing import Any
 import pytest
 from attrs import evolve
 
+from kube_actors.invariants import Violations
 from kube_actors.simulation import Fault, FaultSchedule
-from kube_actors.simulation.cluster import Change
+from kube_actors.simulation.cluster import PROMISES, Change
 from kube_actors.simulation.cluster.faults import Shape
 from kube_actors.simulation.cluster.judges import ServiceAddresses
 from kube_actors.simulation.cluster.judges.limits import Lately, most_pods, requests
-from kube_actors.simulation.cluster.promises import Breaches
 from kube_actors.simulation.cluster.scenarios import GENERAL, ClusterScenario
 
 
@@ -47,8 +47,8 @@ def test_what_a_pod_asks_for_is_the_sum_of_its_containers() -> None:
 
 
 def test_two_services_with_one_address_are_found_and_an_address_may_go_to_another() -> None:
-    breaches = Breaches()
-    judge = ServiceAddresses(breaches)
+    violations = Violations(PROMISES)
+    judge = ServiceAddresses(violations)
 
     def service(name: str, revision: int, ip: str, had: str = "") -> None:
         key = f"/registry/core/services/default/{name}"
@@ -60,9 +60,9 @@ def test_two_services_with_one_address_are_found_and_an_address_may_go_to_anothe
     service("i", 3, "None")
     service("a", 4, "", "10.0.0.1")
     service("b", 5, "10.0.0.1")
-    assert not breaches.first
+    assert not violations.first
     service("c", 6, "10.0.0.1")
-    assert "as /registry/core/services/default/b has" in breaches.first[
+    assert "as /registry/core/services/default/b has" in violations.first[
         "service-address-unique"
     ].text  # fmt: skip
 

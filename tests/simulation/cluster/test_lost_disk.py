@@ -16,7 +16,7 @@ IDLE = Plan(shape=Shape(nodes=1, faults_s=2.0), users=0, registers=False, settle
 def breached() -> dict[str, object]:
     world = ClusterWorld(77, schedule=LOST, plan=IDLE)
     world.run()
-    return dict(world.breaches.first)
+    return dict(world.violations.first)
 
 
 def test_a_member_that_lost_its_disk_serves_nothing_before_it_is_rebuilt() -> None:

@@ -25,4 +25,4 @@ def test_without_the_bug_its_seeds_find_nothing(mutant: Mutant) -> None:
     for seed in range(mutant.seeds_max):
         world = ClusterWorld(seed, plan=plan)
         world.run()
-        assert world.breaches.first == {}
+        assert world.violations.first == {}

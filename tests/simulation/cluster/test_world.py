@@ -6,11 +6,11 @@ from functools import cache
 import pytest
 from attrs import evolve
 
+from kube_actors.invariants import Violations
 from kube_actors.simulation.cluster import PROMISES, ClusterWorld, Plan
 from kube_actors.simulation.cluster import read_only as cluster_read_only
 from kube_actors.simulation.cluster.faults import VERBS, Shape, draw_schedule
 from kube_actors.simulation.cluster.happenings import HAPPENINGS
-from kube_actors.simulation.cluster.promises import Breaches
 from kube_actors.simulation.cluster.scenarios import FULL, GENERAL
 from kube_actors.simulation.determinism import BACKENDS
 from kube_actors.simulation.recording import Recording
@@ -32,7 +32,7 @@ ALWAYS = ("store: leader elected", "store: write passed on", "lease of a leader 
 
 
 def breached(world: ClusterWorld) -> dict[str, str]:
-    return {name: breach.text for name, breach in world.breaches.first.items()}
+    return {name: violation.text for name, violation in world.violations.first.items()}
 
 
 @cache
@@ -70,16 +70,16 @@ def test_a_store_runs_out_of_room_and_its_cluster_recovers() -> None:
     world.run()
     assert breached(world) == {}
     reached = ("no room", "alarm raised", "lease expired", "history compacted", "alarm ended")
-    assert [name for name in reached if not world.counts[f"store: {name}"]] == []
+    assert [name for name in reached if not world.coverage[f"store: {name}"]] == []
 
 
 def test_a_majority_is_lost_and_the_cluster_is_read_only(monkeypatch: pytest.MonkeyPatch) -> None:
     judged: list[int] = []
     judge = cluster_read_only.judge
 
-    def counted(breaches: Breaches, master: int, *answers: object) -> None:
+    def counted(violations: Violations, master: int, *answers: object) -> None:
         judged.append(master)
-        judge(breaches, master, *answers)  # type: ignore[arg-type]
+        judge(violations, master, *answers)  # type: ignore[arg-type]
 
     monkeypatch.setattr(cluster_read_only, "judge", counted)
     assert find_scenario("cluster-readonly").run(2).findings == ()

@@ -10,8 +10,9 @@ import pytest
 from attrs import evolve
 
 from kube_actors.simulation import FaultSchedule, Run, find_scenario, load_scenarios
+from kube_actors.simulation.coverage import Coverage
 from kube_actors.simulation.raft import RaftScenario, RaftWorld, Weather
-from kube_actors.simulation.raft.coverage import HAPPENINGS, Coverage
+from kube_actors.simulation.raft.coverage_points import HAPPENINGS
 from kube_actors.simulation.raft.judges import PROPERTIES
 
 SCENARIOS = [name for name in load_scenarios() if name.startswith("raft-")]
@@ -44,7 +45,7 @@ def test_everything_that_is_counted_happens_in_the_first_seeds() -> None:
 
 
 def test_what_is_not_named_is_not_counted() -> None:
-    coverage = Coverage()
+    coverage = Coverage(HAPPENINGS)
     coverage["crash"] += 1
     assert coverage["crash"] == 1
     with pytest.raises(KeyError):

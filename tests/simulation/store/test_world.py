@@ -65,7 +65,7 @@ def test_every_verb_can_be_done_alone_and_is_survived(verb: str) -> None:
     weather = Weather(spare=1, faults_s=1.5, holders=0)
     world = StoreWorld(1, weather, FaultSchedule((fault,)))
     world.run()
-    assert world.breaches.first == {}
+    assert world.violations.first == {}
     assert world.chaos.withheld == []
     assert world.answers.count > 5
 
@@ -74,7 +74,7 @@ def test_the_last_good_copy_is_never_taken() -> None:
     lost = [Fault(1.0 + at / 10, "disk-lost", (f"store/{at}",), 3.0) for at in (1, 2, 3)]
     world = StoreWorld(1, Weather(faults_s=3.0), FaultSchedule.of(lost))
     world.run()
-    assert world.breaches.first == {}
+    assert world.violations.first == {}
     assert len(world.chaos.withheld) == 2
 
 

@@ -4,7 +4,7 @@ Windows of one kind may overlap on one link: when one ends, those that go on are
 again. A fault on something that is down already does nothing, for nothing is there to break.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 
 import anyio
 
@@ -16,7 +16,12 @@ from kube_actors.simulation.cluster.faults.clocks import MachineClocks
 from kube_actors.simulation.cluster.faults.damage import Damage
 from kube_actors.simulation.cluster.faults.weather import Shape
 from kube_actors.simulation.schedule import Fault, FaultSchedule
-from kube_actors.simulation.surroundings import LoggedNetwork, SimulatedDisk, lane_of
+from kube_actors.simulation.surroundings import (
+    LoggedNetwork,
+    SchedulePlayer,
+    SimulatedDisk,
+    lane_of,
+)
 
 _CONFIG = ControllersConfig(master=1, apiservers=(Address("apiserver/1"),))
 CONTROLLERS = tuple(controller.name for controller in controllers(_CONFIG))
@@ -24,7 +29,7 @@ _POWER = ("kill", "clock-ahead", "clock-behind")
 _LINK_FAULTS = ("delay", "drop", "duplicate", "reorder", "corrupt")
 
 
-class Chaos:
+class Chaos(SchedulePlayer):
     """One schedule on one cluster; times count from ``run``."""
 
     def __init__(
@@ -36,57 +41,17 @@ class Chaos:
         schedule: FaultSchedule,
         shape: Shape,
     ) -> None:
+        super().__init__(network, schedule)
         self._cluster = cluster
-        self._network = network
         self._disks = disks
         self._clocks = clocks
-        self.damage = Damage(cluster, disks)
-        self._schedule = schedule
         self._shape = shape
-        self._active: list[Fault] = []
-        self._moments: list[tuple[float, bool, Fault]] = []
-        self._began_s = 0.0
-        self._changed = anyio.Event()
+        self.damage = Damage(cluster, disks)
         self.dead: tuple[str, ...] = ()
-        self.withheld: list[str] = []
-
-    async def run(self) -> None:
-        """Begin and end every fault at its time; return after the last."""
-        self._began_s = anyio.current_time()
-        self._plan(self._schedule.faults)
-        while self._moments:
-            at_s, begins, fault = self._moments[0]
-            changed = self._changed
-            with anyio.CancelScope(deadline=self._began_s + at_s):
-                await changed.wait()
-            if changed.is_set():
-                continue
-            del self._moments[0]
-            if begins:
-                await self._begin(fault)
-            else:
-                await self._end(fault)
-
-    def replace(self, schedule: FaultSchedule) -> None:
-        """Forget the faults that have not begun; of ``schedule`` take those that are to come."""
-        now_s = anyio.current_time() - self._began_s
-        begun = [moment for moment in self._moments if not moment[1] and moment[2] in self._active]
-        self._moments = begun
-        self._plan(fault for fault in schedule.faults if fault.at_s > now_s)
-        self._changed.set()
-        self._changed = anyio.Event()
-
-    def _plan(self, faults: Iterable[Fault]) -> None:
-        for fault in faults:
-            self._moments.append((fault.at_s, True, fault))
-            if fault.until_s is not None:
-                self._moments.append((fault.until_s, False, fault))
-        self._moments.sort(key=lambda moment: moment[0])
 
     async def calm(self) -> None:
-        """End everything but death; what is damaged is rebuilt."""
-        for fault in list(self._active):
-            await self._end(fault)
+        """End every fault but the permanent ones; damaged disks are rebuilt."""
+        await super().calm()
         self._network.heal()
 
     # What is down, for those who judge.
@@ -122,7 +87,7 @@ class Chaos:
         if not self._is_allowed(fault):
             self._withhold(fault)
             return
-        self._say(fault, begins=True)
+        self._started(fault)
         target = fault.targets[0]
         if fault.verb in (*_POWER, "crash", "dead"):
             self._strike("crash" if fault.verb == "crash" else "kill", target)
@@ -132,7 +97,7 @@ class Chaos:
             await self.damage.begin(fault.verb, _master(target))
             self._keep_down(target)
         elif fault.verb.startswith("disk-"):
-            self._disk_begins(fault)
+            self._disk_begins(fault, self._disks[_master(target)])
         elif fault.verb == "clock-drift":
             self._clocks.of(target).run_at(fault.amount)
         else:
@@ -165,10 +130,6 @@ class Chaos:
             network.recording.event(network.steps, now_s, lane, "note", f"withheld: {text}")
 
     async def _end(self, fault: Fault) -> None:
-        if fault not in self._active:
-            return
-        self._active.remove(fault)
-        self._say(fault, begins=False)
         target = fault.targets[0]
         if fault.verb in _POWER:
             if target not in self.dead and not self._is_off(target):
@@ -180,7 +141,7 @@ class Chaos:
             await self.damage.rebuild(_master(target))
             self._keep_down(target)
         elif fault.verb.startswith("disk-"):
-            self._disk_ends(fault)
+            self._disk_ends(fault, self._disks[_master(target)])
         elif fault.verb == "clock-drift":
             if not self._still("clock-drift", target):
                 self._clocks.of(target).run_at(1.0)
@@ -199,9 +160,6 @@ class Chaos:
 
     def _is_off(self, target: str) -> bool:
         return any(self._still(verb, target) for verb in _POWER)
-
-    def _still(self, verb: str, target: str) -> bool:
-        return any(fault.verb == verb and fault.targets[0] == target for fault in self._active)
 
     def _strike(self, verb: str, target: str) -> None:
         try:
@@ -246,42 +204,10 @@ class Chaos:
             return (*own, *parts)
         return (target, *parts) if head == "controllers" else (target,)
 
-    def _disk_begins(self, fault: Fault) -> None:
-        disk = self._disk(fault)
-        if fault.verb == "disk-slow":
-            disk.sync_s = fault.amount
-        elif fault.verb == "disk-full":
-            disk.full = True
-        else:
-            disk.fail_syncs()
-
-    def _disk_ends(self, fault: Fault) -> None:
-        disk, target = self._disk(fault), fault.targets[0]
-        if self._still(fault.verb, target):
-            return
-        if fault.verb == "disk-slow":
-            disk.sync_s = disk.usual_sync_s
-        elif fault.verb == "disk-full":
-            disk.full = False
-        else:
-            disk.repair()
-
-    def _disk(self, fault: Fault) -> SimulatedDisk:
-        return self._disks[_master(fault.targets[0])]
-
-    def _say(self, fault: Fault, *, begins: bool) -> None:
-        network = self._network
-        network.note(f"{fault.to_json()} {begins}\n".encode())
-        if network.recording is not None and begins:
-            now_s = anyio.current_time()
-            lanes = [lane_of(a) for target in fault.targets for a in self._group(target)]
-            end_s = None if fault.until_s is None else now_s + fault.until_s - fault.at_s
-            if fault.verb == "crash":
-                end_s = now_s
-            text = " ".join((*fault.targets, f"{fault.amount:g}" if fault.amount else ""))
-            network.recording.window(
-                tuple(dict.fromkeys(lanes)), now_s, end_s, fault.verb, text.strip()
-            )
+    def _window(self, fault: Fault) -> tuple[tuple[str, ...], str]:
+        lanes = [lane_of(each) for target in fault.targets for each in self._group(target)]
+        label = " ".join((*fault.targets, f"{fault.amount:g}" if fault.amount else ""))
+        return tuple(dict.fromkeys(lanes)), label.strip()
 
 
 def _master(target: str) -> int:

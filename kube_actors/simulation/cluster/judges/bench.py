@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from functools import partial
 
+from kube_actors.invariants import Violations
 from kube_actors.simulation.cluster.history import Change, History
 from kube_actors.simulation.cluster.judges.blocks import blocks_exclusive
 from kube_actors.simulation.cluster.judges.claims import ClaimsStay
@@ -18,23 +19,22 @@ from kube_actors.simulation.cluster.judges.limits import (
 )
 from kube_actors.simulation.cluster.judges.quotas import QuotaKept
 from kube_actors.simulation.cluster.judges.rules import RequiredRules
-from kube_actors.simulation.cluster.promises import Breaches
 
 
-def history_judges(history: History, breaches: Breaches) -> list[Callable[[Change], None]]:
+def history_judges(history: History, violations: Violations) -> list[Callable[[Change], None]]:
     """Make one of each, to be told every change."""
     return [
-        BoundOnce(breaches),
-        ClaimsStay(history, breaches),
-        RolloutAvailability(history, breaches),
-        RolloutSurge(history, breaches),
-        JobParallelism(history, breaches),
-        NodeLoad(history, breaches),
-        RequiredRules(history, breaches),
-        ServiceAddresses(breaches),
-        QuotaKept(history, breaches),
-        KindsGoEmpty(history, breaches),
-        AppliedFieldsKept(breaches),
-        DevicesExclusive(history, breaches),
-        partial(blocks_exclusive, history, breaches),
+        BoundOnce(violations),
+        ClaimsStay(history, violations),
+        RolloutAvailability(history, violations),
+        RolloutSurge(history, violations),
+        JobParallelism(history, violations),
+        NodeLoad(history, violations),
+        RequiredRules(history, violations),
+        ServiceAddresses(violations),
+        QuotaKept(history, violations),
+        KindsGoEmpty(history, violations),
+        AppliedFieldsKept(violations),
+        DevicesExclusive(history, violations),
+        partial(blocks_exclusive, history, violations),
     ]

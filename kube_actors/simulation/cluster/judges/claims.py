@@ -1,7 +1,7 @@
 """Whether claims stay as long as pods use them, and token Secrets as long as their accounts."""
 
+from kube_actors.invariants import Violations
 from kube_actors.simulation.cluster.history import Change, History, Object
-from kube_actors.simulation.cluster.promises import Breaches
 
 CLAIMS, PODS = "core/persistentvolumeclaims", "core/pods"
 _TOKEN = "kubernetes.io/service-account-token"
@@ -14,9 +14,9 @@ class ClaimsStay:
     A pod that is bound later is refused by its node.
     """
 
-    def __init__(self, history: History, breaches: Breaches) -> None:
+    def __init__(self, history: History, violations: Violations) -> None:
         self._history = history
-        self._breaches = breaches
+        self._violations = violations
         self._users: dict[str, list[str]] = {}
         self.judged = 0
 
@@ -36,7 +36,7 @@ class ClaimsStay:
         left = [pod for pod in users(self._history, before) if pod in asked]
         if left:
             text = f"{change.key} went at revision {change.revision}, and pod {left[0]} uses it"
-            self._breaches.found("claims-stay", text)
+            self._violations.report("claims-stay", text)
 
 
 def users(history: History, claim: Object) -> list[str]:

@@ -10,8 +10,8 @@ import orjson
 from kube_actors.actor import MalformedMessage
 from kube_actors.actor.talk import CALL, Envelope, decode
 from kube_actors.client import ApiRequest
+from kube_actors.invariants import Violations
 from kube_actors.simulation.cluster.history import Change, History
-from kube_actors.simulation.cluster.promises import Breaches
 
 COLLECTOR = "controller/garbage-collector/"
 FOREGROUND = "foregroundDeletion"
@@ -20,9 +20,9 @@ FOREGROUND = "foregroundDeletion"
 class OwnersKeep:
     """``dependents-stay``. ``hear`` gets every envelope, the call every change of the history."""
 
-    def __init__(self, history: History, breaches: Breaches) -> None:
+    def __init__(self, history: History, violations: Violations) -> None:
         self._history = history
-        self._breaches = breaches
+        self._violations = violations
         self._asked: dict[str, str] = {}
         self.judged = 0
 
@@ -60,5 +60,5 @@ class OwnersKeep:
             if there.get("deletionTimestamp") and FOREGROUND in (there.get("finalizers") or ()):
                 continue
             text = f"{who} took {change.key} at revision {change.revision}: its owner {key} lives"
-            self._breaches.found("dependents-stay", text, lane=who)
+            self._violations.report("dependents-stay", text, object=who)
             return

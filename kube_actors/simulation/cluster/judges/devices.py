@@ -1,7 +1,7 @@
 """Whether a device is one claim's at a time, and a pod has its claims for as long as it may run."""
 
+from kube_actors.invariants import Violations
 from kube_actors.simulation.cluster.history import Change, History, Object
-from kube_actors.simulation.cluster.promises import Breaches
 
 CLAIMS, PODS = "resource.k8s.io/resourceclaims", "core/pods"
 
@@ -9,9 +9,9 @@ CLAIMS, PODS = "resource.k8s.io/resourceclaims", "core/pods"
 class DevicesExclusive:
     """``devices-exclusive``."""
 
-    def __init__(self, history: History, breaches: Breaches) -> None:
+    def __init__(self, history: History, violations: Violations) -> None:
         self._history = history
-        self._breaches = breaches
+        self._violations = violations
 
     def __call__(self, change: Change) -> None:
         if change.resource != CLAIMS:
@@ -29,7 +29,7 @@ class DevicesExclusive:
                 self._found(change, f"{key} runs, and no claim is reserved for it")
 
     def _found(self, change: Change, text: str) -> None:
-        self._breaches.found("devices-exclusive", f"at revision {change.revision} {text}")
+        self._violations.report("devices-exclusive", f"at revision {change.revision} {text}")
 
 
 def _devices(claim: Object) -> list[str]:

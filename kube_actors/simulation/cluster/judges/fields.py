@@ -4,8 +4,8 @@ A field of an object whose value changes was held by one applier alone, and that
 what several state, or somebody else, is a conflict. Source: server-side apply, conflicts.
 """
 
+from kube_actors.invariants import Violations
 from kube_actors.simulation.cluster.history import Change, Object
-from kube_actors.simulation.cluster.promises import Breaches
 
 SHARED = "/registry/core/configmaps/default/shared"
 """What several appliers share; nobody else writes it, and nobody forces."""
@@ -14,8 +14,8 @@ SHARED = "/registry/core/configmaps/default/shared"
 class AppliedFieldsKept:
     """``applied-field-kept``."""
 
-    def __init__(self, breaches: Breaches) -> None:
-        self._breaches = breaches
+    def __init__(self, violations: Violations) -> None:
+        self._violations = violations
         self.judged = 0
 
     def __call__(self, change: Change) -> None:
@@ -32,7 +32,7 @@ class AppliedFieldsKept:
                     f"{name} of {change.key} was {value}, held by {held}, and at revision "
                     f"{change.revision} it is {after.get(name)}, held by {holds}"
                 )
-                self._breaches.found("applied-field-kept", text)
+                self._violations.report("applied-field-kept", text)
 
 
 def _holders(obj: Object, name: str) -> list[str]:

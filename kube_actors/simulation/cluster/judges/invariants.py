@@ -1,15 +1,15 @@
 """What must hold after every change in the store: binding, rollouts, owners.
 
 Pure listeners of the history. They judge by what stands in the store, as the controller that acts
-could have seen it: a decision on a view that is a moment old is no breach.
+could have seen it: a decision on a view that is a moment old is no violation.
 """
 
 import math
 from collections import deque
 from typing import Any
 
+from kube_actors.invariants import Violations
 from kube_actors.simulation.cluster.history import Change, History, Object
-from kube_actors.simulation.cluster.promises import Breaches
 
 PODS, SETS, DEPLOYMENTS = "core/pods", "apps/replicasets", "apps/deployments"
 DESIRED = "deployment.kubernetes.io/desired-replicas"
@@ -20,8 +20,8 @@ STALE_REVISIONS = 200
 class BoundOnce:
     """``pod-bound-once``."""
 
-    def __init__(self, breaches: Breaches) -> None:
-        self._breaches = breaches
+    def __init__(self, violations: Violations) -> None:
+        self._violations = violations
         self._nodes: dict[str, str] = {}
 
     def __call__(self, change: Change) -> None:
@@ -34,7 +34,7 @@ class BoundOnce:
         before = self._nodes.setdefault(uid, node)
         if before != node:
             text = f"{change.key} was on {before} and is on {node} since {change.revision}"
-            self._breaches.found("pod-bound-once", text)
+            self._violations.report("pod-bound-once", text)
 
 
 class RolloutAvailability:
@@ -45,9 +45,9 @@ class RolloutAvailability:
     deployment that is being scaled is judged by proportion, not by availability: left alone here.
     """
 
-    def __init__(self, history: History, breaches: Breaches) -> None:
+    def __init__(self, history: History, violations: Violations) -> None:
         self._history = history
-        self._breaches = breaches
+        self._violations = violations
         self._seen: dict[str, deque[tuple[int, int]]] = {}
         self._least: dict[str, deque[tuple[int, float]]] = {}
 
@@ -92,7 +92,7 @@ class RolloutAvailability:
                 f"{change.key} went from {had} to {has} at revision {change.revision}: {total} pods"
                 f" of {name} were available, {least:g} must stay"
             )
-            self._breaches.found("rollout-availability", text)
+            self._violations.report("rollout-availability", text)
 
     def _most(self, obj: Object) -> int:
         kept = self._seen.get(obj["metadata"]["uid"])

@@ -1,8 +1,8 @@
 """Whether custom objects live as long as their kind, and no longer."""
 
 from kube_actors.api import BUILTIN
+from kube_actors.invariants import Violations
 from kube_actors.simulation.cluster.history import Change, History
-from kube_actors.simulation.cluster.promises import Breaches
 
 DEFINITIONS = "apiextensions.k8s.io/customresourcedefinitions"
 _BUILTIN = frozenset(kind.group or "core" for kind in BUILTIN.all())
@@ -11,9 +11,9 @@ _BUILTIN = frozenset(kind.group or "core" for kind in BUILTIN.all())
 class KindsGoEmpty:
     """``kinds-go-empty``: judges what is written into a kind, and what a definition leaves."""
 
-    def __init__(self, history: History, breaches: Breaches) -> None:
+    def __init__(self, history: History, violations: Violations) -> None:
         self._history = history
-        self._breaches = breaches
+        self._violations = violations
         self.judged = 0
 
     def __call__(self, change: Change) -> None:
@@ -26,7 +26,7 @@ class KindsGoEmpty:
             definition = f"/registry/{DEFINITIONS}/-/{plural}.{group}"
             if group not in _BUILTIN and definition not in self._history.objects:
                 text = f"{change.key} was written at revision {change.revision} into no kind"
-                self._breaches.found("kinds-go-empty", text)
+                self._violations.report("kinds-go-empty", text)
 
     def _gone(self, change: Change) -> None:
         self.judged += 1
@@ -36,4 +36,4 @@ class KindsGoEmpty:
         ]
         if left:
             text = f"{change.key} went at revision {change.revision} and left {left[0]}"
-            self._breaches.found("kinds-go-empty", text)
+            self._violations.report("kinds-go-empty", text)

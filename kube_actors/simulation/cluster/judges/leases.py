@@ -11,8 +11,8 @@ from typing import Any
 
 from attrs import frozen
 
+from kube_actors.invariants import Violations
 from kube_actors.simulation.cluster.history import Change
-from kube_actors.simulation.cluster.promises import Breaches
 
 LEASES = "coordination.k8s.io/leases"
 ELECTED_IN = "kube-system"
@@ -31,9 +31,9 @@ class LeaseExclusive:
     """
 
     def __init__(
-        self, breaches: Breaches, renew_deadline_s: float, true_s: Callable[[str, float], float]
+        self, violations: Violations, renew_deadline_s: float, true_s: Callable[[str, float], float]
     ) -> None:
-        self._breaches = breaches
+        self._violations = violations
         self._renew_deadline_s = renew_deadline_s
         self._true_s = true_s
         self._held: dict[str, _Held] = {}
@@ -61,4 +61,4 @@ class LeaseExclusive:
                 f" renewed at revision {change.revision}: the old one leads for"
                 f" {self._renew_deadline_s:g} s"
             )
-            self._breaches.found("lease-exclusive", text)
+            self._violations.report("lease-exclusive", text)

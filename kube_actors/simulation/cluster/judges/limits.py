@@ -9,6 +9,7 @@ from collections import deque
 from typing import Any
 
 from kube_actors.api import parse_quantity
+from kube_actors.invariants import Violations
 from kube_actors.simulation.cluster.history import Change, History, Object
 from kube_actors.simulation.cluster.judges.invariants import (
     DEPLOYMENTS,
@@ -16,7 +17,6 @@ from kube_actors.simulation.cluster.judges.invariants import (
     SETS,
     STALE_REVISIONS,
 )
-from kube_actors.simulation.cluster.promises import Breaches
 
 JOBS, SERVICES, NODES = "batch/jobs", "core/services", "core/nodes"
 _OVER = ("Succeeded", "Failed")
@@ -50,9 +50,9 @@ class RolloutSurge:
     last pod of its predecessor, and takes one away again.
     """
 
-    def __init__(self, history: History, breaches: Breaches) -> None:
+    def __init__(self, history: History, violations: Violations) -> None:
         self._history = history
-        self._breaches = breaches
+        self._violations = violations
         self._asked = Lately()
 
     def __call__(self, change: Change) -> None:
@@ -83,15 +83,15 @@ class RolloutSurge:
                 f"{change.key} was asked for {_replicas(obj)} at revision {change.revision}: the"
                 f" sets of {owner['name']} are asked for {total} pods together, {most} may be"
             )
-            self._breaches.found("rollout-surge", text)
+            self._violations.report("rollout-surge", text)
 
 
 class JobParallelism:
     """``job-parallelism``: judged when a Job makes a pod."""
 
-    def __init__(self, history: History, breaches: Breaches) -> None:
+    def __init__(self, history: History, violations: Violations) -> None:
         self._history = history
-        self._breaches = breaches
+        self._violations = violations
         self._asked = Lately()
 
     def __call__(self, change: Change) -> None:
@@ -116,17 +116,17 @@ class JobParallelism:
         done = int((job.get("status") or {}).get("succeeded") or 0)
         where = f"{change.key} is pod {living} of job {owner['name']} at revision {change.revision}"
         if living > most:
-            self._breaches.found("job-parallelism", f"{where}, {most} may run at a time")
+            self._violations.report("job-parallelism", f"{where}, {most} may run at a time")
         elif wanted is not None and living + done > wanted:
             text = f"{where}: {done} have succeeded, {wanted} are wanted"
-            self._breaches.found("job-parallelism", text)
+            self._violations.report("job-parallelism", text)
 
 
 class ServiceAddresses:
     """``service-address-unique``: judged whenever a Service has an address."""
 
-    def __init__(self, breaches: Breaches) -> None:
-        self._breaches = breaches
+    def __init__(self, violations: Violations) -> None:
+        self._violations = violations
         self._holders: dict[str, str] = {}
 
     def __call__(self, change: Change) -> None:
@@ -139,7 +139,7 @@ class ServiceAddresses:
             holder = self._holders.setdefault(ip, change.key)
             if holder != change.key:
                 text = f"{change.key} has {ip} since revision {change.revision}, as {holder} has"
-                self._breaches.found("service-address-unique", text)
+                self._violations.report("service-address-unique", text)
 
 
 class NodeLoad:
@@ -148,9 +148,9 @@ class NodeLoad:
     Pods that were made with a node were not bound by a scheduler: they count, and are not judged.
     """
 
-    def __init__(self, history: History, breaches: Breaches) -> None:
+    def __init__(self, history: History, violations: Violations) -> None:
         self._history = history
-        self._breaches = breaches
+        self._violations = violations
 
     def __call__(self, change: Change) -> None:
         if change.resource != PODS or change.object is None or change.before is None:
@@ -167,7 +167,7 @@ class NodeLoad:
                     f"{change.key} was bound at revision {change.revision}: the pods of {name} ask"
                     f" for {asked:g} {resource}, it has {there:g}"
                 )
-                self._breaches.found("node-not-overcommitted", text)
+                self._violations.report("node-not-overcommitted", text)
 
 
 def load(history: History, node: Object) -> dict[str, tuple[float, float]]:

@@ -5,9 +5,9 @@ being deleted counts until its time is up, which no history tells.
 """
 
 from kube_actors.api import parse_quantity
+from kube_actors.invariants import Violations
 from kube_actors.simulation.cluster.history import Change, History, Object
 from kube_actors.simulation.cluster.judges.limits import is_over, requests
-from kube_actors.simulation.cluster.promises import Breaches
 
 QUOTAS = "core/resourcequotas"
 _COUNT, _CORES = "count/", "requests.cpu"
@@ -20,9 +20,9 @@ class QuotaKept:
     was lowered may be exceeded, but nothing is made then.
     """
 
-    def __init__(self, history: History, breaches: Breaches) -> None:
+    def __init__(self, history: History, violations: Violations) -> None:
         self._history = history
-        self._breaches = breaches
+        self._violations = violations
         self.full = 0
 
     def __call__(self, change: Change) -> None:
@@ -45,7 +45,7 @@ class QuotaKept:
                     f"{change.key} was made at revision {change.revision}: there is {there:g} of"
                     f" {limit}, {quota['metadata']['name']} allows {most:g}"
                 )
-                self._breaches.found("quota-kept", text)
+                self._violations.report("quota-kept", text)
 
 
 def miscounted(history: History) -> list[str]:

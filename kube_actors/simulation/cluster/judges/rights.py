@@ -10,7 +10,7 @@ import orjson
 
 from kube_actors.actor import Frame
 from kube_actors.actor.talk import Envelope
-from kube_actors.simulation.cluster.promises import Breaches
+from kube_actors.invariants import Violations
 
 COMPONENTS: Final = ("controller/", "controllers/", "scheduler/", "kubelet/", "proxy/")
 _FORBIDDEN = b'"code":403'
@@ -26,8 +26,8 @@ _NOBODY_MAY: Final = (
 class WithinRights:
     """``components-within-rights``. ``hear`` gets every envelope."""
 
-    def __init__(self, breaches: Breaches) -> None:
-        self._breaches = breaches
+    def __init__(self, violations: Violations) -> None:
+        self._violations = violations
 
     def hear(self, envelope: Envelope) -> None:
         """Judge an answer of an apiserver."""
@@ -37,7 +37,7 @@ class WithinRights:
             refusal = refused(envelope.frame)
             if refusal:
                 text = f"{envelope.target} was refused: {refusal}"
-                self._breaches.found("components-within-rights", text, lane=envelope.target)
+                self._violations.report("components-within-rights", text, object=envelope.target)
 
 
 def refused(frame: Frame) -> str:

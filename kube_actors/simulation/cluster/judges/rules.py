@@ -7,10 +7,10 @@ from collections.abc import Iterator
 from typing import Any
 
 from kube_actors.api.selectors import from_label_selector
+from kube_actors.invariants import Violations
 from kube_actors.simulation.cluster.history import Change, History, Object
 from kube_actors.simulation.cluster.judges.invariants import PODS
 from kube_actors.simulation.cluster.judges.limits import NODES, is_over, node_of
-from kube_actors.simulation.cluster.promises import Breaches
 
 REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 
@@ -21,9 +21,9 @@ class RequiredRules:
     Node selectors, host ports, and anti-affinity, of the pod and of those around it.
     """
 
-    def __init__(self, history: History, breaches: Breaches) -> None:
+    def __init__(self, history: History, violations: Violations) -> None:
         self._history = history
-        self._breaches = breaches
+        self._violations = violations
 
     def __call__(self, change: Change) -> None:
         pod = change.object
@@ -35,7 +35,7 @@ class RequiredRules:
             return
         for text in self._broken(pod, node):
             where = f"{change.key} was bound to {name} at revision {change.revision}"
-            self._breaches.found("required-rules-kept", f"{where}: {text}")
+            self._violations.report("required-rules-kept", f"{where}: {text}")
 
     def _broken(self, pod: Object, node: Object) -> Iterator[str]:
         labels = _labels(node)

@@ -6,19 +6,19 @@ history has reached them.
 
 from collections import deque
 
+from kube_actors.invariants import Violations
 from kube_actors.simulation.cluster.history import Change, History
-from kube_actors.simulation.cluster.promises import Breaches
 
 
 class WatchJudge:
     """One client's view of one resource, over all its watches; ``revision`` is where it is."""
 
-    def __init__(self, name: str, resource: str, history: History, breaches: Breaches) -> None:
+    def __init__(self, name: str, resource: str, history: History, violations: Violations) -> None:
         self.name = name
         self.resource = resource
         self.revision = 0
         self._history = history
-        self._breaches = breaches
+        self._violations = violations
         self._cursor = 0
         self._from = 0
         self._waiting: deque[tuple[int, str]] = deque()
@@ -76,7 +76,7 @@ class WatchJudge:
         return changes[self._cursor] if self._cursor < len(changes) else None
 
     def _breach(self, text: str) -> None:
-        self._breaches.found("watch-complete", f"{self.name}: {text}", lane=self.name)
+        self._violations.report("watch-complete", f"{self.name}: {text}", object=self.name)
 
 
 def _named(change: Change) -> str:

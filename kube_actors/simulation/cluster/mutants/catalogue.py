@@ -56,6 +56,29 @@ LARGE = Plan(
 KINDS = Plan(shape=Shape(nodes=1, faults_s=10.0), users=2, only="kinds", registers=False)
 ROLLOUT = Plan(shape=Shape(nodes=3, faults_s=10.0), only="rollouts", registers=False)
 
+_NAMES: Final = {
+    SMALL: "cluster-small",
+    BUSY: "cluster-small-busy",
+    LINKS: "cluster-small-links",
+    APPLYING: "cluster-small-applying",
+    LONERS: "cluster-small-loners",
+    HOARDING: "cluster-small-hoarding",
+    COMPETING: "cluster-small-competing",
+    JOINING: "cluster-small-joining",
+    CLAIMING: "cluster-small-claiming",
+    BRIEF: "cluster-small-brief",
+    CROWDED: "cluster-small-crowded",
+    CRASHES: "cluster-small-crashes",
+    CLOCKS: "cluster-small-clocks",
+    DISKS: "cluster-small-disks",
+    ROT: "cluster-small-rot",
+    DARK: "cluster-small-dark",
+    LARGE: "cluster-small-large",
+    KINDS: "cluster-small-kinds",
+    ROLLOUT: "cluster-small-rollout",
+}
+"""The scenario name of each plan, by which ``sim replay`` finds it."""
+
 
 def _bug(
     name: str,
@@ -65,7 +88,7 @@ def _bug(
     seeds_max: int,
     plan: Plan,
 ) -> Mutant:
-    scenario = ClusterScenario("cluster-small", "a small cluster", plan, until=promises)
+    scenario = ClusterScenario(_NAMES[plan], "a small cluster", plan, until=promises)
     return Mutant(name, plant, source, scenario, seeds_max, promises)
 
 

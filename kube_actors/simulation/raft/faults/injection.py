@@ -14,6 +14,7 @@ from kube_actors.simulation.raft.faults.verbs import (
     NETWORK,
     OPERATIONS,
     RESIDUAL,
+    VERBS,
 )
 from kube_actors.simulation.raft.group import SimulatedGroup
 from kube_actors.simulation.raft.member import SimulatedMember
@@ -31,6 +32,7 @@ class Injector:
         self.group = group
         self.schedule = schedule
         self.isolated: dict[Fault, list[Link]] = {}
+        self.in_force: list[Fault] = []
 
     def plan(self) -> None:
         """Put every fault of the schedule on the heap."""
@@ -47,6 +49,8 @@ class Injector:
         if self.group.healed:
             return
         verb = fault.verb
+        if VERBS[verb].duration_s:
+            self.in_force.append(fault)
         if verb in NETWORK:
             self._network(fault)
         elif verb in CLOCK:
@@ -65,6 +69,8 @@ class Injector:
         group = self.group
         if group.healed:
             return
+        if fault in self.in_force:
+            self.in_force.remove(fault)
         verb, network = fault.verb, group.network
         if verb in ("isolate-leader", "mute-leader"):
             network.mend(self.isolated.pop(fault, []))
@@ -251,37 +257,39 @@ class Injector:
             member.rate = 1.0
             if member.paused:
                 group.resume(member)
-        for fault in self.schedule.faults:
-            if fault.verb in RESIDUAL:
-                self._stay(fault)
+        self.in_force = [
+            fault for fault in self.schedule.faults if fault.verb in RESIDUAL and self._stay(fault)
+        ]
         network.settle()
 
-    def _stay(self, fault: Fault) -> None:
+    def _stay(self, fault: Fault) -> bool:
+        """Begin a permanent fault; return False if it had no target or was withheld."""
         group = self.group
         if fault.verb == "slow-network":
             group.network.delay_us = int(fault.amount * 5e5)
             group.network.delay_span_us = int(fault.amount * 5e5)
             group.final_disk_us = int(fault.amount * 1e6)
-            return
+            return True
         if fault.verb == "slow-link":
             group.network.clogs[link_of(fault)] = int(fault.amount * 1e6)
-            return
+            return True
         link = (0, 0)
         if fault.verb == "dead-leader":
             leader = group.administrator.leader()
             if leader is None:
-                return
+                return False
             member = leader
         else:
             link = link_of(fault) if fault.verb == "deaf" else (0, int(fault.targets[0]))
             member = group.members[link[1]]
         if not group.budget.spend(member.id, fault.verb):
-            return
+            return False
         if fault.verb == "deaf":
             group.network.cut([link])
         else:
             group.crash(member, 0, 0.0)
             member.gone = True
+        return True
 
 
 def link_of(fault: Fault) -> Link:

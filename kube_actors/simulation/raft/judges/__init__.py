@@ -2,6 +2,6 @@
 
 from kube_actors.simulation.raft.judges.history import check_history, judge
 from kube_actors.simulation.raft.judges.invariants import Ledger
-from kube_actors.simulation.raft.judges.properties import PROPERTIES, InvariantViolation, agree
+from kube_actors.simulation.raft.judges.properties import PROPERTIES, agree, violated
 
-__all__ = ["InvariantViolation", "Ledger", "PROPERTIES", "agree", "check_history", "judge"]
+__all__ = ["Ledger", "PROPERTIES", "agree", "check_history", "judge", "violated"]

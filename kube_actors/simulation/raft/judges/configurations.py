@@ -8,7 +8,7 @@ by, and a snapshot must name the one in force at its index: a newer one may neve
 from collections.abc import Callable, Sequence
 
 from kube_actors.raft import ConfigState, EntryType, RaftState, SnapshotMetadata, decode_config
-from kube_actors.simulation.raft.coverage import Coverage
+from kube_actors.simulation.coverage import Coverage
 
 Fail = Callable[[str, str], None]
 

@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from kube_actors.simulation.linearizability import CasRegister, Verdict, check_operations, explain
 from kube_actors.simulation.linearizability import Operation as Judged
 from kube_actors.simulation.raft.judges.invariants import Ledger
-from kube_actors.simulation.raft.judges.properties import InvariantViolation
+from kube_actors.simulation.raft.judges.properties import violated
 from kube_actors.simulation.raft.registers import CAS, READ, Operation
 
 
@@ -28,7 +28,7 @@ def check_history(ledger: Ledger, history: Sequence[Operation]) -> None:
     latest: Operation | None = None
     for _, _, invoked_us, operation in placed:
         if operation.outcome == "ok" and operation.returned_us < latest_us:
-            raise InvariantViolation(
+            raise violated(
                 "linearizable history",
                 f"{operation!r} was answered at {operation.returned_us} µs, and comes in the log "
                 f"after {latest!r}, asked at {latest_us} µs",
@@ -48,7 +48,7 @@ def _place(ledger: Ledger, operation: Operation) -> tuple[int, int] | None:
             return None
         expected = value_at(ledger, operation.key, operation.position)
         if operation.result != expected:
-            raise InvariantViolation(
+            raise violated(
                 "linearizable history",
                 f"{operation!r} saw {operation.result}, at {operation.position} it was {expected}",
             )
@@ -56,12 +56,12 @@ def _place(ledger: Ledger, operation: Operation) -> tuple[int, int] | None:
     done = ledger.executed.get(operation.number)
     if done is None:
         if operation.outcome == "ok":
-            raise InvariantViolation("acknowledged write", f"{operation!r} is not in the log")
+            raise violated("acknowledged write", f"{operation!r} is not in the log")
         return None
     if operation.outcome == "fail":
-        raise InvariantViolation("linearizable history", f"{operation!r} failed, and took effect")
+        raise violated("linearizable history", f"{operation!r} failed, and took effect")
     if operation.outcome == "ok" and operation.result != done[1]:
-        raise InvariantViolation(
+        raise violated(
             "linearizable history", f"{operation!r} was told {operation.result}, not {done[1]}"
         )
     return done[0], 0
@@ -82,7 +82,7 @@ def judge(history: Sequence[Operation], *, steps_max: int = 200_000) -> None:
     model = CasRegister()
     judgement = check_operations(judged(history), model, steps_max=steps_max)
     if judgement.verdict is Verdict.NOT:
-        raise InvariantViolation("linearizable history", explain(judgement, model))
+        raise violated("linearizable history", explain(judgement, model))
 
 
 def judged(history: Sequence[Operation]) -> list[Judged]:

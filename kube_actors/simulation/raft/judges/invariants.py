@@ -34,11 +34,12 @@ from kube_actors.raft import (
     Vote,
     VoteReply,
 )
-from kube_actors.simulation.raft.coverage import Coverage
+from kube_actors.simulation.coverage import Coverage
+from kube_actors.simulation.raft.coverage_points import HAPPENINGS
 from kube_actors.simulation.raft.disk import Disk, Durable
 from kube_actors.simulation.raft.judges.configurations import Configurations
 from kube_actors.simulation.raft.judges.leadership import Leadership
-from kube_actors.simulation.raft.judges.properties import InvariantViolation, agree
+from kube_actors.simulation.raft.judges.properties import agree, violated
 from kube_actors.simulation.raft.judges.turns import Turns
 from kube_actors.simulation.raft.registers import CAS, WRITE, Operation
 
@@ -76,7 +77,7 @@ class Ledger:
         """``sessions_max``: how many clients are remembered at once."""
         self.operations = operations
         self.disks = disks
-        self.coverage = coverage = Coverage()
+        self.coverage = coverage = Coverage(HAPPENINGS)
         self.configurations = Configurations(founders, coverage, self._fail)
         self.leadership = Leadership(coverage, agree, self._fail)
         self.turns = Turns(sessions_max, coverage)
@@ -354,4 +355,4 @@ class Ledger:
             )
 
     def _fail(self, rule: str, text: str) -> None:
-        raise InvariantViolation(rule, text)
+        raise violated(rule, text)

@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping
 from attrs import define
 
 from kube_actors.raft import ConfigState, RaftState, ReadOnly, TimeoutNow, Vote
-from kube_actors.simulation.raft.coverage import Coverage
+from kube_actors.simulation.coverage import Coverage
 
 Fail = Callable[[str, str], None]
 Agree = Callable[[ConfigState, set[int]], bool]

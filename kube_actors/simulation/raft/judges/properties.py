@@ -3,6 +3,7 @@
 from collections.abc import Collection
 from typing import Final
 
+from kube_actors.invariants import InvariantViolation, Violation
 from kube_actors.raft import ConfigState
 
 PROPERTIES: Final[dict[str, str]] = {
@@ -40,14 +41,10 @@ PROPERTIES: Final[dict[str, str]] = {
 }
 
 
-class InvariantViolation(AssertionError):
-    """A promise of Raft was broken; ``rule`` names it."""
-
-    def __init__(self, rule: str, text: str) -> None:
-        super().__init__(f"{rule}: {text}")
-        assert rule in PROPERTIES, rule
-        self.rule = rule
-        self.text = text
+def violated(invariant: str, text: str) -> InvariantViolation:
+    """Return the error that a checker raises; the scenario adds the time and the active faults."""
+    assert invariant in PROPERTIES, invariant
+    return InvariantViolation(Violation(invariant, text))
 
 
 def agree(who: ConfigState, members: Collection[int]) -> bool:

@@ -4,7 +4,7 @@ Each client has one session, which its first request opens and which remembers i
 When there are too many, the one used least recently goes, for good (thesis 6.3).
 """
 
-from kube_actors.simulation.raft.coverage import Coverage
+from kube_actors.simulation.coverage import Coverage
 from kube_actors.simulation.raft.registers import NO_SESSION, Operation
 
 

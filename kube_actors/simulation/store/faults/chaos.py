@@ -4,7 +4,6 @@ Windows of one kind may overlap: when one ends, those that go on are put in forc
 something that is down already does nothing, for nothing is there to break.
 """
 
-from collections.abc import Callable
 from typing import Final
 
 import anyio
@@ -14,7 +13,7 @@ from kube_actors.simulation.store.faults.budget import spares
 from kube_actors.simulation.store.faults.verbs import MEMBERSHIP, OPERATIONS
 from kube_actors.simulation.store.group import POWER_OFF_S, Place, StoreGroup
 from kube_actors.simulation.store.operator import Operator
-from kube_actors.simulation.surroundings import LoggedNetwork
+from kube_actors.simulation.surroundings import LoggedNetwork, SchedulePlayer
 
 _LINK_FAULTS: Final = ("delay", "drop", "duplicate", "reorder", "corrupt")
 _CUTS: Final = ("partition", "isolate", "cut")
@@ -22,7 +21,7 @@ _HURT: Final = ("disk-rot", "disk-misdirected", "disk-lost")
 CLIENTS: Final = "client"
 
 
-class Chaos:
+class Chaos(SchedulePlayer):
     """One schedule on one group; times count from ``run``. ``withheld``: what was not done."""
 
     def __init__(
@@ -31,39 +30,28 @@ class Chaos:
         network: LoggedNetwork,
         operator: Operator,
         schedule: FaultSchedule,
-        now_s: Callable[[], float],
     ) -> None:
+        super().__init__(network, schedule)
         self._group = group
-        self._network = network
         self._operator = operator
-        self._schedule = schedule
-        self._now_s = now_s
-        self._active: list[Fault] = []
-        self.withheld: list[str] = []
 
     async def run(self, faults_s: float) -> None:
-        """Begin and end every fault at its time; return when ``faults_s`` are over."""
-        began_s = self._now_s()
-        moments: list[tuple[float, bool, Fault]] = []
-        for fault in self._schedule.faults:
-            moments.append((fault.at_s, True, fault))
-            if fault.until_s is not None:
-                moments.append((fault.until_s, False, fault))
-        moments.sort(key=lambda moment: moment[0])
-        for at_s, begins, fault in moments:
-            await anyio.sleep(max(0.0, began_s + at_s - self._now_s()))
-            await (self._begin(fault) if begins else self._end(fault))
-        await anyio.sleep(max(0.0, began_s + faults_s - self._now_s()))
+        """Play the schedule; return when ``faults_s`` seconds are over."""
+        await self.play()
+        await self._wait_until(self._began_s + faults_s)
 
     async def calm(self) -> None:
-        """End everything but death; what is damaged is rebuilt."""
-        for fault in list(self._active):
-            await self._end(fault)
+        """End every fault but the permanent ones, and repair every disk."""
+        await super().calm()
         # One that was in another's place when its fault ended has it still.
         for place in self._group.places.values():
             place.disk.sync_s, place.disk.full = place.disk.usual_sync_s, False
             place.disk.repair()
         self._network.heal()
+
+    async def _wait_until(self, time_s: float) -> bool:
+        await anyio.sleep(max(0.0, time_s - anyio.current_time()))
+        return True
 
     # One fault.
 
@@ -77,7 +65,7 @@ class Chaos:
             text = f"{fault.at_s:.3f} s: {fault.verb} {' '.join(fault.targets)}"
             self.withheld.append(f"{text}, for the group could not spare it")
             return
-        self._say(fault, begins=True)
+        self._started(fault)
         if fault.until_s is not None:
             self._active.append(fault)
         if fault.verb in ("kill", "power-cut"):
@@ -95,13 +83,13 @@ class Chaos:
         elif fault.verb in _HURT:
             await self._hurt(fault.verb, places[0])
         elif fault.verb.startswith("disk-"):
-            self._disk_begins(fault, places[0])
+            self._disk_begins(fault, places[0].disk)
         else:
             self._rule(fault, True)
 
     def _is_allowed(self, fault: Fault, places: list[Place]) -> bool:
         hurts = fault.verb in (*_HURT, "disk-swapped")
-        if hurts and any(self._still("disk-swapped", place) for place in places):
+        if hurts and any(self._still("disk-swapped", place.address) for place in places):
             return False
         if fault.verb in (*_HURT, "dead"):
             return bool(places[0].number) and spares(self._group, *places)
@@ -110,34 +98,27 @@ class Chaos:
         return True
 
     async def _end(self, fault: Fault) -> None:
-        if fault not in self._active:
-            return
-        self._active.remove(fault)
-        self._say(fault, begins=False)
         places, group = self._places(fault), self._group
         if fault.verb in ("kill", "power-cut"):
             self._power(places or group.inhabited)
         elif fault.verb == "pause":
-            if not self._still("pause", places[0]):
+            if not self._still("pause", places[0].address):
                 group.resume(places[0])
         elif fault.verb == "disk-swapped":
             await self._swap(places)
         elif fault.verb in _HURT:
             await self._mend(places[0])
         elif fault.verb.startswith("disk-"):
-            self._disk_ends(fault, places[0])
+            self._disk_ends(fault, places[0].disk)
         else:
             self._rule(fault, False)
             for other in self._active:
                 if other.verb in (*_LINK_FAULTS, *_CUTS, "lossy-clients"):
                     self._rule(other, True)
 
-    def _still(self, verb: str, place: Place) -> bool:
-        return any(fault.verb == verb and place.address in fault.targets for fault in self._active)
-
     def _is_off(self, place: Place) -> bool:
         cut = any(fault.verb == "power-cut" for fault in self._active)
-        return place.dead or cut or self._still("kill", place)
+        return place.dead or cut or self._still("kill", place.address)
 
     def _power(self, places: "list[Place] | tuple[Place, ...]") -> None:
         for place in places:
@@ -190,24 +171,6 @@ class Chaos:
         first.disk, second.disk = second.disk, first.disk
         self._power(places)
 
-    def _disk_begins(self, fault: Fault, place: Place) -> None:
-        if fault.verb == "disk-slow":
-            place.disk.sync_s = fault.amount
-        elif fault.verb == "disk-full":
-            place.disk.full = True
-        else:
-            place.disk.fail_syncs()
-
-    def _disk_ends(self, fault: Fault, place: Place) -> None:
-        if self._still(fault.verb, place):
-            return
-        if fault.verb == "disk-slow":
-            place.disk.sync_s = place.disk.usual_sync_s
-        elif fault.verb == "disk-full":
-            place.disk.full = False
-        else:
-            place.disk.repair()
-
     # Links.
 
     def _rule(self, fault: Fault, on: bool) -> None:
@@ -232,12 +195,6 @@ class Chaos:
         else:
             network.repair(first, second, both=fault.verb != "cut")
 
-    def _say(self, fault: Fault, *, begins: bool) -> None:
-        network = self._network
-        network.note(f"{fault.to_json()} {begins}\n".encode())
-        if network.recording is not None and begins:
-            now_s = self._now_s()
-            end_s = None if fault.until_s is None else now_s + fault.until_s - fault.at_s
-            text = f"{fault.amount:g}" if fault.amount else ""
-            lanes = fault.targets or tuple(place.address for place in self._group.inhabited)
-            network.recording.window(lanes, now_s, end_s, fault.verb, text)
+    def _window(self, fault: Fault) -> tuple[tuple[str, ...], str]:
+        lanes = fault.targets or tuple(place.address for place in self._group.inhabited)
+        return lanes, f"{fault.amount:g}" if fault.amount else ""

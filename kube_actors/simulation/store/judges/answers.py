@@ -11,8 +11,8 @@ from operator import eq, gt, lt, ne
 
 from attrs import frozen
 
+from kube_actors.invariants import Violations
 from kube_actors.simulation.store.history import History, described
-from kube_actors.simulation.store.promises import Breaches
 from kube_actors.store import (
     Compare,
     CompareResult,
@@ -51,11 +51,11 @@ class Answers:
     Who asks notes the floor before, and gives it back with the answer.
     """
 
-    def __init__(self, history: History, breaches: Breaches) -> None:
+    def __init__(self, history: History, violations: Violations) -> None:
         self.floor = 1
         self.count = 0
         self._history = history
-        self._breaches = breaches
+        self._violations = violations
         self._waiting: list[_Answered] = []
 
     def note(self, who: str, request: Txn | Range, answer: TxnDone | Ranged, floor: int) -> None:
@@ -65,7 +65,7 @@ class Answers:
         wrote = isinstance(answer, TxnDone) and wrote_something(answer)
         if not stale and answer.revision < floor + wrote:
             text = f"{who} was answered at revision {answer.revision}, when {floor} was known"
-            self._breaches.found("answers-fresh", text, lane=who)
+            self._violations.report("answers-fresh", text, object=who)
         if not stale:
             self.floor = max(self.floor, answer.revision)
         self._waiting.append(_Answered(who, request, answer, answer.revision))
@@ -77,8 +77,8 @@ class Answers:
             if one.revision > self._history.revision:
                 if final:
                     text = f"revision {one.revision}, and the store is at {self._history.revision}"
-                    self._breaches.found(
-                        "write-kept", f"{one.who} was told of {text}", lane=one.who
+                    self._violations.report(
+                        "write-kept", f"{one.who} was told of {text}", object=one.who
                     )
                 self._waiting.append(one)
             elif isinstance(one.request, Txn):
@@ -93,7 +93,7 @@ class Answers:
         expected = self._history.within(request.key, request.range_end, then)
         if answer.kvs != expected or answer.count != len(expected):
             text = f"{who} read {_shown(answer.kvs)} at revision {then}: it had {_shown(expected)}"
-            self._breaches.found("answers-right", text, lane=who)
+            self._violations.report("answers-right", text, object=who)
 
     def _judge_txn(self, one: _Answered, request: Txn, answer: TxnDone) -> None:
         wrote = wrote_something(answer)
@@ -103,7 +103,7 @@ class Answers:
             text = (
                 f"{one.who} was told {answer.succeeded} at revision {one.revision}: it was not so"
             )
-            self._breaches.found("answers-right", text, lane=one.who)
+            self._violations.report("answers-right", text, object=one.who)
             return
         operations = request.success if answer.succeeded else request.failure
         written: dict[bytes, bytes | None] = {}
@@ -135,7 +135,9 @@ class Answers:
         found = tuple(kv for kv in told if kv is not None)
         if found != there:
             text = f"{one.who} replaced {_shown(found)} at revision {one.revision}"
-            self._breaches.found("answers-right", f"{text}: it was {_shown(there)}", lane=one.who)
+            self._violations.report(
+                "answers-right", f"{text}: it was {_shown(there)}", object=one.who
+            )
 
     def _judge_written(self, one: _Answered, written: dict[bytes, bytes | None]) -> None:
         events = self._history.events.get(one.revision, ())
@@ -147,7 +149,7 @@ class Answers:
             keys = b", ".join(written).decode()
             text = f"{one.who} was told of {keys} at revision {one.revision}"
             text += f", which changed {described(events)}"
-            self._breaches.found("write-kept", text, lane=one.who)
+            self._violations.report("write-kept", text, object=one.who)
 
     def _holds(self, compare: Compare, revision: int) -> bool:
         kv = self._history.at(compare.key, revision)

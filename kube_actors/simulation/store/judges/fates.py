@@ -2,17 +2,17 @@
 
 from collections import Counter
 
+from kube_actors.invariants import Violations
 from kube_actors.simulation.store.history import History
-from kube_actors.simulation.store.promises import Breaches
 from kube_actors.store import EventType
 
 
 class Fates:
     """``write-once``: judged at the end, when everybody has told everything."""
 
-    def __init__(self, history: History, breaches: Breaches) -> None:
+    def __init__(self, history: History, violations: Violations) -> None:
         self._history = history
-        self._breaches = breaches
+        self._violations = violations
         self._refused: dict[bytes, str] = {}
         self.unknown = 0
 
@@ -30,9 +30,9 @@ class Fates:
                 value = bytes(event.kv.value)
                 if value in self._refused:
                     text = f"{self._refused[value]}, and it stands at revision {revision}"
-                    self._breaches.found("write-once", text)
+                    self._violations.report("write-once", text)
                 counts[event.kv.key, value] += 1
         for (key, value), count in counts.items():
             if count > 1:
                 text = f"{value[:12].decode()} was written to {key.decode()} {count} times"
-                self._breaches.found("write-once", text)
+                self._violations.report("write-once", text)

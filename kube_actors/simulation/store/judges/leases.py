@@ -9,7 +9,7 @@ from collections.abc import Callable
 
 from attrs import define
 
-from kube_actors.simulation.store.promises import Breaches
+from kube_actors.invariants import Violations
 from kube_actors.store import Event, EventType
 
 LEASES = b"l/"
@@ -35,8 +35,8 @@ class Held:
 class LeaseJudge:
     """``lease-kept`` and ``lease-ends``, by what becomes of the key that each lease holds."""
 
-    def __init__(self, breaches: Breaches, now_s: Callable[[], float]) -> None:
-        self._breaches = breaches
+    def __init__(self, violations: Violations, now_s: Callable[[], float]) -> None:
+        self._violations = violations
         self._now_s = now_s
         self.held: dict[bytes, Held] = {}
         self.calm_s = float("inf")
@@ -53,7 +53,7 @@ class LeaseJudge:
                 f"{key.decode()} of {lease.holder} ended {lease.sure_s - now_s:.3f} s early at"
                 f" revision {event.kv.mod_revision}; its lease is of {lease.ttl_s} s"
             )
-            self._breaches.found("lease-kept", text, lane=lease.holder)
+            self._violations.report("lease-kept", text, object=lease.holder)
 
     @property
     def pending(self) -> bool:
@@ -68,4 +68,4 @@ class LeaseJudge:
             if lease.abandoned and now_s > since_s + lease.ttl_s + SLACK_S:
                 text = f"{key.decode()} of {lease.holder} is there {now_s - since_s:.1f} s after"
                 text += f" the last that was asked; its lease is of {lease.ttl_s} s"
-                self._breaches.found("lease-ends", text, lane=lease.holder)
+                self._violations.report("lease-ends", text, object=lease.holder)

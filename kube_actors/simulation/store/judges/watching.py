@@ -6,8 +6,8 @@ history has reached them.
 
 from collections import deque
 
+from kube_actors.invariants import Violations
 from kube_actors.simulation.store.history import History, covers, described
-from kube_actors.simulation.store.promises import Breaches
 from kube_actors.store import Event
 
 
@@ -18,14 +18,14 @@ class WatchJudge:
     """
 
     def __init__(
-        self, name: str, key: bytes, end: bytes, history: History, breaches: Breaches
+        self, name: str, key: bytes, end: bytes, history: History, violations: Violations
     ) -> None:
         self.name = name
         self.key = key
         self.end = end
         self.revision = 1
         self._history = history
-        self._breaches = breaches
+        self._violations = violations
         self._shown: deque[tuple[int, int, tuple[Event, ...]]] = deque()
 
     def skipped_to(self, revision: int) -> None:
@@ -48,7 +48,7 @@ class WatchJudge:
             if [(e.type, e.kv) for e in events] != [(e.type, e.kv) for e in expected]:
                 text = f"{self.name} was shown {described(events)} after revision {after}, up to"
                 text += f" {revision}: there was {described(expected)}"
-                self._breaches.found("watch-complete", text, lane=self.name)
+                self._violations.report("watch-complete", text, object=self.name)
 
     def missing(self, revision: int) -> bool:
         """Say whether something up to a revision has not been shown yet."""

@@ -5,9 +5,9 @@ from typing import Any
 import anyio
 
 from kube_actors.actor import ActorError
+from kube_actors.invariants import Violations
 from kube_actors.simulation.linearizability import Event
 from kube_actors.simulation.store.judges import Answers, Fates
-from kube_actors.simulation.store.promises import Breaches
 from kube_actors.simulation.surroundings import LoggedNetwork
 from kube_actors.store import (
     Compacted,
@@ -28,7 +28,7 @@ class Told:
     """Asks for users, and notes what came back. ``events`` is the registers' history."""
 
     def __init__(
-        self, answers: Answers, fates: Fates, breaches: Breaches, network: LoggedNetwork
+        self, answers: Answers, fates: Fates, violations: Violations, network: LoggedNetwork
     ) -> None:
         self.answers = answers
         self.fates = fates
@@ -36,7 +36,7 @@ class Told:
         self.full = False
         self.let_go = 0
         """The newest revision that somebody surely let go of; whatever is older is gone."""
-        self._breaches = breaches
+        self._violations = violations
         self._network = network
         self._turns = 0
 
@@ -66,25 +66,25 @@ class Told:
         except Compacted as error:
             if not 0 < request.revision < error.compact_revision:
                 text = f"{who} asked for revision {request.revision} and was told: {error}"
-                self._breaches.found("compaction-honest", text, lane=who)
+                self._violations.report("compaction-honest", text, object=who)
             return None
         except FutureRevision as error:
             if not request.serializable and request.revision <= floor:
                 text = f"{who} was told that {error}, when {floor} was known"
-                self._breaches.found("answers-fresh", text, lane=who)
+                self._violations.report("answers-fresh", text, object=who)
             return None
         except ActorError as error:
             self._hear(who, error)
             return None
         if 0 < request.revision < let_go and not request.serializable:
             text = f"{who} read revision {request.revision}, when {let_go} was compacted"
-            self._breaches.found("compaction-honest", text, lane=who)
+            self._violations.report("compaction-honest", text, object=who)
         self.answers.note(who, request, found, floor)
         return found
 
     def _hear(self, who: str, error: ActorError) -> None:
         if isinstance(error, Corrupt):
-            self._breaches.found("members-equal", f"{who} was told: {error}", lane=who)
+            self._violations.report("members-equal", f"{who} was told: {error}", object=who)
 
     def process(self, who: str) -> str:
         """Name a process for one operation: one whose fate is unknown never goes on."""

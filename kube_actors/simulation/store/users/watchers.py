@@ -5,15 +5,15 @@ from random import Random
 import anyio
 
 from kube_actors.actor import ActorError
+from kube_actors.invariants import Violations
 from kube_actors.simulation.store.judges import WatchJudge
-from kube_actors.simulation.store.promises import Breaches
 from kube_actors.store import Compacted, Event, SessionKind, StoreClient, Watch
 
 AGAIN_S = 0.1
 
 
 async def watch_for_ever(
-    client: StoreClient, judge: WatchJudge, random: Random, breaches: Breaches
+    client: StoreClient, judge: WatchJudge, random: Random, violations: Violations
 ) -> None:
     """Watch until cancelled; now and then leave and come back."""
     while True:
@@ -26,14 +26,14 @@ async def watch_for_ever(
                     async for item in items:
                         judge.saw(item.revision, item.events)
         except Compacted as error:
-            _listed(judge, start, error.compact_revision, breaches)
+            _listed(judge, start, error.compact_revision, violations)
         except ActorError:
             pass
         await anyio.sleep(AGAIN_S)
 
 
 async def watch_in_a_session(
-    client: StoreClient, judge: WatchJudge, random: Random, breaches: Breaches
+    client: StoreClient, judge: WatchJudge, random: Random, violations: Violations
 ) -> None:
     """The same, as one of several watches on one stream."""
     while True:
@@ -54,18 +54,18 @@ async def watch_in_a_session(
                                 judge.saw(item.revision, events)
                                 events = ()
                         elif item.kind is SessionKind.CANCELED:
-                            _listed(judge, start, item.compact_revision, breaches)
+                            _listed(judge, start, item.compact_revision, violations)
                             break
         except ActorError:
             pass
         await anyio.sleep(AGAIN_S)
 
 
-def _listed(judge: WatchJudge, start: int, compacted: int, breaches: Breaches) -> None:
+def _listed(judge: WatchJudge, start: int, compacted: int, violations: Violations) -> None:
     """Go on after what is gone, as a client does that lists again."""
     if start >= compacted:
         text = (
             f"{judge.name} asked from revision {start} and was told that {compacted} is the first"
         )
-        breaches.found("compaction-honest", text, lane=judge.name)
+        violations.report("compaction-honest", text, object=judge.name)
     judge.skipped_to(compacted)

@@ -1,4 +1,4 @@
-"""Everything that a run counts, and the counter."""
+"""The coverage points of the Raft simulation."""
 
 from typing import Final
 
@@ -43,12 +43,4 @@ HAPPENINGS: Final[dict[str, str]] = {
     "message lost": "a message never arrives",
     "message repeated": "a message arrives twice",
 }
-"""By name, what it says of a run."""
-
-
-class Coverage(dict[str, int]):
-    """How often each of ``HAPPENINGS`` happened, 0 at first. A name that is not there is a
-    KeyError."""
-
-    def __init__(self) -> None:
-        super().__init__(dict.fromkeys(HAPPENINGS, 0))
+"""The description of each point, by name."""

@@ -1,0 +1,81 @@
+"""Coverage points ("sometimes" assertions) and their counter: code that never ran was not checked.
+
+A simulation either increments a point itself or names a function whose calls count. Counting has
+no effect on a run: it uses no randomness, never waits and sends nothing. Naming a function that
+does not exist is an error, so no count can silently stay at 0.
+"""
+
+import functools
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
+from typing import Any
+
+from attrs import frozen
+
+from kube_actors.simulation.patching import Patch, inside
+
+
+def always(*_: Any) -> bool:
+    """Count every call."""
+    return True
+
+
+@frozen
+class CoveragePoint:
+    """A call of a function of the product that is counted.
+
+    ``where`` is ``module:Class.function`` or ``module:function``, below ``kube_actors``. A call
+    counts if ``asked`` accepts its arguments, before the call, and ``answered`` accepts what it
+    returned or raised. Only ``asked`` is usable for a coroutine function.
+    """
+
+    text: str
+    where: str
+    asked: Callable[..., bool] = always
+    answered: Callable[[Any], bool] = always
+
+
+CoveragePoints = Mapping[str, CoveragePoint | str]
+"""Points by name. A string describes a point that the simulation increments itself."""
+
+
+class Coverage(dict[str, int]):
+    """The count of each coverage point in one run. An unknown name is a KeyError."""
+
+    def __init__(self, points: CoveragePoints) -> None:
+        super().__init__(dict.fromkeys(points, 0))
+        self._calls = {name: each for name, each in points.items() if not isinstance(each, str)}
+
+    @contextmanager
+    def counting(self) -> Iterator[None]:
+        """Count the calls of the points' functions inside the block."""
+        patch = Patch()
+        try:
+            for name, point in self._calls.items():
+                module, _, path = point.where.partition(":")
+                owner = inside(f"kube_actors.{module}")
+                *classes, function = path.split(".")
+                for each in classes:
+                    owner = getattr(owner, each)
+                real = getattr(owner, function)
+                patch.setattr(owner, function, self._counted(name, point, real))
+            yield
+        finally:
+            patch.undo()
+
+    def _counted(self, name: str, point: CoveragePoint, real: Callable[..., Any]) -> Any:
+        asked, answered = point.asked, point.answered
+
+        @functools.wraps(real)
+        def counted(*args: Any, **kwargs: Any) -> Any:
+            if not asked(*args):
+                return real(*args, **kwargs)
+            try:
+                answer = real(*args, **kwargs)
+            except Exception as error:
+                self[name] += answered(error)
+                raise
+            self[name] += answered(answer)
+            return answer
+
+        return counted
