@@ -20,8 +20,18 @@ if TYPE_CHECKING:
         NotReady,
         Timings,
     )
+    from kube_actors.simulation import run
 
-__all__ = ["Cluster", "FaultRule", "Image", "InvalidConfig", "NodeSpec", "NotReady", "Timings"]
+__all__ = [
+    "Cluster",
+    "FaultRule",
+    "Image",
+    "InvalidConfig",
+    "NodeSpec",
+    "NotReady",
+    "Timings",
+    "run",
+]
 
 
 def __getattr__(name: str) -> Any:
@@ -32,5 +42,9 @@ def __getattr__(name: str) -> Any:
         with growing():
             from kube_actors import cluster
 
+        if name == "run":
+            from kube_actors import simulation
+
+            return simulation.run
         return getattr(cluster, name)
     raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

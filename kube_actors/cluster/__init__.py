@@ -13,6 +13,7 @@ from kube_actors.cluster.keys import ADMIN_GROUP, ADMIN_USER, cluster_number, wr
 from kube_actors.cluster.life import NotRunning, RunsAlready
 from kube_actors.cluster.master import Engine
 from kube_actors.cluster.readiness import NotReady
+from kube_actors.cluster.simulated import simulating
 from kube_actors.debug import FaultRule
 from kube_actors.node.images import Image
 
@@ -38,6 +39,7 @@ __all__ = [
     "claim_block",
     "cluster_number",
     "keep_masters",
+    "simulating",
     "sweep_scratch",
     "write_kubeconfig",
 ]

@@ -53,6 +53,7 @@ from kube_actors.cluster.looking import Lookout, Page
 from kube_actors.cluster.master import Engine, MasterPlan, api_config, run_master
 from kube_actors.cluster.node import plan_node, run_node, stage_player
 from kube_actors.cluster.readiness import in_waves, master_states, node_states, wait_ready
+from kube_actors.cluster.simulated import DEFAULT_LISTEN, DEFAULT_RUNTIME, resolve_defaults
 from kube_actors.cluster.store_administration import StoreAdministration
 from kube_actors.cluster.talking import Talking
 from kube_actors.debug import REQUESTS, ChaosVerb, ClusterStatus, Nothing
@@ -111,10 +112,10 @@ class Cluster(Life, Talking):
         masters: int = 3,
         nodes: int | Sequence[NodeSpec] = 3,
         *,
-        runtime: str = "process",
+        runtime: str = DEFAULT_RUNTIME,
         isolation: str = "auto",
         data_dir: str | Path | None = None,
-        listen: str | None = "127.0.0.1:0",
+        listen: str | None = DEFAULT_LISTEN,
         timings: Timings | None = None,
         images: Mapping[str, Sequence[str] | Image] | None = None,
         seed: int | None = None,
@@ -134,6 +135,7 @@ class Cluster(Life, Talking):
         ip_family: str = "ipv4",
         stages: Any = None,
     ) -> None:
+        runtime, listen, seed, clock = resolve_defaults(nodes, runtime, listen, seed, clock)
         self.config = ClusterConfig(
             masters=masters,
             nodes=node_specs(nodes, runtime, isolation),

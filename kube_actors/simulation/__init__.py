@@ -21,6 +21,7 @@ if TYPE_CHECKING:
         run_campaign,
     )
     from kube_actors.simulation.delta_debugging import Minimized, minimize
+    from kube_actors.simulation.entry_point import run
     from kube_actors.simulation.mutant import (
         Caught,
         Mutant,
@@ -80,6 +81,7 @@ __all__ = [
     "parse_seeds",
     "register",
     "replay_command",
+    "run",
     "run_campaign",
     "run_in_order",
     "shrink_schedule",
@@ -88,6 +90,7 @@ __all__ = [
 _FILES: Final = {
     "campaign": ("Campaign", "parse_seeds", "replay_command", "run_campaign"),
     "delta_debugging": ("Minimized", "minimize"),
+    "entry_point": ("run",),
     "mutant": ("Caught", "Mutant", "Patch", "UnknownMutant", "find_mutants", "load_mutants"),
     "recording": ("Recording", "RecordingError"),
     "scenario": (

@@ -57,18 +57,24 @@ class Livelock(RuntimeError):
 class _Turns:
     """Counts turns of a loop at one moment; gives the run up when there are too many."""
 
-    def __init__(self) -> None:
+    def __init__(self, turns_max: int, collect_turns: int) -> None:
+        self._turns_max = turns_max
+        self._collect_turns = self._until_collection = collect_turns
         self.scope: anyio.CancelScope | None = None
         self.stuck_at_s = -1.0
         self._now_s = -1.0
         self._count = 0
 
     def turned(self, now_s: float) -> None:
+        self._until_collection -= 1
+        if not self._until_collection:
+            self._until_collection = self._collect_turns
+            collect()
         if now_s != self._now_s:
             self._now_s, self._count = now_s, 0
             return
         self._count += 1
-        if self._count == TURNS_MAX and self.scope is not None:
+        if self._count == self._turns_max and self.scope is not None:
             self.stuck_at_s = now_s
             self.scope.cancel()
 
@@ -227,26 +233,34 @@ class ShuffledLoop(VirtualTimeLoop):
 
 
 def run(
-    main: Callable[[], Awaitable[T]], *, backend: str = "asyncio", seed: int = 0, tidy: bool = False
+    main: Callable[[], Awaitable[T]],
+    *,
+    backend: str = "asyncio",
+    seed: int = 0,
+    tidy: bool = False,
+    turns_max: int | None = None,
+    collect_turns: int = 0,
 ) -> T:
     """Run ``main`` on virtual time so that one seed gives one run; return what it returns.
 
     The module-level functions of ``random`` are seeded too. Raises ValueError on an unknown
     backend, Nondeterminism when the run reached for the world outside, Livelock when it was given
     up because no time passes any more, and what ``main`` raises. With ``tidy`` its own garbage
-    is collected after it, instead of everybody's before it.
+    is collected after it, instead of everybody's before it. ``turns_max`` replaces ``TURNS_MAX``.
+    ``collect`` is called every ``collect_turns`` turns of the loop; with 0, never.
     """
     if backend not in BACKENDS:
         raise ValueError(f"unknown backend {backend!r}: use one of {', '.join(BACKENDS)}")
     check_hooks(backend)
 
-    turns = _Turns()
+    turns_max = turns_max or TURNS_MAX
+    turns = _Turns(turns_max, collect_turns)
 
     async def guarded() -> T:
         # The loop's own sockets exist by now.
         with _guards(), anyio.CancelScope() as turns.scope:
             return await main()
-        raise Livelock(f"more than {TURNS_MAX} turns of the loop at {turns.stuck_at_s:.6f} s")
+        raise Livelock(f"more than {turns_max} turns of the loop at {turns.stuck_at_s:.6f} s")
 
     with ExitStack() as stack:
         stack.enter_context(_collected_by_hand(tidy))

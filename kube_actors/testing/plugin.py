@@ -4,7 +4,7 @@ The library is imported when a test asks for it, not by every pytest run of whoe
 installed.
 """
 
-from collections.abc import Iterator
+from collections.abc import Generator, Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -44,6 +44,33 @@ def pytest_configure(config: pytest.Config) -> None:
         "world(seeds, faults, masters, nodes, seconds, settle_seconds, users, backend): the "
         "simulated clusters of the fixture world; see kube_actors.testing.WorldSettings",
     )
+    config.addinivalue_line(
+        "markers",
+        "virtual_time(seed, seeds, backend): run an async test on virtual time, once for each "
+        "seed and backend; see kube_actors.run",
+    )
+
+
+def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
+    """Repeat a ``virtual_time`` test for its seeds and backends."""
+    if (marker := metafunc.definition.get_closest_marker("virtual_time")) is not None:
+        from kube_actors.testing.virtual_time import parametrize
+
+        parametrize(metafunc, marker)
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> Generator[None, Any, None]:
+    """Run a ``virtual_time`` test in its own event loop, before another plugin can run it."""
+    if pyfuncitem.get_closest_marker("virtual_time") is None:
+        yield
+        return
+    from kube_actors.testing.virtual_time import call
+
+    test = pyfuncitem.obj
+    pyfuncitem.obj = lambda **fixtures: call(pyfuncitem, test, **fixtures)
+    yield
+    pyfuncitem.obj = test
 
 
 @pytest.fixture

@@ -1,0 +1,79 @@
+"""The defaults of a ``Cluster`` that is created on virtual time.
+
+A deterministic run has no sockets, processes, wall clock or entropy. Inside one, a cluster's
+arguments that are left at their defaults follow from the run's seed instead.
+"""
+
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from contextvars import ContextVar
+from itertools import count
+from random import Random
+from typing import Final
+
+import anyio
+
+from kube_actors.actor import Clock
+from kube_actors.cluster.config import InvalidConfig, NodeSpec
+
+EPOCH_S: Final = 1_767_225_600.0
+"""The wall time at which a run begins: 2026-01-01T00:00:00Z."""
+
+
+class _Default(str):
+    """A default argument, which can be told from an equal string that the caller passed."""
+
+    __slots__ = ()
+
+
+DEFAULT_RUNTIME: Final[str] = _Default("process")
+DEFAULT_LISTEN: Final[str] = _Default("127.0.0.1:0")
+
+_RUN: Final[ContextVar[tuple[int, Iterator[int]] | None]] = ContextVar("run", default=None)
+
+
+@contextmanager
+def simulating(seed: int) -> Iterator[None]:
+    """Give the clusters that this task and its children create the defaults of a simulation."""
+    token = _RUN.set((seed, count()))
+    try:
+        yield
+    finally:
+        _RUN.reset(token)
+
+
+def resolve_defaults(
+    nodes: int | Sequence[NodeSpec],
+    runtime: str,
+    listen: str | None,
+    seed: int | None,
+    clock: Clock | None,
+) -> tuple[str, str | None, int | None, Clock | None]:
+    """Return a cluster's runtime, listen address, seed and clock.
+
+    Raises:
+        InvalidConfig: Real pods or a socket were requested on virtual time.
+    """
+    if (run := _RUN.get()) is None:
+        runtime = str(runtime) if runtime is DEFAULT_RUNTIME else runtime
+        return runtime, str(listen) if listen is DEFAULT_LISTEN else listen, seed, clock
+    runtime = "simulated" if runtime is DEFAULT_RUNTIME else runtime
+    specs = nodes if isinstance(nodes, list | tuple) else ()
+    for each in (runtime, *(spec.runtime for spec in specs if isinstance(spec, NodeSpec))):
+        if each != "simulated":
+            raise InvalidConfig(
+                f'the runtime {each!r} cannot run on virtual time: use runtime="simulated", '
+                "also in each NodeSpec, or run in real time"
+            )
+    if listen is not None and listen is not DEFAULT_LISTEN:
+        raise InvalidConfig(
+            f"a cluster on virtual time has no socket and cannot listen on {listen}: leave out "
+            "listen and use cluster.client, or run in real time"
+        )
+    if seed is None:
+        # Two clusters of one run must not have the same UIDs and keys.
+        number = next(run[1])
+        seed = Random(f"{run[0]}/cluster/{number}").getrandbits(63) if number else run[0]
+    if clock is None:
+        clock = Clock(EPOCH_S + anyio.current_time())
+    return runtime, None, seed, clock

@@ -1,0 +1,59 @@
+"""The pytest marker ``virtual_time``: runs an async test through ``kube_actors.run``."""
+
+import inspect
+from collections.abc import Callable, Iterable
+from typing import Any, Final
+
+import pytest
+
+PARAMETER: Final = "_virtual_run"
+_BACKENDS: Final = ("asyncio", "trio")
+_USAGE: Final = "virtual_time takes seed=N or seeds=COUNT or a list, and backend=NAME or a list"
+
+
+def parametrize(metafunc: pytest.Metafunc, marker: pytest.Mark) -> None:
+    """Make one test for each backend and seed of the marker."""
+    options = dict(marker.kwargs)
+    if (
+        marker.args
+        or set(options) - {"seed", "seeds", "backend"}
+        or {"seed", "seeds"} <= {*options}
+    ):
+        pytest.fail(f"{metafunc.definition.nodeid}: {_USAGE}", pytrace=False)
+    seeds = options.get("seeds", [options.get("seed", 0)])
+    seeds = _listed(range(seeds) if type(seeds) is int else seeds)
+    # A test that anyio's plugin runs on several backends keeps them.
+    inherited = "anyio_backend" in metafunc.fixturenames and "backend" not in options
+    backends = _listed(options.get("backend", "asyncio"))
+    valid = all(type(each) is int for each in seeds) and all(each in _BACKENDS for each in backends)
+    if not (seeds and backends and valid):
+        pytest.fail(f"{metafunc.definition.nodeid}: {_USAGE}, not {options}", pytrace=False)
+    runs = [("" if inherited else backend, seed) for backend in backends for seed in seeds]
+    names = [f"{backend}-seed{seed}".removeprefix("-") for backend, seed in runs]
+    metafunc.fixturenames.append(PARAMETER)
+    metafunc.parametrize(PARAMETER, runs, ids=names)
+
+
+def _listed(value: Any) -> list[Any]:
+    return list(value) if isinstance(value, Iterable) and not isinstance(value, str) else [value]
+
+
+def call(item: pytest.Function, test: Callable[..., Any], /, **fixtures: Any) -> Any:
+    """Run the function of a test on virtual time."""
+    from kube_actors.simulation import run
+
+    # pytest-asyncio and pytest-trio may have wrapped it already.
+    test = inspect.unwrap(test, stop=inspect.iscoroutinefunction)
+    if not inspect.iscoroutinefunction(test):
+        pytest.fail("the marker virtual_time needs an `async def` test", pytrace=False)
+    if "_clusters" in item.fixturenames:
+        pytest.fail(
+            "the fixture `cluster` runs in real time: in a virtual_time test, write "
+            "`async with Cluster() as cluster:`",
+            pytrace=False,
+        )
+    parameter: Any = item.callspec.params[PARAMETER]
+    backend, seed = parameter
+    inherited: Any = backend or item.funcargs["anyio_backend"]
+    name = inherited if isinstance(inherited, str) else inherited[0]
+    return run(lambda: test(**fixtures), virtual_time=True, seed=seed, backend=name)
