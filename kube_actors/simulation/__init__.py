@@ -1,11 +1,10 @@
-"""What makes a run repeatable, and what looks for the seed that breaks a promise.
+"""Deterministic simulation testing: search for seeds that violate an invariant.
 
-A ``Scenario`` says what can be run, a ``FaultSchedule`` what goes wrong in a run, as data. There
-are three worlds, each a package that knows nothing of the others: ``raft`` is a Raft group on one
-plain heap of events, ``store`` a store and ``cluster`` whole clusters on virtual time.
-``run_campaign`` runs many seeds in several processes, ``shrink_schedule`` makes what fails small, a
-``Recording`` and ``report`` show it, ``linearizability`` judges what clients saw. Importing this
-package loads none of it: every name is fetched from its file when it is first asked for.
+A ``Scenario`` defines a run and a ``FaultSchedule`` its faults. There are three independent
+targets: ``raft`` (a Raft group on an event heap), ``store`` and ``cluster`` (real actors on virtual
+time). ``run_campaign`` runs many seeds in worker processes, ``shrink_schedule`` minimizes a
+failure, ``Recording`` and ``report`` show it, and ``linearizability`` checks client histories.
+Every name is imported on first use.
 """
 
 from importlib import import_module

@@ -1,8 +1,7 @@
-"""Many seeds in several processes: what was found, and nothing lost when a process is.
+"""Campaigns: many seeds of several scenarios, run in worker processes and then shrunk.
 
-A worker runs one seed at a time, so a seed that kills its process, or never ends, is itself the
-finding, and the others go on in a new worker. Which worker ran a seed changes nothing about it:
-what a campaign returns is in the order of the seeds and the same with any number of workers.
+A seed that kills its process or hangs is itself a finding. The result does not depend on the number
+of workers.
 """
 
 import shlex
@@ -45,9 +44,11 @@ class Task:
 
 @define
 class Campaign:
-    """``found``: the runs with findings; ``sound``: (scenario, seed, steps, simulated seconds) of
-    the others. ``events``: how often what happened, over all runs, 0 for what never did; worlds
-    that count nothing add nothing. ``digest`` is of all runs, whatever their order."""
+    """The totals of a campaign.
+
+    ``found`` holds the runs with findings, ``sound`` the (scenario, seed, steps, simulated seconds)
+    of the others. ``events`` counts each coverage point over all runs, including those at 0.
+    """
 
     seeds: int = 0
     steps: int = 0

@@ -1,9 +1,7 @@
-"""A planted bug: what a checker is judged by, since one that cannot fail is no checker.
+"""Mutation testing: known bugs that the checkers must find.
 
-A ``Mutant`` breaks one rule of the code, for as long as its context manager ``planted`` lasts, in
-this process. Each is known to lose data, to elect two leaders, to read the past, or never to get
-anywhere, so whoever has a checker of their own can run it inside ``planted`` as well. The
-catalogues that ship are loaded by ``load_mutants``.
+A ``Mutant`` breaks one rule of the code in this process, inside its context manager ``planted``.
+You can run your own checker in there too. ``load_mutants`` loads the built-in catalogues.
 """
 
 from collections.abc import Callable, Collection, Iterator
@@ -36,12 +34,12 @@ CATALOGUES: Final = {
 
 
 class UnknownMutant(ValueError):
-    """There is no planted bug of that name."""
+    """No mutant has that name."""
 
 
 @frozen
 class Caught:
-    """What came of hunting one mutant: ``finding`` is None if it survived ``seeds`` runs."""
+    """The result of searching for one mutant; ``finding`` is None if it survived ``seeds`` runs."""
 
     mutant: "Mutant"
     seeds: int
@@ -57,11 +55,10 @@ class Caught:
 class Mutant:
     """One bug and the runs that must find it.
 
-    ``plant`` changes the code; its docstring says what is wrong then. ``source``: the rule that it
-    breaks, where it is written down. ``seeds_max``: how many runs of ``scenario`` it may survive,
-    several times what it takes, so that another order of messages, which changes what every seed
-    draws, does not hide it. ``promises``: which of them must be found broken; empty: any.
-    ``harmless`` says why no run can find it; then it must survive.
+    ``plant`` patches the code; its docstring describes the bug. ``source`` cites the rule that it
+    breaks. It must be found within ``seeds_max`` runs of ``scenario``, several times what it needs,
+    so that a changed message order does not hide it. ``promises`` names the invariants that count
+    as finding it (empty: any). ``harmless`` explains why no run can find it; it must then survive.
     """
 
     name: str

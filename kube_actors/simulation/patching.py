@@ -1,6 +1,6 @@
-"""Changing code for as long as a run lasts: to plant a bug, to count, to make a limit small.
+"""Reversible monkey patches, for mutants, coverage counters and small limits.
 
-All of it is undone afterwards, and a name that is not there any more is an error at once.
+Patching a name that does not exist is an error.
 """
 
 from collections.abc import Callable

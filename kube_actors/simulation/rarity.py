@@ -1,11 +1,8 @@
-"""Which scenario runs next: the one that reaches what has hardly been reached.
+"""Coverage-guided choice of scenarios: prefer those that reach rare coverage points.
 
-What happened is counted by every run. An event that happened in few runs is rare; a scenario is
-worth as much as its runs so far reached of rare events. The choice is bounded: of the runs of a
-round each scenario gets an equal share of one half, and the other half is drawn by worth. It is
-decided between rounds, from whole rounds only and a ``Random`` of its own, so the same question
-gives the same runs with any number of workers; and each run follows from its scenario and seed
-alone, whatever chose it.
+Half of each round's runs are shared equally; the other half is weighted by the rare points that
+each scenario has reached. The choice uses whole rounds and its own ``Random``, so it does not
+depend on the number of workers. Each run still follows from its scenario and seed alone.
 """
 
 from collections import Counter
@@ -23,7 +20,7 @@ ROUND_RUNS: Final = 8
 
 @define
 class Rarity:
-    """``seen``: runs by event; ``by_scenario``: the same, of each scenario; ``runs``: how many."""
+    """Run counts: per coverage point (``seen``), the same per scenario, and in total (``runs``)."""
 
     scenarios: Sequence[str]
     random: Random

@@ -1,9 +1,8 @@
-"""What happened in a run, written down as it happens so that a person can look at it later.
+"""The recording of a run, from which reports are made.
 
-A recording is four plain lists: events on lanes (a lane is a member, a client, an actor), messages
-between lanes, windows in which a fault was in force, and violations. It knows no world, so any can
-write into one. As JSON lines it is a file that reports are made from; a line that is
-not one of these is refused with its number.
+It has four lists: events on lanes (a member, client or actor), messages between lanes, fault
+windows, and violations. Any simulation can write one. It is stored as JSON lines; an invalid line
+is rejected with its number.
 """
 
 import json

@@ -1,8 +1,7 @@
-"""A scenario is a world that a seed decides: what ``kube-actors sim`` lists, runs and replays.
+"""Scenarios: the seeded simulations that ``kube-actors sim`` lists, runs and replays.
 
-A run never raises for what it finds: a broken promise is a ``Finding``, and so is a crash inside
-the run. Scenarios register themselves when their package is imported; ``load_scenarios`` imports
-all of those that ship.
+A run returns violations and crashes as findings and never raises them. Scenarios register
+themselves on import; ``load_scenarios`` imports the built-in ones.
 """
 
 from collections.abc import Callable
@@ -50,10 +49,10 @@ class Finding:
 
 @frozen
 class Run:
-    """What came of one seed. ``digest`` is a hash of everything that happened, in order.
+    """The outcome of one seed. ``digest`` is a hash of everything that happened, in order.
 
-    ``withheld`` says which faults of the schedule were not done, as no code could have survived;
-    ``events`` what happened and how often, also what never did: (name, count).
+    ``withheld`` lists the faults that were skipped because no correct code could survive them.
+    ``events`` has (name, count) for every coverage point.
     """
 
     scenario: str
@@ -68,10 +67,7 @@ class Run:
 
 
 class Scenario(Protocol):
-    """``run`` with a schedule replaces the one that the seed would draw.
-
-    Raises ScheduleError, before anything runs, if the schedule is impossible here.
-    """
+    """A simulation that a seed and a fault schedule determine completely."""
 
     @property
     def name(self) -> str:

@@ -1,8 +1,7 @@
-"""What goes wrong in a run, as data: drawn before the run, written to a file, made smaller.
+"""Fault schedules as data: generated before a run, stored in files, and shrunk.
 
-A ``FaultSchedule`` is everything that a run adds to its seed. Running one seed with a smaller
-schedule is how a failure is shrunk, and how a person tries an idea. Which verbs there are, and
-what their targets and amounts mean, belongs to the scenario: ``VerbRule`` says it in a table.
+A seed and a ``FaultSchedule`` determine a run. Each scenario defines its verbs, their targets and
+their amounts in a table of ``VerbRule``.
 """
 
 import json

@@ -1,9 +1,9 @@
-"""Tier 2: a whole cluster on virtual time, from one seed: its users, its weather and its judges.
+"""Simulation of a whole cluster on virtual time, from one seed.
 
-A ``ClusterWorld`` lives through one ``Plan``; a ``ClusterScenario`` is a plan with a name, and
-importing this package registers those that ship. A ``Part`` is something of a test's own that takes
-part. Every component is the real one; only time, chance, links, disks and containers are simulated.
-What breaks one of the ``PROMISES`` is noted, never raised. Knows nothing of the Raft world.
+A ``ClusterWorld`` runs one ``Plan``; a ``ClusterScenario`` is a named plan, and importing this
+package registers the built-in ones. A ``Part`` is a test's own task in the run. Every component is
+real; only time, randomness, links, disks and containers are simulated. Violations of the
+``PROMISES`` are recorded, never raised.
 """
 
 from kube_actors.simulation.cluster.history import Change

@@ -1,7 +1,6 @@
-"""The users of a simulated cluster: they write, read and watch, and keep what they were told.
+"""Clients of a simulated cluster that write, read and watch, and record the responses.
 
-Each goes through one apiserver of its own, so that servers are compared. What a server
-acknowledged and what a register answered is kept for the judges; a refusal is no news.
+Each uses one apiserver, so that the servers are compared. Rejected requests are not recorded.
 """
 
 from collections.abc import AsyncGenerator, Iterable

@@ -1,7 +1,7 @@
-"""What can happen in a cluster, and by which call it is known; the store's own are among it.
+"""The coverage points of the cluster simulation, including most of the store's.
 
-Nobody in a cluster reads the store's past, keeps one of its leases for long, floods it or changes
-its members unwisely: what needs any of that is counted in the store world alone.
+A cluster does not read old revisions, hold store leases for long, overload the store or make unsafe
+membership changes. Only the store simulation counts those.
 """
 
 from typing import Any, Final

@@ -1,7 +1,7 @@
-"""The store's history as its members tell it: the truth that everything else is judged by.
+"""The store's history as its members apply it: the ground truth for all checkers. Pure.
 
-Pure. What every member applies is fed in; the first to tell a revision sets it and the
-others must agree. Objects are decoded once, and who listens hears every change in order.
+The first member to report a revision defines it and the others must agree. Objects are decoded
+once, and listeners receive every change in order.
 """
 
 from collections.abc import Callable, Mapping

@@ -1,7 +1,8 @@
-"""The phase without faults: what was asked must come true, with the dead still dead.
+"""The liveness phase: after the faults stop the cluster must converge, with dead machines still
+down.
 
-It ends as soon as all is well and stays so for a moment; after the plan's patience whatever is
-still missing is a violation of its promise.
+It ends once everything has held for a moment. What is still missing at the plan's timeout is a
+violation.
 """
 
 from collections.abc import Awaitable, Callable, Sequence

@@ -1,7 +1,7 @@
-"""Who looks on while a simulated cluster lives: at what the stores' members apply.
+"""Observes what the store members of a simulated cluster apply.
 
-Nothing is sent for it and nobody is waited for, so a world without observers would go the same way,
-envelope by envelope. What watchers are sent is judged at the watchers (``judges/watching.py``).
+It sends nothing and never waits, so it does not change the run. Watch events are checked
+separately, at the clients.
 """
 
 from collections.abc import Callable, Iterator

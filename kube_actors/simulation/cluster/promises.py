@@ -1,4 +1,4 @@
-"""What a cluster owes its users whatever fails: every promise by name, with one sentence."""
+"""The invariants of a cluster, each with its name and one sentence."""
 
 from typing import Final
 

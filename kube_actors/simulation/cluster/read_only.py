@@ -1,7 +1,7 @@
-"""Without a majority a cluster is read-only, and says so: asked again and again, and judged.
+"""Probes that a cluster without a majority serves reads and rejects writes.
 
-Whether there is a majority is known from outside: the schedule said which masters are down or cut
-off. A write needs some time to be refused; a moment that has just begun is not judged.
+The injector knows which masters are down or isolated. Rejecting a write takes time, so the first
+moments of an outage are not checked.
 """
 
 import anyio

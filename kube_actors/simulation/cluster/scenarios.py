@@ -1,6 +1,6 @@
-"""The scenarios of whole clusters: names for ``kube-actors sim``, each one plan of a world.
+"""The built-in cluster scenarios: named plans for ``kube-actors sim``.
 
-A run of one seed on asyncio and one on trio are two runs: a scenario's name says which.
+One seed gives different runs on asyncio and trio, so each scenario fixes its backend.
 """
 
 from attrs import frozen
@@ -28,7 +28,7 @@ _LINKS = ("partition", "isolate", "cut", "delay", "drop", "duplicate", "reorder"
 
 @frozen
 class ClusterScenario:
-    """Implements ``Scenario``. ``until``: promises with whose breach a run is given up."""
+    """A ``Scenario`` of one plan. A violation of an invariant in ``until`` ends the run."""
 
     name: str
     summary: str

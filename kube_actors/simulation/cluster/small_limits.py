@@ -1,7 +1,7 @@
-"""Limits of a simulated cluster's store and caches, drawn from the seed.
+"""Seeded small limits for the store and the watch caches of a simulated cluster.
 
-A store takes a snapshot after ten thousand entries and a cache forgets a change after two thousand:
-half a minute of a small cluster would never see either. Each limit is as it ships in some runs.
+A short run would never reach the defaults (a snapshot after 10,000 entries, 2,000 cached changes).
+Each limit keeps its default in some runs.
 """
 
 from collections.abc import Iterator

@@ -1,7 +1,6 @@
-"""What users do to a simulated cluster all day: deployments, jobs, services, pods, namespaces.
+"""The general workload: random changes to Deployments, Jobs, Services, pods and namespaces.
 
-Every step is drawn from the seed. Names are used again after a deletion, as people do, so that an
-old object's leftovers meet its successor.
+Names are reused after deletion, so that an old object's dependents meet its successor.
 """
 
 from collections.abc import Awaitable, Callable

@@ -64,13 +64,12 @@ Part = Callable[["ClusterWorld"], Awaitable[None]]
 
 @frozen
 class Plan:
-    """What a world is made of. ``users`` is how many of them change objects all the time.
+    """The configuration of a run. ``users`` is the number of general workload clients.
 
-    ``pods_fit``: so many of the users' pods have room on the nodes that do not die.
-    ``setup`` is done before the faults begin; ``parts`` run beside the users and go on to the end;
-    ``expectations`` raise AssertionError as long as they are not fulfilled, and are asked when the
-    faults have stopped. After ``settle_s`` seconds without faults everything must be as it was
-    asked. Over ``quota_bytes`` the store takes nothing more; 0: no limit.
+    ``pods_fit`` of their pods fit on the nodes that survive. ``setup`` runs before the faults begin
+    and ``parts`` run to the end. ``expectations`` are polled after the faults stop, and raise
+    AssertionError until they hold. The cluster must converge within ``settle_s`` seconds.
+    ``quota_bytes`` limits the store (0: no limit).
     """
 
     shape: Shape = field(factory=Shape)
@@ -89,7 +88,7 @@ class Plan:
 
 @frozen
 class Crossroads:
-    """Where a fork leaves the common way, and how it goes on."""
+    """The step at which a fork diverges from its origin, and how it continues."""
 
     at_step: int
     then: Part | None
@@ -97,7 +96,7 @@ class Crossroads:
 
 
 class ClusterWorld(ActorSimulation):
-    """One seed's world. ``run`` lives through it once; what was found is in ``violations``."""
+    """One run of a cluster. Call ``run`` once, then read ``violations``."""
 
     cluster: Cluster
     system: ActorSystem

@@ -1,8 +1,8 @@
-"""Lets an asyncio program that knows nothing of us live in a simulated run.
+"""Runs an unmodified asyncio program (a guest) inside a simulation.
 
-It gets an event loop of its own, as a process would: it sees no task of the cluster, and can be
-ended between any two of its callbacks. Its connections are pipes in memory; time and chance are the
-run's. It takes ``kube-actors[operators]``.
+The guest has its own event loop, sees none of the cluster's tasks, and can be killed between any
+two callbacks. Its connections are in-memory pipes; time and randomness come from the run. It
+requires ``kube-actors[operators]``.
 """
 
 from kube_actors.simulation.guest.ambient import epoch_of, host_guests

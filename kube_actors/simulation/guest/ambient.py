@@ -1,4 +1,4 @@
-"""Answers what a guest asks of the machine from the run instead: time, chance, sockets."""
+"""Redirects a guest's time, randomness and sockets to the simulation."""
 
 import asyncio
 import inspect

@@ -1,4 +1,4 @@
-"""An event loop inside another: it has its own tasks, and the host's time and turns."""
+"""A nested event loop with its own tasks, driven by the host loop's time and iterations."""
 
 import asyncio
 import errno

@@ -1,8 +1,8 @@
-"""Is a history of concurrent operations what one object, used by one client at a time, would do?
+"""A linearizability checker for histories of concurrent operations.
 
-``check(events, model)`` judges it; ``read_history(text)`` reads events from Jepsen's EDN or its log
-or from JSON lines, ``read_value(text)`` one EDN value; ``explain(judgement, model)`` says the
-verdict for a person. The package imports nothing of Kubernetes and can be used alone.
+``check(events, model)`` checks a history and ``explain(judgement, model)`` describes the result.
+``read_history(text)`` reads Jepsen's EDN or log, or JSON lines; ``read_value(text)`` reads one EDN
+value. The package imports nothing of Kubernetes and can be used alone.
 """
 
 from kube_actors.simulation.linearizability.checker import (

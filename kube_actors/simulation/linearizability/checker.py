@@ -1,8 +1,8 @@
-"""Judge a history: does one order of its operations, each within its time, suit the model?
+"""Checks whether some order of a history's operations respects real time and the model.
 
-Keys are independent objects, so each is searched alone (locality: Herlihy and Wing 1990, theorem
-1); the cheapest go first and the dear ones take turns, so that one wrong key is found however hard
-the others are. The answer to a wrong history is the smallest part of it that is wrong.
+Keys are searched separately (locality: Herlihy and Wing 1990, theorem 1), the cheapest first and
+the expensive ones in rotation, so that hard keys cannot hide a violation. A violation is returned
+as a minimal sub-history.
 """
 
 from collections.abc import Callable, Hashable, Iterable, Sequence

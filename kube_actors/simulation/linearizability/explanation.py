@@ -1,4 +1,4 @@
-"""Say a judgement so that a person sees what is wrong."""
+"""Describes the result of a check for a human reader."""
 
 import textwrap
 

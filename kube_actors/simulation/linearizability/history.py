@@ -1,8 +1,8 @@
-"""What clients saw: invocations and completions in one order, and the operations they make.
+"""Client histories: invocations and completions, and the operations that they form.
 
-An operation that failed did not happen and is left out. One that never completed, or whose client
-does not know (``info``), is open to infinity: it may have happened at any time after its
-invocation, or never. What cannot have been written by clients is refused with its place.
+A failed operation did not happen and is omitted. One that never completed, or is ``info``, may have
+happened at any time after its invocation, or never. A malformed history is rejected with its
+position.
 """
 
 from collections.abc import Hashable, Iterable

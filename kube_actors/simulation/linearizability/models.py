@@ -1,8 +1,7 @@
-"""What an object does when operations reach it one at a time: the specification to check against.
+"""Sequential specifications (models) against which histories are checked.
 
-A model is a pure state machine on hashable states. Beside ``step`` it may tell the search what
-spares it work: which functions only read, which unknown operations nobody can have observed, and
-which answers can never come true again.
+A model is a pure state machine on hashable states. Besides ``step`` it may give hints that prune
+the search: read-only functions, unobservable operations, and results that have become impossible.
 """
 
 from collections.abc import Hashable, Sequence

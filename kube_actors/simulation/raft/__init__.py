@@ -1,9 +1,8 @@
-"""Tier 1: a Raft group on one plain heap of events, without an event loop.
+"""Simulation of a Raft group on an event heap, without an event loop.
 
-``RaftWorld`` drives a ``SimulatedGroup`` from one seed in one ``Weather``; a ``RaftScenario`` draws
-both and the faults, and importing this package registers those that ship. A careless caller is a
-subclass of ``SimulatedMember``. ``judges`` say what must hold after every step, ``faults`` what
-goes wrong. Knows nothing of the cluster world.
+``RaftWorld`` drives a ``SimulatedGroup`` from a seed and a ``Weather``; a ``RaftScenario``
+generates that and the faults. Importing this package registers the built-in scenarios. Subclass
+``SimulatedMember`` to simulate a faulty caller of ``Raft``.
 """
 
 from kube_actors.simulation.raft.group import SimulatedGroup

@@ -1,8 +1,7 @@
-"""The administrator of a simulated group: asks for changes of membership, and replaces members.
+"""The administrator of a simulated group: requests membership changes and replaces members.
 
-A change is only asked for if the group could live on with it: its outcome must have a quorum
-among the members whose disks are intact. Replacing is what an operator does about a lost disk:
-remove the member for good, let a spare one learn, promote it.
+A change is requested only if its result has a quorum of intact disks. A member with a lost disk is
+removed; a spare is added as a learner and then promoted.
 """
 
 from collections.abc import Callable, Mapping

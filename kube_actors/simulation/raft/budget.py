@@ -1,9 +1,8 @@
-"""How much may be destroyed: never the last good copy, or correct code would have to fail.
+"""The fault budget: never destroy the last good copy, which correct code could not survive.
 
-The atlas is what the ledger knows of every disk. A member whose disk is damaged or gone is counted
-as lost from that moment, although it runs on from memory until it has to read. Another one may be
-lost only while, in every configuration that any member follows, the rest is still a quorum of
-intact members, and some of them hold everything that was chosen.
+A member counts as lost as soon as its disk is damaged. Another may be lost only if, in every
+configuration that any member follows, the rest is a quorum of intact members and some of them hold
+every committed entry.
 """
 
 from collections.abc import Callable, Mapping

@@ -1,8 +1,7 @@
-"""Snapshots in chunks at a simulated member: what the caller of ``Raft`` does about them.
+"""Chunked snapshot transfer of a simulated member.
 
-A snapshot is sent as the Raft module's ``SnapshotSending`` says and put together by its
-``SnapshotReceiving``, over links that lose, repeat and reorder every chunk and answer. Only memory
-holds what has arrived, so a crash begins anew.
+It drives ``SnapshotSending`` and ``SnapshotReceiving`` over links that lose, duplicate and reorder.
+Received chunks are only in memory, so a crash restarts the transfer.
 """
 
 from collections.abc import Callable

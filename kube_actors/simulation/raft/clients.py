@@ -1,9 +1,8 @@
-"""Clients of a simulated group: each asks, waits for the answer, thinks, and asks again.
+"""Closed-loop clients of a simulated group, and the history of their operations.
 
-A client retries a refused request at another member with the same number, so it may reach the log
-twice; after a timeout its outcome is unknown and the client goes on under another name, as its
-session may not be used for anything newer. Everything asked and answered is kept as the history
-that is judged at the end.
+A rejected request is retried at another member with the same number, so it may reach the log twice.
+After a timeout the outcome is unknown and the client continues under a new name, because its
+session must not be reused.
 """
 
 from collections.abc import Callable, Mapping, Sequence

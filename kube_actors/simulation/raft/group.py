@@ -1,7 +1,6 @@
-"""A group of simulated members with all that surrounds them: links, disks, clients, a budget.
+"""A group of simulated members with their links, disks, clients and fault budget.
 
-It keeps members going: they tick, write, are given what arrives, crash and start again. What goes
-wrong and when is not its business, and neither is how a run begins and ends.
+It delivers ticks, writes and messages, and crashes and restarts members on request.
 """
 
 from heapq import heappush

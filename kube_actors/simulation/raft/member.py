@@ -1,8 +1,7 @@
-"""One simulated member: a ``Raft``, its disk and its state machine, driven as a careful caller.
+"""One simulated member: a ``Raft``, its disk and its state machine, with a correct driver.
 
-Writes take time and may be in flight together; a crash loses what was not flushed, except for a
-prefix that luck preserved, which may end between the parts of one Ready. Replace one of its
-methods in a subclass to plant a careless caller.
+Writes take time and overlap. A crash loses unflushed writes except for a random prefix, which may
+end inside one Ready. Override a method to simulate a faulty driver.
 """
 
 from collections import deque

@@ -1,6 +1,6 @@
-"""The scenarios of a Raft group: which runs a seed may draw, and with which faults.
+"""The built-in Raft scenarios: each pairs a swarm configuration with a fault generator.
 
-Each is a draw of the weather and a choice of verbs. ``raft-bench`` is what speed is measured by.
+``raft-bench`` is the benchmark's workload.
 """
 
 import traceback
@@ -62,9 +62,9 @@ DrawSchedule = Callable[[Random, Weather], FaultSchedule]
 
 @frozen
 class RaftScenario:
-    """``draw`` and ``draw_faults`` are given the same source of luck, one after the other.
+    """A ``Scenario`` whose ``draw`` and ``draw_faults`` use one ``Random``, in that order.
 
-    ``member_type``: another driving loop than the world's own.
+    ``member_type`` replaces the default driver.
     """
 
     name: str

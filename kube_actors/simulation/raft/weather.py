@@ -1,7 +1,7 @@
-"""What one simulated run of a Raft group is like: sizes, speeds and options, drawn from its seed.
+"""The swarm configuration of a Raft run: sizes, speeds and options, generated from the seed.
 
-What goes wrong is not here but in the run's ``FaultSchedule``; the weather is what stays the same
-from the first event to the last, also while a failure is shrunk.
+It stays the same throughout a run and while a failure is shrunk. Faults are in the
+``FaultSchedule``.
 """
 
 from collections.abc import Mapping

@@ -1,9 +1,7 @@
-"""A Raft group in a world of faults, decided by one seed and run from one plain heap of events.
+"""One simulated run of a Raft group, from one seed and one event heap.
 
-There is no event loop here and no clock: time is an integer of microseconds. The seed draws the
-weather (how many members, how slow, which options) and the schedule of faults before anything
-runs, then every delay and every choice of a client. Properties are checked at every step; at the
-end the faults stop, but for a minority's, and the rest must elect, commit, read and agree.
+Time is an integer of microseconds. Invariants are checked at every step. At the end the faults
+stop, except on a minority, and the rest must elect a leader, commit, read and agree.
 """
 
 from random import Random
@@ -37,7 +35,7 @@ class Outcome:
 
 
 class RaftWorld:
-    """One run. ``member_type`` drives it, or whom the call names; ``recorder`` writes it down."""
+    """One run. ``member_type`` is the driver, and ``recorder`` records the run."""
 
     member_type: ClassVar[type[SimulatedMember]] = SimulatedMember
 

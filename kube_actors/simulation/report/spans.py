@@ -1,4 +1,4 @@
-"""What a recording's events add up to: who was what from when to when, and how far commits went."""
+"""Derives role, downtime and pause intervals, and commit progress, from a recording."""
 
 import re
 from collections.abc import Iterator

@@ -1,9 +1,8 @@
-"""A store alone on virtual time, from one seed: real members, clients, watches and leases.
+"""Simulation of a store on virtual time, with real members, clients, watches and leases.
 
-A ``StoreWorld`` lives through one ``Weather`` and one schedule of faults; a ``StoreScenario`` draws
-both, and importing this package registers those that ship. There is no Kubernetes in it, so it runs
-thousands of seeds where the cluster world runs a hundred. What breaks one of the ``PROMISES`` is
-noted, never raised. Knows neither the Raft world nor the cluster world.
+A ``StoreWorld`` runs one ``Weather`` and one fault schedule; a ``StoreScenario`` generates both.
+Importing this package registers the built-in scenarios. Without Kubernetes it is much faster than
+the cluster simulation. Violations of the ``PROMISES`` are recorded, never raised.
 """
 
 from kube_actors.simulation.store.promises import PROMISES

@@ -1,8 +1,7 @@
-"""Real store members in a simulated world: their places, their disks, and what becomes of them.
+"""Real store members in a simulation, with their slots and disks.
 
-A place is an address and a disk; which member lives there changes when it is rebuilt or replaced.
-A member starts, ends and stays down as it does in a cluster: what starting again could not mend
-waits for the operator.
+A slot is an address and a disk; its member changes when it is rebuilt or replaced. As in a cluster,
+a member that a restart cannot repair stays down until the operator acts.
 """
 
 from collections.abc import Callable, Mapping

@@ -1,8 +1,7 @@
-"""The store's history as its members tell it: the truth that every answer is judged by.
+"""The store's history as its members report it: the ground truth for all checkers.
 
-Pure. Each member's watch over all keys is fed in; the first to tell a revision sets it, and the
-others must agree. What a key was at any revision can be asked long after the store has forgotten
-it.
+Pure. The first member to report a revision defines it and the others must agree. It keeps every
+revision, including compacted ones.
 """
 
 from bisect import bisect_right

@@ -1,7 +1,6 @@
-"""The phase without faults: every member serves again, and everybody has been told everything.
+"""The liveness phase: after the faults stop, every member must serve and every watch catch up.
 
-It ends as soon as all is well; after ``PATIENCE_S`` whatever is still missing is a violation of its
-promise.
+What is still missing after ``PATIENCE_S`` is a violation.
 """
 
 from typing import Protocol

@@ -1,8 +1,7 @@
-"""Who looks after a simulated store: members come and go, room is made, leaders are moved.
+"""The administrator of a simulated store: changes members, frees space and moves the leader.
 
-Everything is asked of the store through its own client, as an operator would, and is given up when
-it is refused. Only what the disks' budget allows is asked for: a member is never removed on whom
-the rest relies.
+It uses the store's ordinary client and gives up on rejection. It stays within the fault budget, so
+it never removes a member that the rest depend on.
 """
 
 from collections.abc import Awaitable, Callable, Sequence

@@ -1,4 +1,4 @@
-"""What the store owes its users whatever fails: every promise by name, with one sentence."""
+"""The invariants of the store, each with its name and one sentence."""
 
 from typing import Final
 

@@ -1,4 +1,4 @@
-"""The scenarios of a store alone: which runs a seed may draw, and with which faults."""
+"""The built-in store scenarios: each pairs a swarm configuration with a fault generator."""
 
 from collections.abc import Callable, Sequence
 from random import Random
@@ -26,7 +26,7 @@ DrawSchedule = Callable[[Random, Weather], FaultSchedule]
 
 @frozen
 class StoreScenario:
-    """Implements ``Scenario``; the weather and the faults are drawn from one source of luck."""
+    """A ``Scenario`` whose configuration and faults are generated from one ``Random``."""
 
     name: str
     summary: str

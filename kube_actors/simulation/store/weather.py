@@ -1,7 +1,7 @@
-"""What one simulated run of a store is like: its sizes, its users and its limits, from the seed.
+"""The swarm configuration of a store run: sizes, clients and limits, generated from the seed.
 
-What goes wrong is not here but in the run's ``FaultSchedule``. The limits are small on purpose:
-what a real store does once a day (a snapshot, a compaction, a full queue) happens all the time.
+Limits are small so that snapshots, compactions and full queues are frequent. Faults are in the
+``FaultSchedule``.
 """
 
 from collections.abc import Mapping

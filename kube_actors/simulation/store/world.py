@@ -1,9 +1,7 @@
-"""A store from one seed, without a cluster around it: its weather, its users, its judges.
+"""One simulated run of a store: its workload, faults and checkers.
 
-Every member, client and message is the real one, on virtual time; only time, chance, links and
-disks are simulated. A run lets the schedule of faults loose while users write, read, watch and hold
-leases, then stops the faults and waits until everybody has everything. What is broken on the way is
-a ``Violation``.
+Members, clients and messages are real; time, randomness, links and disks are simulated. A run plays
+the fault schedule under the workload, then heals and waits until everything has caught up.
 """
 
 from collections.abc import Awaitable, Callable
@@ -55,7 +53,7 @@ RANGES = ((b"r/", b"r0"), (b"t/", b"t0"), (b"\0", b"\0"), (b"r/1", b""))
 
 
 class StoreWorld(ActorSimulation):
-    """One seed's world. ``run`` lives through it once; what was found is in ``violations``."""
+    """One run of a store. Call ``run`` once, then read ``violations``."""
 
     group: StoreGroup
     chaos: Chaos

@@ -1,8 +1,7 @@
-"""What surrounds real actors in a simulated run, in whichever world they live.
+"""The harness that the store and cluster simulations share. It imports neither of them.
 
-A network that takes note of every envelope, a disk that misbehaves and bugs to plant in it, who
-hears of crashes, what is kept of broken promises, what happened how often, and how a world is lived
-through. Knows neither the cluster world nor the store world.
+It has their base classes, a logging network, a faulty disk with its mutants, a crash monitor and
+the store's coverage points.
 """
 
 from kube_actors.simulation.surroundings.base import ActorSimulation

@@ -1,4 +1,4 @@
-"""What actors died of, heard from their supervisors' log."""
+"""Detects actor crashes in the supervisors' log."""
 
 import logging
 from collections.abc import Callable, Iterator

@@ -1,4 +1,4 @@
-"""Bugs to plant in a disk, or in how a member reads it: every world must find them."""
+"""Disk mutants, which both the store and the cluster simulation must find."""
 
 from typing import Any
 

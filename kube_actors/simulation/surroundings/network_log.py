@@ -1,7 +1,7 @@
-"""A network that takes note of every envelope: what makes two runs comparable byte for byte.
+"""An in-memory network that hashes every envelope, so that runs can be compared byte for byte.
 
-The digest covers time, source, target, kind, conversation and bytes of all that was sent, in
-order. With a recording, envelopes also become messages between lanes; a lane is a component.
+The digest covers time, source, target, kind, conversation and bytes, in order. With a recording,
+envelopes also become messages between lanes, one lane per component.
 """
 
 import hashlib

@@ -1,8 +1,7 @@
-"""Who leads the store, read from what its members tell each other.
+"""Infers the store members' Raft roles from their messages, for recordings.
 
-A recording of a whole cluster hears only envelopes. The messages of Raft among them say enough for
-a person: who appends is the leader of its term, who asks for votes is a candidate, who answers is
-a follower. Reading changes nothing in the run.
+A member that appends is the leader, one that requests votes a candidate, one that responds a
+follower. This does not change the run.
 """
 
 from typing import Final

@@ -1,4 +1,4 @@
-"""What can happen to the store in any world that has one, and by which call it is known."""
+"""The coverage points of the store, for every simulation that has one."""
 
 from typing import Any, Final
 

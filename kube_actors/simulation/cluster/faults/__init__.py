@@ -1,4 +1,6 @@
-"""What goes wrong in a simulated cluster: drawn before the run, carried out, and undone."""
+"""Faults of a simulated cluster. A schedule is generated before the run, then injected
+and healed.
+"""
 
 from kube_actors.simulation.cluster.faults.chaos import Chaos
 from kube_actors.simulation.cluster.faults.clocks import MachineClocks

@@ -1,7 +1,7 @@
-"""Carries a schedule of faults out on a running cluster, and undoes it.
+"""The injector of the cluster simulation: plays a fault schedule on a running cluster.
 
-Windows of one kind may overlap on one link: when one ends, those that go on are put in force
-again. A fault on something that is down already does nothing, for nothing is there to break.
+Faults may overlap on one link: when one ends, the others are applied again. A fault on a target
+that is already down has no effect.
 """
 
 from collections.abc import Mapping
@@ -30,7 +30,7 @@ _LINK_FAULTS = ("delay", "drop", "duplicate", "reorder", "corrupt")
 
 
 class Chaos(SchedulePlayer):
-    """One schedule on one cluster; times count from ``run``."""
+    """Injects one schedule into one cluster, within the fault budget."""
 
     def __init__(
         self,

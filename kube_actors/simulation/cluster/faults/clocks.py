@@ -1,8 +1,8 @@
-"""Clocks of machines: each may be off, and run fast or slow, as the weather says.
+"""Simulated machine clocks, with skew and drift.
 
-Timers sleep by the event loop, which is the truth here; what is written for others, and waits that
-others rely on, go by the machine's own clock. As with the product's own ``Clock``, a running
-process never sees its wall clock jump: an offset is taken over when the power comes back.
+Timers use the event loop's time, which is the true time here. Timestamps and lease waits use the
+machine's clock. As with ``Clock``, a running process never sees its wall clock jump: an offset
+takes effect when the machine restarts.
 """
 
 from attrs import frozen

@@ -1,8 +1,7 @@
-"""Disks that rot, write where they should not, or are lost, and what an operator does about it.
+"""Disk corruption, misdirected writes and disk loss, and the rebuilding that follows.
 
-The budget: a disk is only hurt while every other master's is whole and none of the dead is needed,
-so a majority always has every entry that was decided. A disk counts as whole again when its place
-has been rebuilt by the product's own ``rebuild_store`` and votes again.
+The fault budget keeps a majority of masters alive with intact disks, so every committed entry
+survives. A disk is intact again once ``rebuild_store`` has finished and its member votes.
 """
 
 from collections.abc import Mapping
@@ -17,7 +16,7 @@ POWER_OFF_S = 0.05
 
 
 class Damage:
-    """Hurts disks within the budget; ``rebuilt`` counts what was mended."""
+    """Damages disks within the fault budget; ``rebuilt`` counts the repairs."""
 
     def __init__(self, cluster: Cluster, disks: Mapping[int, SimulatedDisk]) -> None:
         self._cluster = cluster

@@ -1,8 +1,8 @@
-"""What goes wrong in a simulated cluster, drawn from the seed before the run begins.
+"""The fault generator (nemesis) of the cluster simulation. Pure.
 
-Pure. Swarm options (Groce et al. 2012) choose which verbs a seed knows and how often they come, for
-bugs hide behind faults that happen all the time. The budget: disks forget nothing that was synced,
-whatever is down at the end is a minority of the masters and less than half of the nodes.
+Swarm testing (Groce et al. 2012) picks a subset of the verbs and a rate for each seed, because
+constant faults hide bugs. Disks keep what was synced, and at the end only a minority of the masters
+and fewer than half of the nodes are down.
 """
 
 from collections.abc import Collection
@@ -70,9 +70,9 @@ _CLOCK_AMOUNTS = {
 
 @frozen
 class Shape:
-    """What the weather is drawn for. ``verbs`` are those a scenario allows.
+    """The cluster size, duration and allowed ``verbs`` for which a schedule is generated.
 
-    ``majority_losses``: how often a majority of the masters loses its power for a while.
+    ``majority_losses`` is how often a majority of the masters is powered off for a while.
     """
 
     masters: int = 3

@@ -1,7 +1,6 @@
-"""What a cluster owes its users, checked while it runs and once the faults have stopped.
+"""Checkers of a cluster's invariants, during the run and after the faults have stopped.
 
-Each judge sees the store's history and nothing else; a broken promise is a breach, never an
-exception.
+Most read only the store's history. They report violations and never raise them.
 """
 
 from kube_actors.simulation.cluster.judges.bench import history_judges

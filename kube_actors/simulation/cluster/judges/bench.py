@@ -1,4 +1,4 @@
-"""The judges that need nothing but what the store has held."""
+"""The list of the checkers that need only the store's history."""
 
 from collections.abc import Callable
 from functools import partial

@@ -1,4 +1,4 @@
-"""Whether a block of pods' addresses is one node's at a time."""
+"""Checks that a pod CIDR belongs to one node at a time."""
 
 from kube_actors.invariants import Violations
 from kube_actors.simulation.cluster.history import Change, History

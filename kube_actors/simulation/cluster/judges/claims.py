@@ -1,4 +1,6 @@
-"""Whether claims stay as long as pods use them, and token Secrets as long as their accounts."""
+"""Checks that claims outlive the pods that use them, and token Secrets last as long as their
+accounts.
+"""
 
 from kube_actors.invariants import Violations
 from kube_actors.simulation.cluster.history import Change, History, Object

@@ -1,8 +1,7 @@
-"""Whether the garbage collector only takes what no living owner has.
+"""Checks that the garbage collector deletes only objects without a living owner.
 
-What it asks for is heard on the network; whether that was right is judged when the object goes, by
-the owners that stand in the history then. An owner that waits in the foreground for its dependents
-to go does not count as living.
+Its requests are observed on the network and checked against the history when the object is removed.
+An owner in foreground deletion does not count as living.
 """
 
 import orjson

@@ -1,8 +1,8 @@
-"""What must come true once the faults have stopped, although the dead stay dead.
+"""Convergence conditions: what must hold after the faults stop, with dead machines still down.
 
-Pure: looks at the objects as the history has them, and says what is still missing. A pod on a dead
-node cannot be ended by anybody, as in Kubernetes; it does not count, and neither does what waits
-for it. A pod for which no node has room must wait, and so must its owners.
+Pure: it reads the objects in the history and lists what is missing. As in Kubernetes, a pod on a
+dead node cannot terminate, so it and whatever waits for it are exempt. So are pods that fit on no
+node, and their owners.
 """
 
 from kube_actors.simulation.cluster.history import History, Object

@@ -1,4 +1,6 @@
-"""Whether a device is one claim's at a time, and a pod has its claims for as long as it may run."""
+"""Checks that a device belongs to one claim at a time, and that a pod keeps its claims while it may
+run.
+"""
 
 from kube_actors.invariants import Violations
 from kube_actors.simulation.cluster.history import Change, History, Object

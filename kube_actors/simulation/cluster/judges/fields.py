@@ -1,7 +1,7 @@
-"""Whether an applier keeps the fields that it applied, as long as nobody forces anything.
+"""Checks field ownership in server-side apply, when nobody forces.
 
-A field of an object whose value changes was held by one applier alone, and that one changed it:
-what several state, or somebody else, is a conflict. Source: server-side apply, conflicts.
+Only the sole manager of a field may change its value; anything else must be a conflict. Source:
+server-side apply, conflicts.
 """
 
 from kube_actors.invariants import Violations

@@ -1,7 +1,7 @@
-"""What must hold after every change in the store: binding, rollouts, owners.
+"""Checkers of pod binding, rollout availability and ownership.
 
-Pure listeners of the history. They judge by what stands in the store, as the controller that acts
-could have seen it: a decision on a view that is a moment old is no violation.
+They are pure listeners of the history. A controller's decision on a slightly stale view is not a
+violation.
 """
 
 import math

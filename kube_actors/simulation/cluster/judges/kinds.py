@@ -1,4 +1,4 @@
-"""Whether custom objects live as long as their kind, and no longer."""
+"""Checks that no custom object outlives its CustomResourceDefinition."""
 
 from kube_actors.api import BUILTIN
 from kube_actors.invariants import Violations

@@ -1,8 +1,7 @@
-"""Whether leaders' leases change hands only when the old leader must have stopped.
+"""Checks that a leader's Lease changes hands only after the old leader must have stopped.
 
-A candidate may wait by a clock that is off and runs fast, a leader renews by one that runs slow.
-The stamps in a lease are made by machines' clocks; what they meant is known here, for the world
-keeps every clock. A leader that fails to renew stops ``renew_deadline_s`` after it last began to.
+Lease timestamps come from skewed and drifting machine clocks, which the simulation can convert to
+true time. A leader that cannot renew stops ``renew_deadline_s`` after its last renewal began.
 """
 
 from collections.abc import Callable

@@ -1,7 +1,7 @@
-"""Limits that no moment may exceed: pods of a rollout, pods of a Job, a node's load, addresses.
+"""Checkers of limits: rollout surge, Job parallelism, node load and Service addresses.
 
-Pure listeners of the history. Where a controller may act on a view that is a moment old, the most
-that it may have been asked for lately counts.
+They are pure listeners of the history. Where a controller may act on a stale view, the highest
+recent limit counts.
 """
 
 import math
@@ -23,7 +23,7 @@ _OVER = ("Succeeded", "Failed")
 
 
 class Lately:
-    """What numbers were, by uid, as far back as a view may be behind."""
+    """The recent values of a number, by uid, as far back as a view may lag."""
 
     def __init__(self) -> None:
         self._kept: dict[str, deque[tuple[int, int]]] = {}

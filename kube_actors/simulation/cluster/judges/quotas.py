@@ -1,7 +1,7 @@
-"""Whether namespaces hold more than their quotas allow, and whether quotas count what is there.
+"""Checks that ResourceQuotas are enforced and that their usage is right.
 
-Judged are limits on the number of objects, and on the cores that pods ask for. Of these one that is
-being deleted counts until its time is up, which no history tells.
+It covers object counts and CPU requests. A terminating pod counts until its grace period ends,
+which the history does not show.
 """
 
 from kube_actors.api import parse_quantity

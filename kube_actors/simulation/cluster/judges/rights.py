@@ -1,7 +1,7 @@
-"""Whether components stay within what their own accounts may do.
+"""Checks that components make only the requests that RBAC allows them.
 
-A refusal would be tried again, and an event that may not be written is dropped: neither would show.
-So every refusal that an apiserver sends to a component is looked at on the network.
+A denied request is retried and a denied event is dropped, so neither would show otherwise. Every
+denial that an apiserver sends to a component is therefore observed on the network.
 """
 
 from typing import Final

@@ -1,6 +1,7 @@
-"""What a pod's required rules say of the node it is bound to, as the API's reference words them.
+"""Checks a pod's required scheduling constraints when it is bound.
 
-A pure listener of the history, which knows nothing of the scheduler's own reckoning.
+It is a pure listener of the history, written from the API reference and independent of the
+scheduler.
 """
 
 from collections.abc import Iterator

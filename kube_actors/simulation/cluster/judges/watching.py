@@ -1,7 +1,6 @@
-"""A watch judged event by event against the store's history: nothing skipped, repeated or swapped.
+"""Checks a watch against the store's history: no event is skipped, repeated or reordered.
 
-Pure. A watch may run ahead of what the members have told so far, so events wait here until the
-history has reached them.
+Pure. A watch may run ahead of the history, so events wait here until it has caught up.
 """
 
 from collections import deque

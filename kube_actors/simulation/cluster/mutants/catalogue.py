@@ -1,4 +1,4 @@
-"""The catalogue of bugs planted in a control plane, and the small plans that show each soon."""
+"""The catalogue of control plane mutants, and the small plans that find each quickly."""
 
 from collections.abc import Callable
 from typing import Final

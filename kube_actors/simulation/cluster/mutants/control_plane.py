@@ -1,7 +1,7 @@
-"""Bugs to plant in a control plane: each is a mistake that somebody has made.
+"""Patches that inject realistic bugs into the control plane.
 
-A precondition left out, an acknowledgement too early, a read that asks nobody, a watch that goes on
-one revision too late.
+Examples: a missing precondition, an early acknowledgement, a stale read, a watch that resumes one
+revision late.
 """
 
 from collections.abc import Awaitable, Callable

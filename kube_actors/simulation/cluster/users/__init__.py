@@ -1,7 +1,7 @@
-"""Users of a simulated cluster who do one thing only, beside the usual workload or instead of it.
+"""Specialized workloads of a simulated cluster. Each is a ``Part`` of a plan.
 
-Each is a part of a world's plan. What they do is refused as often as not; a judge of the history
-says whether the cluster kept what it owes them.
+Many of their requests are rejected; the checkers decide from the history whether the cluster
+behaved correctly.
 """
 
 from kube_actors.simulation.cluster.users.apart import keep_apart

@@ -1,4 +1,4 @@
-"""Pods that may not meet: as many as there are nodes, each to be on one of its own."""
+"""Workload of pods with anti-affinity, one for each node."""
 
 import anyio
 

@@ -1,7 +1,6 @@
-"""Appliers of one object: each states some of its fields, now these and now those, and forces none.
+"""Workload of server-side appliers that share one object, vary their fields and never force.
 
-They share what both state alike, are refused what another holds, and give up what they no longer
-state; ``AppliedFieldsKept`` judges what the store then says.
+``AppliedFieldsKept`` checks the result.
 """
 
 from random import Random

@@ -1,6 +1,6 @@
-"""Users who delete what is in use: claims under their pods, accounts under their tokens.
+"""Workload that deletes claims and service accounts while they are in use.
 
-The same few names are used again at once. ``ClaimsStay`` judges what the store then holds.
+It reuses a few names at once. ``ClaimsStay`` checks the result.
 """
 
 from random import Random

@@ -1,6 +1,6 @@
-"""A crowd of keys beside the registry, which comes and goes in few transactions.
+"""Workload that creates and deletes very many keys outside the registry in a few transactions.
 
-More versions are touched by its end than a member of the store may go through in one step.
+The deletion touches more versions than a store member may process in one step.
 """
 
 from kube_actors.actor import Blob

@@ -1,4 +1,4 @@
-"""More pods than there are devices, each wanting one for a moment."""
+"""Workload of short-lived pods that compete for too few devices."""
 
 from collections.abc import Iterator
 from contextlib import suppress

@@ -1,7 +1,7 @@
-"""Somebody fills the store up to its quota, again and again, and an operator makes room.
+"""Workload that repeatedly fills the store to its quota and frees the space again.
 
-The ballast lies beside the registry and hangs on a lease of the store, so it goes by itself. Until
-the alarm is ended the cluster can write nothing: leaders lose their Leases, nodes fall silent.
+The ballast is outside the registry and expires with a store lease. Until the alarm is cleared
+nothing can be written, so leaders lose their Leases and nodes miss heartbeats.
 """
 
 from contextlib import suppress

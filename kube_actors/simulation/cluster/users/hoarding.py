@@ -1,7 +1,6 @@
-"""Hoarders: they fill a namespace up to its quota, make room, and change what the quota allows.
+"""Workload that fills a namespace to its ResourceQuota, deletes objects and changes the quota.
 
-They create the same few kinds of objects at the same time, each through an apiserver of its own, so
-that two want the last place again and again; ``QuotaKept`` judges what the store then holds.
+Clients on different apiservers race for the last free unit. ``QuotaKept`` checks the result.
 """
 
 from random import Random

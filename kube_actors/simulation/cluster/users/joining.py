@@ -1,4 +1,6 @@
-"""Nodes without a kubelet come and go, all of whose names lead to the same block of addresses."""
+"""Workload that adds and removes Nodes without kubelets, whose names all map to the same
+pod CIDR.
+"""
 
 from contextlib import suppress
 from itertools import count, islice

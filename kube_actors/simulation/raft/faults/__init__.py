@@ -1,4 +1,4 @@
-"""What goes wrong in a Raft group: the verbs, the stories made of them, and carrying them out."""
+"""Faults of a Raft group. It has the verbs, sequences of them, and the injector."""
 
 from kube_actors.simulation.raft.faults.injection import Injector
 from kube_actors.simulation.raft.faults.stories import (

@@ -1,7 +1,7 @@
-"""Turns the faults of a schedule into what they do to members, links and disks.
+"""The injector of the Raft simulation: applies a schedule to members, links and disks.
 
-Faults that would destroy the last good copy are withheld by the budget, at the moment when they
-are due: only then is it known who holds what.
+The fault budget withholds a fault that would destroy the last good copy. It decides when the fault
+is due, since only then is it known who holds what.
 """
 
 from collections.abc import Callable

@@ -1,7 +1,7 @@
-"""Stories: a few faults in the one order and at the one moment at which they matter together.
+"""Fault sequences whose order and timing matter, each aimed at one rule of Raft.
 
-Drawn apart they would hardly ever meet: each story is what a rule is for, told with some luck in
-its times. Another leader may lead than the one that a story asks for; then it is another story.
+Independent random faults would rarely produce them. Their times are randomized, and the member that
+a sequence expects to lead may not be the leader.
 """
 
 from random import Random

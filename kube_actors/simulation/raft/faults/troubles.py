@@ -1,7 +1,7 @@
-"""Faults that only find something together: each function draws one story of a few of them.
+"""Fault sequences against leadership, reads and membership changes.
 
-Alone and at random they almost never come in the one order that a broken rule does not survive.
-Every story here is how a rule of Raft came to be, and finds out when that rule is gone.
+Each function generates one sequence that exposes the absence of one rule of Raft. Independent
+random faults almost never come in that order.
 """
 
 from random import Random

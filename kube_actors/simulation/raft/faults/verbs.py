@@ -1,7 +1,7 @@
-"""The faults of a Raft group: every verb, what it takes, and how a seed draws a schedule of them.
+"""The fault verbs of a Raft group, their parameters, and the schedule generator.
 
-Drawing is by swarm: a run enables a random few of the verbs and uses those often, because faults
-that are always all on hide each other.
+It uses swarm testing: a run enables a few verbs and uses them often, because faults that are all
+enabled hide each other.
 """
 
 from collections.abc import Callable, Mapping, Sequence

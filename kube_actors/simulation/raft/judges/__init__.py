@@ -1,4 +1,4 @@
-"""What must be true of a Raft group: after every step, and of what its clients saw."""
+"""Checkers of a Raft group. They run after every step, and on the clients' history at the end."""
 
 from kube_actors.simulation.raft.judges.history import check_history, judge
 from kube_actors.simulation.raft.judges.invariants import Ledger

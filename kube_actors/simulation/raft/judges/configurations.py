@@ -1,8 +1,8 @@
-"""Who belongs to the group, judged by the chosen log alone.
+"""Checks membership against the committed log.
 
-The log says which configuration is in force from which index on. A member that has committed an
-index must follow the one in force there, the newest of its own log must be the one that it counts
-by, and a snapshot must name the one in force at its index: a newer one may never be chosen.
+A member must follow the configuration in force at its commit index and count votes by the newest
+one in its own log. A snapshot must name the one in force at its index, since a newer one may never
+commit.
 """
 
 from collections.abc import Callable, Sequence

@@ -1,9 +1,7 @@
-"""Judges what clients saw, with the log as the witness.
+"""Checks the clients' history for linearizability, using the log's order as the witness.
 
-Deciding whether a history is linearizable is hard when no order is known. Here one is: the log's.
-If every answer is what the log's order gives, and no request comes after one in that order which
-began only when it had been answered already, the history is linearizable; the check costs one
-sort. A history that fails is still judged by the general checker, which knows nothing of logs.
+If every response matches the log's order and that order respects real time, the history is
+linearizable; this costs one sort. The general checker, which sees no log, is a second opinion.
 """
 
 from bisect import bisect_right

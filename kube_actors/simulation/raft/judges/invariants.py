@@ -1,10 +1,8 @@
-"""What must always be true of a Raft group, checked while it runs.
+"""The safety checker of a Raft group, run after every step.
 
-A ``Ledger`` sees every member after every step, knows what is on every disk, and remembers all of
-history: who led which term and who voted for it, which entry was ever seen at (index, term), what
-was chosen at each index, what each request came to. It raises ``InvariantViolation`` naming the
-property; it repairs nothing. Checks are incremental: a step that changed nothing costs a few
-comparisons.
+A ``Ledger`` knows every disk and remembers each term's leader and votes, each entry seen or
+committed, and each request's result. It raises ``InvariantViolation``. Checks are incremental: a
+step that changed nothing costs a few comparisons.
 """
 
 from bisect import bisect_left
@@ -54,7 +52,7 @@ _LEADER: Final = Role.LEADER
 
 @define
 class Seen:
-    """The last look at one incarnation of one member."""
+    """The last observed state of one incarnation of one member."""
 
     term: int = 0
     vote: int = 0
@@ -65,7 +63,7 @@ class Seen:
 
 
 class Ledger:
-    """All of history, as needed to recognise a broken promise."""
+    """The history of a run, as far as needed to detect a violation."""
 
     def __init__(
         self,

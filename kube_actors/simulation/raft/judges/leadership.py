@@ -1,9 +1,8 @@
-"""How long a leader may lead, and who may force an election, judged by what was delivered.
+"""Checks check-quorum and forced elections against the delivered messages.
 
-Under check-quorum a leader that a quorum has not been heard by within an election timeout leads no
-more (thesis 6.2). Counted here once more, from the messages that the network gave it. Only whom the
-leader of the term before told to (TimeoutNow, thesis 3.10) may campaign by force, since that makes
-voters break what they promised.
+A leader that has not heard from a quorum within an election timeout must step down (thesis 6.2).
+Only a member that received TimeoutNow from the previous term's leader may force an election (thesis
+3.10).
 """
 
 from collections.abc import Callable, Mapping

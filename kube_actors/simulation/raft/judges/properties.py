@@ -1,4 +1,4 @@
-"""What is promised of a Raft group, each in a sentence, and how a broken promise is said."""
+"""The invariants of a Raft group, each with its name and one sentence."""
 
 from collections.abc import Collection
 from typing import Final

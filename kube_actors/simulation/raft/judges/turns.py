@@ -1,7 +1,7 @@
-"""Whose request has its turn: the model of sessions, counted apart from the code that is judged.
+"""An independent model of client sessions.
 
-Each client has one session, which its first request opens and which remembers its last request.
-When there are too many, the one used least recently goes, for good (thesis 6.3).
+A client's first request opens its session, which remembers its last request. When there are too
+many, the least recently used is evicted for good (thesis 6.3).
 """
 
 from kube_actors.simulation.coverage import Coverage

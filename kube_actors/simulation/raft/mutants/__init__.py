@@ -1,8 +1,7 @@
-"""Bugs to plant in a Raft group, each with the runs that must find it: ``MUTANTS``.
+"""Mutants of a Raft group, each with the runs that must find it: ``MUTANTS``.
 
-A rule of the algorithm is patched (``rules``, ``reads``), or the worlds are driven by a caller that
-forgets one duty (``callers``). Nothing is changed before a mutant's ``planted`` is entered, and all
-is put back when it is left. ``drives`` makes a mutant of any other careless caller.
+A mutant patches a rule of the algorithm or uses a faulty driver, only inside ``planted``.
+``drives`` makes a mutant from any other faulty driver.
 """
 
 from kube_actors.simulation.raft.mutants.callers import AnswersBeforeTheDisk, drives

@@ -1,4 +1,4 @@
-"""Careless callers to plant: each forgets one duty that ``Raft`` leaves to whoever drives it."""
+"""Faulty drivers: each neglects one duty that ``Raft`` leaves to its caller."""
 
 from collections.abc import Callable
 

@@ -1,7 +1,4 @@
-"""The catalogue of bugs planted in a Raft group: rules of the algorithm, duties of its caller.
-
-A name is what the broken code does. The source is where the rule stands.
-"""
+"""The catalogue of Raft mutants. A name describes the bug, and the source cites the rule."""
 
 from collections.abc import Callable
 from typing import Final

@@ -1,4 +1,4 @@
-"""Rules of membership to break: a half of a joint configuration, or one not in force, counts."""
+"""Mutants of joint consensus: they count only one half, or a configuration that is not in force."""
 
 from typing import Any
 

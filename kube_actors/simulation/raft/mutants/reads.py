@@ -1,4 +1,4 @@
-"""Rules of reads, leases and sessions to break, one at a time."""
+"""Mutants of reads, leases and sessions."""
 
 from collections.abc import Callable
 from typing import Any

@@ -1,4 +1,4 @@
-"""Rules of Raft to break: votes, terms, logs and membership, one at a time."""
+"""Mutants of votes, terms, logs and membership."""
 
 from typing import Any
 

@@ -1,6 +1,6 @@
-"""Small worlds in which one broken rule shows soon: a story of faults, and little else.
+"""Small scenarios that find one mutant quickly.
 
-They are no scenarios of ``sim list``: whoever hunts a planted bug there runs them.
+``sim list`` omits them, but ``--scenario`` accepts their names.
 """
 
 from collections.abc import Mapping

@@ -1,4 +1,4 @@
-"""What goes wrong with a simulated store: the verbs, drawing them, and carrying them out."""
+"""Faults of a simulated store. It has the verbs, the generator and the injector."""
 
 from kube_actors.simulation.store.faults.budget import spares
 from kube_actors.simulation.store.faults.chaos import Chaos

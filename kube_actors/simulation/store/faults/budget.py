@@ -1,7 +1,7 @@
-"""How much may be destroyed: never the last good copy, or correct code would have to fail.
+"""The fault budget: never destroy the last good copy, which correct code could not survive.
 
-A disk may be hurt only while, in every configuration that any disk would start from, the members
-whose disks are whole are still a quorum: each of these quorums has all that was ever decided.
+A disk may be damaged only if the intact members remain a quorum in every configuration that any
+disk would start from.
 """
 
 from collections.abc import Iterable

@@ -1,7 +1,7 @@
-"""Carries a schedule of faults out on a store, and undoes it.
+"""The injector of the store simulation: plays a fault schedule on a store.
 
-Windows of one kind may overlap: when one ends, those that go on are put in force again. A fault on
-something that is down already does nothing, for nothing is there to break.
+Faults may overlap: when one ends, the others are applied again. A fault on a target that is already
+down has no effect.
 """
 
 from typing import Final
@@ -22,7 +22,7 @@ CLIENTS: Final = "client"
 
 
 class Chaos(SchedulePlayer):
-    """One schedule on one group; times count from ``run``. ``withheld``: what was not done."""
+    """Injects one schedule into one group, within the fault budget."""
 
     def __init__(
         self,

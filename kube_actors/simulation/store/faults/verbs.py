@@ -1,6 +1,6 @@
-"""What may go wrong with a store, and what its operator may do, as verbs; and drawing them.
+"""The faults and maintenance operations of a store, and the schedule generator.
 
-Pure. Swarm options (Groce et al. 2012) choose which verbs a seed knows and how often they come.
+Pure. Swarm testing (Groce et al. 2012) picks a subset of the verbs and a rate for each seed.
 """
 
 from collections.abc import Sequence

@@ -1,6 +1,6 @@
-"""What the store owes its users, judged from what they were told and from the history alone.
+"""Checkers of the store's invariants, which use only responses and the history.
 
-No judge looks into a member. What is not decided yet is judged later, when the history has it.
+A check waits until the history has reached its revision.
 """
 
 from kube_actors.simulation.store.judges.answers import Answers

@@ -1,9 +1,8 @@
-"""Strict serializability, proved instead of searched for: every answer names its revision.
+"""Checks strict serializability, using the revision that each response names.
 
-What a transaction or a read answered must be what the keys were at that revision, by a small
-interpreter of etcd's rules that shares nothing with the store's; and no answer may be from before
-what anybody had been told when it was asked for. Both together give the one order of everything
-that was answered, in which each took effect between its question and its answer.
+A response must match the keys at its revision, computed by an independent interpreter of etcd's
+rules. It must also be no older than any response completed before its request. Together these give
+a linearization without a search.
 """
 
 from collections.abc import Iterator

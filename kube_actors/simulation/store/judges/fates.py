@@ -1,4 +1,6 @@
-"""What became of every write, whose value is like no other: at most once, and never if refused."""
+"""Checks that each write, whose value is unique, takes effect at most once, and never if
+rejected.
+"""
 
 from collections import Counter
 

@@ -1,8 +1,7 @@
-"""Real files would have given back what a simulated disk did, wherever their segments end.
+"""Checks the real write-ahead log against the simulated disk, for any segment size.
 
-A member sees nothing of segments, and files need threads, which no run on virtual time has. So
-after the run the real log does what the disk did, in a temporary directory: a history of elections,
-entries cut off, snapshots taken and sent, with a restart wherever there was one, and at the end.
+Files need threads, which virtual time lacks. So after the run the disk's operations and restarts
+are replayed on the real log in a temporary directory.
 """
 
 import os

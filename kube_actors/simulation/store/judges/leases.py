@@ -1,8 +1,7 @@
-"""Whether leases end when they should: not before, and not long after.
+"""Checks that leases expire neither early nor much too late.
 
-A holder knows when it asked and what it was told. A lease lives for its time from then on, if it
-was answered; when its holder has asked for the last time it lives for that time once more, or for
-longer only if its leader changes.
+A lease lives for its TTL from each acknowledged request. After the holder's last request it lives
+one more TTL, or longer only if the leader changes.
 """
 
 from collections.abc import Callable

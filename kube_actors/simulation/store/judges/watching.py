@@ -1,7 +1,6 @@
-"""A watch judged item by item against the store's history: nothing skipped, repeated or swapped.
+"""Checks a watch against the store's history: no item is skipped, repeated or reordered.
 
-Pure. A watch may run ahead of what the members have told so far, so items wait here until the
-history has reached them.
+Pure. A watch may run ahead of the history, so items wait here until it has caught up.
 """
 
 from collections import deque

@@ -1,4 +1,4 @@
-"""The catalogue of bugs planted in a store, each with the runs that must find it."""
+"""The catalogue of store mutants, each with the runs that must find it."""
 
 from collections.abc import Callable
 from random import Random

@@ -1,4 +1,6 @@
-"""Weaker forms of the rule by which an empty disk is kept from voting under a number that has."""
+"""Mutants that weaken the rule that an empty disk must not vote under an ID that has
+voted before.
+"""
 
 from typing import Any
 

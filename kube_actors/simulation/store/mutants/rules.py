@@ -1,4 +1,4 @@
-"""Bugs to plant in a store: each is a rule of etcd's or of the thesis, forgotten once."""
+"""Store mutants: each omits one rule of etcd or of the Raft thesis."""
 
 from typing import Any
 

@@ -1,7 +1,7 @@
-"""The users of a simulated store: they write, read, watch and hold leases, and are told things.
+"""The workload of a simulated store: writers, readers, watchers and lease holders.
 
-Each asks a member of its own first, so that members are compared. What they were told goes to the
-judges; a refusal is remembered too.
+Each prefers its own member, so that members are compared. Responses and rejections go to the
+checkers.
 """
 
 from kube_actors.simulation.store.users.holders import Holder

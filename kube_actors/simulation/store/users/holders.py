@@ -1,4 +1,4 @@
-"""Users that hold leases: kept alive for a while, then given back or left to themselves."""
+"""Clients that keep leases alive for a while, then revoke them or let them expire."""
 
 from collections.abc import Callable
 from random import Random

@@ -1,4 +1,4 @@
-"""What users ask and what they are told, on its way to the judges."""
+"""Sends the clients' requests and passes the responses to the checkers."""
 
 from typing import Any
 
@@ -25,7 +25,7 @@ from kube_actors.store import (
 
 
 class Told:
-    """Asks for users, and notes what came back. ``events`` is the registers' history."""
+    """Sends requests and records the responses. ``events`` is the registers' history."""
 
     def __init__(
         self, answers: Answers, fates: Fates, violations: Violations, network: LoggedNetwork

@@ -1,4 +1,4 @@
-"""Users that watch: each goes on where it was, at whichever member answers."""
+"""Watching clients, which resume at their last revision on any member that responds."""
 
 from random import Random
 

@@ -1,4 +1,4 @@
-"""Users that write and read a few keys: registers, transactions over several keys, the past."""
+"""Clients that write and read a few keys: registers, multi-key transactions and old revisions."""
 
 from random import Random
 
