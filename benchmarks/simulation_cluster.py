@@ -20,7 +20,7 @@ from kube_actors.actor import Clock
 from kube_actors.cluster import Timings
 from kube_actors.invariants import Violations
 from kube_actors.simulation import determinism
-from kube_actors.simulation.cluster import PROMISES, ClusterWorld
+from kube_actors.simulation.cluster import INVARIANTS, ClusterSimulation
 from kube_actors.simulation.cluster.clients import Acknowledged, register
 from kube_actors.simulation.cluster.history import History
 from kube_actors.simulation.cluster.workload import Workload
@@ -52,7 +52,7 @@ async def idle(cluster: Cluster, seconds: float) -> None:
 
 
 async def busy(cluster: Cluster, seconds: float) -> None:
-    violations = Violations(PROMISES)
+    violations = Violations(INVARIANTS)
     acknowledged = Acknowledged(History(violations), violations)
     user = Workload(cluster.client, "client/user", Random(1), acknowledged)
     with anyio.move_on_after(seconds):
@@ -81,13 +81,13 @@ def lived(
 def world() -> tuple[float, float, float]:
     """Return simulated seconds per second of a world, and the times of half of it and its fork."""
     began_s = time.process_time()
-    origin = ClusterWorld(4)
+    origin = ClusterSimulation(4)
     origin.run()
     took_s = time.process_time() - began_s
     half = origin.network.steps // 2
     passed: list[float] = []
 
-    async def arrive(_: ClusterWorld) -> None:
+    async def arrive(_: ClusterSimulation) -> None:
         passed.append(time.process_time())
 
     times = []

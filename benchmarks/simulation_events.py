@@ -16,8 +16,8 @@ from simulation_cluster import cluster
 
 from kube_actors.actor.talk import Envelope, decode
 from kube_actors.simulation import determinism
-from kube_actors.simulation.cluster import ClusterWorld
-from kube_actors.simulation.surroundings import LoggedNetwork
+from kube_actors.simulation.cluster import ClusterSimulation
+from kube_actors.simulation.harness import LoggedNetwork
 
 KINDS = 12
 """So many kinds of messages are named, the most frequent first."""
@@ -46,12 +46,12 @@ class Census:
 def world(seeds: range) -> list[Row]:
     took_s = simulated_s = 0.0
     for seed in seeds:
-        one = ClusterWorld(seed)
+        one = ClusterSimulation(seed)
         began_s = time.process_time()
         one.run()
         took_s += time.process_time() - began_s
         simulated_s += one.simulated_s
-    counted = ClusterWorld(seeds[0])
+    counted = ClusterSimulation(seeds[0])
     census = Census(counted.network)
     counted.run()
     cost = Row("a world: processor time", 1e3 * took_s / simulated_s, "ms per simulated s")

@@ -10,7 +10,7 @@ from kube_actors.actor import ActorError
 from kube_actors.api import StatusError
 from kube_actors.client import Client
 from kube_actors.simulation import Fault
-from kube_actors.simulation.cluster import ClusterWorld
+from kube_actors.simulation.cluster import ClusterSimulation
 from kube_actors.testing.crashing_door import CrashingDoor
 
 KILL = "kill-operator"
@@ -33,7 +33,7 @@ async def live(
     name: str,
     operator: Callable[[Client], Awaitable[None]],
     kills: Sequence[Fault],
-    world: ClusterWorld,
+    world: ClusterSimulation,
 ) -> None:
     """Run an operator, and start it again whatever ends it."""
     begun_s, left = anyio.current_time(), [each for each in kills if name in each.targets]

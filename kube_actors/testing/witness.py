@@ -20,7 +20,7 @@ from kube_actors.apiserver.objects import split_key
 from kube_actors.client import ApiRefused, ApiRequest, ApiResponse, WatchBatch
 from kube_actors.debug import Traced
 from kube_actors.simulation import Recording
-from kube_actors.simulation.cluster import Change, ClusterWorld
+from kube_actors.simulation.cluster import Change, ClusterSimulation
 from kube_actors.simulation.report import html
 
 
@@ -33,7 +33,7 @@ class Witness:
         self._asked: dict[int, Traced] = {}
         self._newest: dict[tuple[str, ...], int] = {}
 
-    def attend(self, world: ClusterWorld) -> None:
+    def attend(self, world: ClusterSimulation) -> None:
         """Listen to a world that has not begun."""
         world.network.listeners.append(self._hear)
         world.history.listeners.append(self._changed)

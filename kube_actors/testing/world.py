@@ -14,7 +14,7 @@ from attrs import astuple, evolve, field, frozen
 
 from kube_actors.client import Client
 from kube_actors.simulation import FaultSchedule, Run, Shrunk, shrink_schedule
-from kube_actors.simulation.cluster import PROMISES, Change, ClusterWorld, Part, Plan
+from kube_actors.simulation.cluster import INVARIANTS, Change, ClusterSimulation, Part, Plan
 from kube_actors.simulation.cluster.faults import VERBS, Shape, draw_schedule
 from kube_actors.testing.kills import KILL, draw_kills, live
 from kube_actors.testing.trying import Trying
@@ -143,7 +143,7 @@ class World:
         kills = [each for each in schedule.faults if each.verb == KILL]
         weather = FaultSchedule.of(each for each in schedule.faults if each.verb != KILL)
         parts = tuple(partial(live, *named, kills) for named in self._operators.items())
-        world = ClusterWorld(
+        world = ClusterSimulation(
             seed,
             backend=self.settings.backend,
             schedule=weather,
@@ -188,12 +188,12 @@ def _whose(promise: str) -> list[str]:
     if promise in PERHAPS_YOURS:
         return []
     return [
-        f"  kube_actors promises: {PROMISES[promise]}",
+        f"  kube_actors promises: {INVARIANTS[promise]}",
         "  This promise is ours, not your operator's: please report it with the schedule below.",
     ]
 
 
-def _judge(world: ClusterWorld, always: Always, change: Change) -> None:
+def _judge(world: ClusterSimulation, always: Always, change: Change) -> None:
     try:
         always(change)
     except AssertionError as error:
@@ -201,7 +201,7 @@ def _judge(world: ClusterWorld, always: Always, change: Change) -> None:
 
 
 def _once(setup: Operator) -> Part:
-    async def prepare(world: ClusterWorld) -> None:
+    async def prepare(world: ClusterSimulation) -> None:
         async with world.client("client/setup") as client:
             await setup(client)
 
@@ -209,7 +209,7 @@ def _once(setup: Operator) -> Part:
 
 
 def _asked(expect: Operator) -> Part:
-    async def ask(world: ClusterWorld) -> None:
+    async def ask(world: ClusterSimulation) -> None:
         async with world.client("client/expect") as client:
             await expect(client)
 

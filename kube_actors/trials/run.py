@@ -13,7 +13,7 @@ from attrs import evolve
 from kube_actors.actor.loop import only
 from kube_actors.cluster import Cluster, Timings
 from kube_actors.simulation import determinism
-from kube_actors.simulation.surroundings import place
+from kube_actors.simulation.harness import describe_exception
 from kube_actors.trials.checks import failure, unknown_name
 from kube_actors.trials.comparison import Mask, loss, written
 from kube_actors.trials.injection import Injection
@@ -68,7 +68,7 @@ class _Crashes(logging.Handler):
 
     def emit(self, record: logging.LogRecord) -> None:
         if record.exc_info and record.exc_info[1]:
-            self._record.breaches.setdefault("ours", place(record.exc_info[1]))
+            self._record.breaches.setdefault("ours", describe_exception(record.exc_info[1]))
         elif record.name.startswith("kube_actors.apiserver"):
             # What concerns secrets is logged without its exception.
             self._record.breaches.setdefault("ours", record.getMessage().partition("\n")[0])

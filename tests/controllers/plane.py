@@ -28,9 +28,9 @@ from kube_actors.apiserver import ApiServerConfig, run_apiserver
 from kube_actors.client import Client, Informer
 from kube_actors.controllers import ControllersConfig, run_controllers
 from kube_actors.invariants import Violations
-from kube_actors.simulation.cluster import PROMISES
-from kube_actors.simulation.cluster.judges import WithinRights
-from kube_actors.simulation.surroundings import LoggedNetwork
+from kube_actors.simulation.cluster import INVARIANTS
+from kube_actors.simulation.cluster.checkers import WithinRights
+from kube_actors.simulation.harness import LoggedNetwork
 from kube_actors.store import MemberConfig, MemoryDisk, run_member
 
 EPOCH_S = 1_767_225_600.0
@@ -70,7 +70,7 @@ class Plane:
 @asynccontextmanager
 async def plane(seed: int = 1) -> AsyncIterator[Plane]:
     """Run a store and an API server; yields once requests are served."""
-    network, violations = LoggedNetwork(seed), Violations(PROMISES)
+    network, violations = LoggedNetwork(seed), Violations(INVARIANTS)
     network.listeners.append(WithinRights(violations).hear)
     clock = Clock(EPOCH_S)
     disk = MemoryDisk()

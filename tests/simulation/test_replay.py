@@ -9,7 +9,7 @@ from click.testing import CliRunner, Result
 
 from kube_actors.cli.command import main
 from kube_actors.simulation import Fault, FaultSchedule, find_scenario, load_mutants
-from kube_actors.simulation.store import StoreWorld
+from kube_actors.simulation.store import StoreSimulation
 
 
 def sim(*words: str) -> Result:
@@ -45,7 +45,7 @@ def test_a_shrunk_schedule_has_a_version_and_replays(tmp_path: Path) -> None:
 
 
 def test_a_replay_prints_the_active_faults(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("kube_actors.simulation.raft.world.run_liveness", lambda group: 1 / 0)
+    monkeypatch.setattr("kube_actors.simulation.raft.simulator.run_liveness", lambda group: 1 / 0)
     path = tmp_path / "schedule"
     over, lasting = Fault(0.0, "pause", ("1",), 0.01), Fault(0.0, "slow-link", ("1>2",))
     path.write_text(FaultSchedule((over, lasting)).to_text())
@@ -56,10 +56,10 @@ def test_a_replay_prints_the_active_faults(tmp_path: Path, monkeypatch: pytest.M
 def test_a_store_violation_names_its_object_and_only_the_faults_that_are_active(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    def settle(world: StoreWorld) -> None:
+    def settle(world: StoreSimulation) -> None:
         world.violations.report("write-kept", "lost", object="store/3")
 
-    monkeypatch.setattr(StoreWorld, "settle", settle)
+    monkeypatch.setattr(StoreSimulation, "settle", settle)
     over, lasting = Fault(0.0, "pause", ("store/1",), 0.01), Fault(0.02, "dead", ("store/2",))
     (finding,) = find_scenario("store").run(0, schedule=FaultSchedule((over, lasting))).findings
     assert (finding.object, finding.faults) == ("store/3", ("dead store/2 from 0.02 s",))

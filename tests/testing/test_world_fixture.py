@@ -13,7 +13,7 @@ from attrs import evolve
 from kube_actors.api import StatusError
 from kube_actors.client import Client
 from kube_actors.simulation import FaultSchedule, Finding, Run
-from kube_actors.simulation.cluster import PROMISES, Change
+from kube_actors.simulation.cluster import INVARIANTS, Change
 from kube_actors.testing import World, WorldBroken, WorldSettings
 from kube_actors.testing.trying import Trying
 
@@ -61,7 +61,7 @@ def test_a_broken_promise_of_the_cluster_says_that_it_is_not_the_operators(
         World(QUICK).run(nothing)
     first, second, third, *_ = str(broken.value).splitlines()
     assert first == "seed 1 breaks damage-refused at 1.0 s: store/1 serves"
-    assert second == f"  kube_actors promises: {PROMISES['damage-refused']}"
+    assert second == f"  kube_actors promises: {INVARIANTS['damage-refused']}"
     assert third.startswith("  This promise is ours, not your operator's: please report it")
 
 

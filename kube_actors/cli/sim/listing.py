@@ -17,8 +17,8 @@ def list_scenarios(properties: bool, verbs: bool, modules: tuple[str, ...]) -> N
     """List the scenarios."""
     from kube_actors.simulation import cluster, store
     from kube_actors.simulation.cluster.faults import VERBS
+    from kube_actors.simulation.raft.checkers import INVARIANTS
     from kube_actors.simulation.raft.faults import RULES
-    from kube_actors.simulation.raft.judges import PROPERTIES
     from kube_actors.simulation.store.faults import VERBS as STORE_VERBS
 
     import_modules(modules)
@@ -26,9 +26,9 @@ def list_scenarios(properties: bool, verbs: bool, modules: tuple[str, ...]) -> N
         echo(f"{name:<18} {scenario.summary}")
     if properties:
         tables = (
-            ("raft-…", PROPERTIES),
-            ("store…", store.PROMISES),
-            ("cluster…", cluster.PROMISES),
+            ("raft-…", INVARIANTS),
+            ("store…", store.INVARIANTS),
+            ("cluster…", cluster.INVARIANTS),
         )
         for heading, table in tables:
             echo("", heading, "")

@@ -16,10 +16,10 @@ from kube_actors.api import StatusError
 from kube_actors.client import ApiRequest, Client
 from kube_actors.cluster import ADMIN_GROUP, ADMIN_USER
 from kube_actors.invariants import Violations
+from kube_actors.simulation.cluster.checkers import WatchChecker
 from kube_actors.simulation.cluster.history import History, Object
-from kube_actors.simulation.cluster.judges import WatchJudge
+from kube_actors.simulation.harness import LoggedNetwork
 from kube_actors.simulation.linearizability import CasRegister, Event, Verdict, check, explain
-from kube_actors.simulation.surroundings import LoggedNetwork
 
 REGISTERS = 3
 JUDGE_STEPS_MAX = 2_000_000
@@ -176,7 +176,7 @@ def register(name: str, value: int) -> Object:
     }
 
 
-async def watch_for_ever(client: Client, kind: str, judge: WatchJudge) -> None:
+async def watch_for_ever(client: Client, kind: str, judge: WatchChecker) -> None:
     """List and watch one resource until cancelled, going on where the last watch ended."""
     revision = ""
     while True:
@@ -196,7 +196,7 @@ async def watch_for_ever(client: Client, kind: str, judge: WatchJudge) -> None:
             await anyio.sleep(0.2)
 
 
-def _accept(type: str, data: bytes, judge: WatchJudge) -> int:
+def _accept(type: str, data: bytes, judge: WatchChecker) -> int:
     meta = orjson.loads(data)["metadata"]
     revision = int(meta["resourceVersion"])
     key = f"/registry/{judge.resource}/{meta.get('namespace') or '-'}/{meta.get('name')}"

@@ -14,9 +14,9 @@ from kube_actors.actor import Actor, ActorError
 from kube_actors.api import StatusError
 from kube_actors.client import Client
 from kube_actors.invariants import Violations
+from kube_actors.simulation.cluster.checkers import WatchChecker, unfinished
 from kube_actors.simulation.cluster.clients import register
 from kube_actors.simulation.cluster.history import History
-from kube_actors.simulation.cluster.judges import WatchJudge, unfinished
 from kube_actors.simulation.cluster.observers import hashes
 from kube_actors.store.messages import GetStatus, Hashed, MemberStatus
 from kube_actors.store.state import STEP_VERSIONS_MAX
@@ -28,7 +28,7 @@ QUIET_LOOKS = 6
 
 
 @frozen
-class Aftermath:
+class RecoveryState:
     """What is left when the faults have stopped, and what is asked of it.
 
     ``dead`` names the machines that stay without power, ``living`` the masters by number.
@@ -38,7 +38,7 @@ class Aftermath:
 
     history: History
     violations: Violations
-    watches: Sequence[WatchJudge]
+    watches: Sequence[WatchChecker]
     dead: tuple[str, ...]
     living: tuple[int, ...]
     settle: Callable[[bool], None]
@@ -46,7 +46,7 @@ class Aftermath:
     patience_s: float
 
 
-async def recover(client: Client, left: Aftermath) -> None:
+async def recover(client: Client, left: RecoveryState) -> None:
     """Wait until everything is as it was asked; take note of what is not in time."""
     until_s = anyio.current_time() + left.patience_s
     quiet, missing = 0, [("store-heals", "nothing was tried")]
@@ -75,7 +75,7 @@ async def recover(client: Client, left: Aftermath) -> None:
     await _compare_members(left, client.actor)
 
 
-def _missing(left: Aftermath, reached: int) -> list[tuple[str, str]]:
+def _missing(left: RecoveryState, reached: int) -> list[tuple[str, str]]:
     """Say what is missing; who lacks only what came after revision ``reached`` is on its way."""
     dead_nodes = tuple(name.removeprefix("node/") for name in left.dead)
     found = unfinished(left.history, dead_nodes)
@@ -93,7 +93,7 @@ def _missing(left: Aftermath, reached: int) -> list[tuple[str, str]]:
     return found
 
 
-async def _unmet(left: Aftermath) -> list[tuple[str, str]]:
+async def _unmet(left: RecoveryState) -> list[tuple[str, str]]:
     found = []
     for expectation in left.expectations:
         try:
@@ -105,7 +105,7 @@ async def _unmet(left: Aftermath) -> list[tuple[str, str]]:
     return found
 
 
-async def _judge_steps(left: Aftermath, actor: Actor) -> None:
+async def _judge_steps(left: RecoveryState, actor: Actor) -> None:
     """``steps-bounded``, as each member has counted since it began."""
     for member in left.living:
         try:
@@ -117,7 +117,7 @@ async def _judge_steps(left: Aftermath, actor: Actor) -> None:
             left.violations.report("steps-bounded", text, object=f"store/{member}")
 
 
-async def _compare_members(left: Aftermath, actor: Actor) -> None:
+async def _compare_members(left: RecoveryState, actor: Actor) -> None:
     """``store-members-equal``, and every member has caught up."""
     revision = left.history.revision
     for _ in range(HASH_LOOKS):

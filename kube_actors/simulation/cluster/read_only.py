@@ -10,7 +10,7 @@ import orjson
 from kube_actors.actor import ActorError, Blob
 from kube_actors.client import ApiRequest, Client
 from kube_actors.invariants import Violations
-from kube_actors.simulation.cluster.faults import Chaos
+from kube_actors.simulation.cluster.faults import ClusterInjector
 
 LOOK_S = 0.5
 PATIENCE_S = 4.0
@@ -19,7 +19,9 @@ PATIENCE_S = 4.0
 PATH = "/api/v1/namespaces/default/configmaps"
 
 
-async def probe(client: Client, master: int, chaos: Chaos, violations: Violations) -> None:
+async def probe(
+    client: Client, master: int, chaos: ClusterInjector, violations: Violations
+) -> None:
     """Ask one apiserver for a read and a write for ever; judge while it has no majority."""
     lost_since_s, written = -1.0, 0
     while True:

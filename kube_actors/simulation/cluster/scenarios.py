@@ -6,6 +6,7 @@ One seed gives different runs on asyncio and trio, so each scenario fixes its ba
 from attrs import frozen
 
 from kube_actors.simulation.cluster.faults import Shape
+from kube_actors.simulation.cluster.simulator import ClusterSimulation, Plan
 from kube_actors.simulation.cluster.users import (
     apply_by_turns,
     claim_and_release,
@@ -18,7 +19,6 @@ from kube_actors.simulation.cluster.users import (
     keep_apart,
     offer_devices,
 )
-from kube_actors.simulation.cluster.world import ClusterWorld, Plan
 from kube_actors.simulation.recording import Recording
 from kube_actors.simulation.scenario import Run, register
 from kube_actors.simulation.schedule import FaultSchedule
@@ -47,7 +47,7 @@ class ClusterScenario:
 
         Raises ScheduleError, before anything runs, if the schedule is impossible in this shape.
         """
-        world = ClusterWorld(
+        world = ClusterSimulation(
             seed,
             backend=self.backend,
             schedule=schedule,

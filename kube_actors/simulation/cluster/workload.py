@@ -13,9 +13,9 @@ from kube_actors.actor import ActorError
 from kube_actors.api import StatusError, UnknownKind
 from kube_actors.client import Client
 from kube_actors.node.runtimes.simulated import ANNOTATION_PREFIX
+from kube_actors.simulation.cluster.checkers import DEFINITIONS
 from kube_actors.simulation.cluster.clients import NAMESPACE, Acknowledged
 from kube_actors.simulation.cluster.history import Object
-from kube_actors.simulation.cluster.judges import DEFINITIONS
 
 DEPLOYMENTS, JOBS, SPACES, KINDS = 4, 3, 2, 2
 GROUP = "simulated.example.com"

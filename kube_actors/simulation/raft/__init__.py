@@ -1,21 +1,27 @@
 """Simulation of a Raft group on an event heap, without an event loop.
 
-``RaftWorld`` drives a ``SimulatedGroup`` from a seed and a ``Weather``; a ``RaftScenario``
+``RaftSimulation`` drives a ``SimulatedGroup`` from a seed and a ``SwarmConfig``; a ``RaftScenario``
 generates that and the faults. Importing this package registers the built-in scenarios. Subclass
 ``SimulatedMember`` to simulate a faulty caller of ``Raft``.
 """
 
+from typing import TYPE_CHECKING
+
+from kube_actors._compat_hooks import old_names
 from kube_actors.simulation.raft.group import SimulatedGroup
 from kube_actors.simulation.raft.member import SimulatedMember
 from kube_actors.simulation.raft.scenarios import RaftScenario
-from kube_actors.simulation.raft.weather import Weather
-from kube_actors.simulation.raft.world import Outcome, RaftWorld
+from kube_actors.simulation.raft.simulator import Outcome, RaftSimulation
+from kube_actors.simulation.raft.swarm import SwarmConfig
 
 __all__ = [
     "Outcome",
     "RaftScenario",
-    "RaftWorld",
+    "RaftSimulation",
     "SimulatedGroup",
     "SimulatedMember",
-    "Weather",
+    "SwarmConfig",
 ]
+
+if not TYPE_CHECKING:
+    __getattr__ = old_names(__name__)

@@ -19,7 +19,7 @@ from kube_actors.raft import (
     changed,
 )
 from kube_actors.simulation.raft.budget import Budget
-from kube_actors.simulation.raft.judges import agree
+from kube_actors.simulation.raft.checkers import agree
 from kube_actors.simulation.raft.member import SimulatedMember
 
 

@@ -8,7 +8,7 @@ every committed entry.
 from collections.abc import Callable, Mapping
 
 from kube_actors.raft import ConfigState, EntryType, decode_config
-from kube_actors.simulation.raft.judges import Ledger, agree
+from kube_actors.simulation.raft.checkers import Ledger, agree
 from kube_actors.simulation.raft.member import SimulatedMember
 
 

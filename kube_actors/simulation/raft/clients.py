@@ -10,11 +10,11 @@ from random import Random
 from typing import Final
 
 from kube_actors.raft import ProposalDropped, ReadDropped
+from kube_actors.simulation.raft.checkers import Ledger
 from kube_actors.simulation.raft.events import Events
-from kube_actors.simulation.raft.judges import Ledger
 from kube_actors.simulation.raft.member import SimulatedMember
 from kube_actors.simulation.raft.registers import CAS, READ, WRITE, Operation
-from kube_actors.simulation.raft.weather import Weather
+from kube_actors.simulation.raft.swarm import SwarmConfig
 
 RETRY_US: Final = 30_000
 TRIES_MAX: Final = 4
@@ -25,7 +25,7 @@ class Clients:
 
     def __init__(
         self,
-        weather: Weather,
+        weather: SwarmConfig,
         random: Random,
         events: Events,
         ledger: Ledger,

@@ -2,7 +2,7 @@
 
 from typing import Final
 
-HAPPENINGS: Final[dict[str, str]] = {
+COVERAGE_POINTS: Final[dict[str, str]] = {
     "leader elected": "somebody leads a term",
     "leader without a quorum gone": "under check-quorum a leader stops leading by itself",
     "vote refused": "a voter says no to a candidate",

@@ -10,15 +10,15 @@ from typing import Any
 from kube_actors.raft import SnapshotChunk, SnapshotChunkReply, has_ready
 from kube_actors.simulation.raft.admin import Administrator
 from kube_actors.simulation.raft.budget import Budget
+from kube_actors.simulation.raft.checkers import Ledger
 from kube_actors.simulation.raft.clients import Clients
 from kube_actors.simulation.raft.disk import CorruptDisk, Disk, DiskFailure
 from kube_actors.simulation.raft.events import Events
-from kube_actors.simulation.raft.judges import Ledger
 from kube_actors.simulation.raft.member import SimulatedMember
 from kube_actors.simulation.raft.network import Network
 from kube_actors.simulation.raft.recorder import Recorder
 from kube_actors.simulation.raft.registers import ALL_SESSIONS, Operation, Registers
-from kube_actors.simulation.raft.weather import TICK_US, Weather
+from kube_actors.simulation.raft.swarm import TICK_US, SwarmConfig
 
 RETRY_START_US = 50_000
 CHUNKS = (SnapshotChunk, SnapshotChunkReply)
@@ -33,7 +33,7 @@ class SimulatedGroup:
     def __init__(
         self,
         random: Random,
-        weather: Weather,
+        weather: SwarmConfig,
         *,
         requests: int,
         remember: bool,

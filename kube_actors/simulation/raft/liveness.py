@@ -7,11 +7,11 @@ and no joint configuration left. With pre-vote and check-quorum, terms must not 
 
 from typing import Final
 
+from kube_actors.simulation.raft.checkers import violated
 from kube_actors.simulation.raft.group import SimulatedGroup
-from kube_actors.simulation.raft.judges import violated
 from kube_actors.simulation.raft.member import SimulatedMember
 from kube_actors.simulation.raft.registers import READ, WRITE, Operation
-from kube_actors.simulation.raft.weather import TICK_US
+from kube_actors.simulation.raft.swarm import TICK_US
 
 LEADER_TIMEOUTS: Final = 20
 EVERYTHING_TIMEOUTS: Final = 60

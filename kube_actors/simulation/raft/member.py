@@ -22,16 +22,16 @@ from kube_actors.raft import (
     Snapshot,
     has_ready,
 )
+from kube_actors.simulation.raft.checkers import Ledger
 from kube_actors.simulation.raft.chunks import Chunks
 from kube_actors.simulation.raft.disk import Disk, DiskFailure, frames_of
-from kube_actors.simulation.raft.judges import Ledger
 from kube_actors.simulation.raft.registers import (
     NO_SESSION,
     Operation,
     Registers,
     SessionedRegisters,
 )
-from kube_actors.simulation.raft.weather import Weather
+from kube_actors.simulation.raft.swarm import SwarmConfig
 
 _NORMAL = EntryType.NORMAL
 Answer = Callable[["SimulatedMember", Operation], None]
@@ -89,7 +89,7 @@ class SimulatedMember:
     def __init__(
         self,
         number: int,
-        weather: Weather,
+        weather: SwarmConfig,
         ledger: Ledger,
         disk: Disk,
         snapshots: dict[tuple[int, int], Registers],

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from kube_actors.raft import InstallSnapshot, Message
 from kube_actors.simulation.coverage import Coverage
-from kube_actors.simulation.raft.weather import Weather
+from kube_actors.simulation.raft.swarm import SwarmConfig
 
 if TYPE_CHECKING:
     from kube_actors.simulation.raft.events import Events
@@ -27,7 +27,7 @@ class Network:
 
     def __init__(
         self,
-        weather: Weather,
+        weather: SwarmConfig,
         random: Random,
         events: "Events",
         deliver: Callable[[Any, None], None],

@@ -41,8 +41,9 @@ from kube_actors.simulation.raft.faults import (
 )
 from kube_actors.simulation.raft.member import SimulatedMember
 from kube_actors.simulation.raft.recorder import Recorder
-from kube_actors.simulation.raft.weather import (
-    Weather,
+from kube_actors.simulation.raft.simulator import RaftSimulation
+from kube_actors.simulation.raft.swarm import (
+    SwarmConfig,
     draw,
     draw_bench,
     draw_crossing,
@@ -52,12 +53,11 @@ from kube_actors.simulation.raft.weather import (
     draw_reads,
     draw_stories,
 )
-from kube_actors.simulation.raft.world import RaftWorld
 from kube_actors.simulation.recording import Recording
 from kube_actors.simulation.scenario import Finding, Run, register
 from kube_actors.simulation.schedule import Fault, FaultSchedule
 
-DrawSchedule = Callable[[Random, Weather], FaultSchedule]
+DrawSchedule = Callable[[Random, SwarmConfig], FaultSchedule]
 
 
 @frozen
@@ -69,11 +69,11 @@ class RaftScenario:
 
     name: str
     summary: str
-    draw: Callable[[Random], Weather]
+    draw: Callable[[Random], SwarmConfig]
     draw_faults: DrawSchedule
     member_type: type[SimulatedMember] | None = None
 
-    def prepare(self, seed: int) -> tuple[Weather, FaultSchedule]:
+    def prepare(self, seed: int) -> tuple[SwarmConfig, FaultSchedule]:
         """Return what the seed draws."""
         random = Random(f"{self.name}/{seed}")
         weather = self.draw(random)
@@ -93,7 +93,9 @@ class RaftScenario:
         else:
             schedule.check(RULES, targets_of(weather), end_s=weather.faults_s)
         recorder = Recorder(recording) if recording is not None else None
-        world = RaftWorld(seed, weather, schedule, member_type=self.member_type, recorder=recorder)
+        world = RaftSimulation(
+            seed, weather, schedule, member_type=self.member_type, recorder=recorder
+        )
         finding: Finding | None = None
         try:
             world.run()
@@ -111,13 +113,13 @@ class RaftScenario:
                 )
         return self._run(seed, world, finding, schedule)
 
-    def _finding(self, seed: int, world: RaftWorld, rule: str, text: str) -> Finding:
+    def _finding(self, seed: int, world: RaftSimulation, rule: str, text: str) -> Finding:
         events = world.group.events
         faults = tuple(map(str, world.injector.in_force))
         return Finding(self.name, seed, rule, text, events.step, events.now_s, faults=faults)
 
     def _run(
-        self, seed: int, world: RaftWorld, finding: Finding | None, schedule: FaultSchedule
+        self, seed: int, world: RaftSimulation, finding: Finding | None, schedule: FaultSchedule
     ) -> Run:
         findings = (finding,) if finding is not None else ()
         outcome = world.outcome()
@@ -136,13 +138,13 @@ class RaftScenario:
 
 
 def _swarm(*verbs: str, share: float = 0.35, most: int = 4) -> DrawSchedule:
-    def draw_it(random: Random, weather: Weather) -> FaultSchedule:
+    def draw_it(random: Random, weather: SwarmConfig) -> FaultSchedule:
         return draw_schedule(random, weather, verbs, share=share, most=most)
 
     return draw_it
 
 
-def _bench_faults(random: Random, weather: Weather) -> FaultSchedule:
+def _bench_faults(random: Random, weather: SwarmConfig) -> FaultSchedule:
     """Three partitions; in half of the runs, torn disks too."""
     faults = [Fault(0.0, OPERATIONS, amount=float(weather.operations))]
     for part in range(3):
@@ -154,7 +156,7 @@ def _bench_faults(random: Random, weather: Weather) -> FaultSchedule:
     return FaultSchedule.of(faults)
 
 
-def _membership_faults(random: Random, weather: Weather) -> FaultSchedule:
+def _membership_faults(random: Random, weather: SwarmConfig) -> FaultSchedule:
     """Very many changes are asked for, as most are refused; a few disks are lost."""
     others = _swarm(*PROCESS, *LEADERSHIP, "partition", "lose", "cut", share=0.5, most=6)
     faults = [*others(random, weather).faults]
@@ -167,7 +169,7 @@ def _membership_faults(random: Random, weather: Weather) -> FaultSchedule:
     return FaultSchedule.of(faults)
 
 
-def _elections_faults(random: Random, weather: Weather) -> FaultSchedule:
+def _elections_faults(random: Random, weather: SwarmConfig) -> FaultSchedule:
     """Somebody campaigns all the time."""
     others = _swarm("partition", "crash", "cut", "isolate-leader", share=0.7, most=12)
     count = random.choice((10, 40, 120))
@@ -175,7 +177,7 @@ def _elections_faults(random: Random, weather: Weather) -> FaultSchedule:
     return FaultSchedule.of([*others(random, weather).faults, *campaigns])
 
 
-def _reads_faults(random: Random, weather: Weather) -> FaultSchedule:
+def _reads_faults(random: Random, weather: SwarmConfig) -> FaultSchedule:
     """What a leader may believe for too long: one of the ways, as others would hide it."""
     others = _swarm(*NETWORK, *PROCESS, *LEADERSHIP, share=0.3, most=3)
     ways = (
@@ -197,7 +199,7 @@ def _reads_faults(random: Random, weather: Weather) -> FaultSchedule:
     return FaultSchedule.of(faults)
 
 
-def _stories(random: Random, weather: Weather) -> FaultSchedule:
+def _stories(random: Random, weather: SwarmConfig) -> FaultSchedule:
     """Several stories in one run, which may cross."""
     faults = [Fault(0.0, OPERATIONS, amount=float(weather.operations))]
     for _ in range(random.choice((1, 2, 4))):
@@ -205,10 +207,10 @@ def _stories(random: Random, weather: Weather) -> FaultSchedule:
     return FaultSchedule.of(faults)
 
 
-def only(trouble: Callable[[Random, Weather], list[Fault]], times: int) -> DrawSchedule:
+def only(trouble: Callable[[Random, SwarmConfig], list[Fault]], times: int) -> DrawSchedule:
     """Draw one story of faults some times over, and nothing else."""
 
-    def draw_it(random: Random, weather: Weather) -> FaultSchedule:
+    def draw_it(random: Random, weather: SwarmConfig) -> FaultSchedule:
         faults = [Fault(0.0, OPERATIONS, amount=float(weather.operations))]
         for _ in range(times):
             faults += trouble(random, weather)
@@ -217,7 +219,7 @@ def only(trouble: Callable[[Random, Weather], list[Fault]], times: int) -> DrawS
     return draw_it
 
 
-def _figure_8(random: Random) -> Weather:
+def _figure_8(random: Random) -> SwarmConfig:
     """Leaders that come and go before they have replicated anything (paper, figure 8)."""
     options = draw_options(random)
     options |= {"pre_vote": False, "check_quorum": False}

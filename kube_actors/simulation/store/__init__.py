@@ -1,13 +1,19 @@
 """Simulation of a store on virtual time, with real members, clients, watches and leases.
 
-A ``StoreWorld`` runs one ``Weather`` and one fault schedule; a ``StoreScenario`` generates both.
-Importing this package registers the built-in scenarios. Without Kubernetes it is much faster than
-the cluster simulation. Violations of the ``PROMISES`` are recorded, never raised.
+A ``StoreSimulation`` runs one ``SwarmConfig`` and one fault schedule; a ``StoreScenario`` generates
+both. Importing this package registers the built-in scenarios. Without Kubernetes it is much faster
+than the cluster simulation. Violations of the ``INVARIANTS`` are recorded, never raised.
 """
 
-from kube_actors.simulation.store.promises import PROMISES
-from kube_actors.simulation.store.scenarios import StoreScenario
-from kube_actors.simulation.store.weather import Weather
-from kube_actors.simulation.store.world import StoreWorld
+from typing import TYPE_CHECKING
 
-__all__ = ["PROMISES", "StoreScenario", "StoreWorld", "Weather"]
+from kube_actors._compat_hooks import old_names
+from kube_actors.simulation.store.invariants import INVARIANTS
+from kube_actors.simulation.store.scenarios import StoreScenario
+from kube_actors.simulation.store.simulator import StoreSimulation
+from kube_actors.simulation.store.swarm import SwarmConfig
+
+__all__ = ["INVARIANTS", "StoreScenario", "StoreSimulation", "SwarmConfig"]
+
+if not TYPE_CHECKING:
+    __getattr__ = old_names(__name__)

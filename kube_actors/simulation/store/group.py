@@ -13,8 +13,8 @@ from attrs import define
 
 from kube_actors.actor import Actor, Child, Restart, Supervisor
 from kube_actors.raft import SafetyViolation
-from kube_actors.simulation.store.weather import Weather
-from kube_actors.simulation.surroundings import SimulatedDisk
+from kube_actors.simulation.harness import SimulatedDisk
+from kube_actors.simulation.store.swarm import SwarmConfig
 from kube_actors.store import (
     CannotRebuild,
     CorruptLog,
@@ -32,7 +32,7 @@ _STAYS_DOWN = (CannotRebuild, CorruptLog, ForeignDisk, LostLog)
 
 
 @define(eq=False)
-class Place:
+class MemberSlot:
     """``number`` is the member's that lives there, 0 when nobody does.
 
     ``joining``: it was added to a group that was there already. ``trouble`` says why it is down,
@@ -65,12 +65,12 @@ class StoreGroup:
     def __init__(
         self,
         supervisor: Supervisor,
-        weather: Weather,
+        weather: SwarmConfig,
         disks: Mapping[int, SimulatedDisk],
-        unexpected: Callable[[Place, Exception], None],
+        unexpected: Callable[[MemberSlot, Exception], None],
     ) -> None:
         self.weather = weather
-        self.places = {at: Place(at, disk) for at, disk in disks.items()}
+        self.places = {at: MemberSlot(at, disk) for at, disk in disks.items()}
         self._supervisor = supervisor
         self._unexpected = unexpected
 
@@ -81,7 +81,7 @@ class StoreGroup:
             self._start(self.places[at])
 
     @property
-    def inhabited(self) -> tuple[Place, ...]:
+    def inhabited(self) -> tuple[MemberSlot, ...]:
         """The places where a member lives, or should."""
         return tuple(place for place in self.places.values() if place.number and not place.dead)
 
@@ -92,12 +92,12 @@ class StoreGroup:
 
     # What can be done to a place.
 
-    def kill(self, place: Place) -> None:
+    def kill(self, place: MemberSlot) -> None:
         """Take its power."""
         if place.address in self._supervisor:
             self._supervisor.kill(place.address)
 
-    def revive(self, place: Place) -> None:
+    def revive(self, place: MemberSlot) -> None:
         """Give its power back; one that had given up by itself tries again."""
         if place.dead or not place.number:
             return
@@ -106,22 +106,22 @@ class StoreGroup:
         else:
             self._start(place)
 
-    def crash(self, place: Place) -> None:
+    def crash(self, place: MemberSlot) -> None:
         """Let it die of an error; its supervisor starts it again."""
         if place.address in self._supervisor:
             self._supervisor.crash(place.address)
 
-    def pause(self, place: Place) -> None:
+    def pause(self, place: MemberSlot) -> None:
         """Hold what it receives and sends."""
         if place.address in self._supervisor:
             self._supervisor.pause(place.address)
 
-    def resume(self, place: Place) -> None:
+    def resume(self, place: MemberSlot) -> None:
         """Let it go on."""
         if place.address in self._supervisor:
             self._supervisor.resume(place.address)
 
-    async def rebuild(self, place: Place) -> None:
+    async def rebuild(self, place: MemberSlot) -> None:
         """Do what an operator does about a disk that is not to be trusted."""
         self.kill(place)
         await anyio.sleep(POWER_OFF_S)
@@ -129,7 +129,7 @@ class StoreGroup:
         place.trouble = ""
         self.revive(place)
 
-    async def settle(self, place: Place, number: int) -> None:
+    async def settle(self, place: MemberSlot, number: int) -> None:
         """Let a member that was added begin in a place, with an empty disk."""
         if place.address in self._supervisor:
             await self._supervisor.stop(place.address)
@@ -137,18 +137,18 @@ class StoreGroup:
         place.number, place.joining, place.trouble = number, True, ""
         self._start(place)
 
-    async def vacate(self, place: Place) -> None:
+    async def vacate(self, place: MemberSlot) -> None:
         """End whoever lives there; nobody does afterwards."""
         if place.address in self._supervisor:
             await self._supervisor.stop(place.address)
         place.disk.renew()
         place.number = 0
 
-    def _start(self, place: Place) -> None:
+    def _start(self, place: MemberSlot) -> None:
         run = partial(self._live, place)
         self._supervisor.start(Child(place.address, run, restart=Restart.TRANSIENT))
 
-    async def _live(self, place: Place, actor: Actor) -> None:
+    async def _live(self, place: MemberSlot, actor: Actor) -> None:
         """Be the member of a place; what starting again could not mend stays down."""
         addresses: Any = {at: member_address(at) for at in self.places}
         config = MemberConfig(

@@ -9,10 +9,10 @@ import anyio
 
 from kube_actors.actor import ActorError, Blob
 from kube_actors.invariants import Violations
-from kube_actors.simulation.store.faults import Chaos
-from kube_actors.simulation.store.group import Place, StoreGroup
+from kube_actors.simulation.store.checkers import LeaseChecker, WatchChecker
+from kube_actors.simulation.store.faults import StoreInjector
+from kube_actors.simulation.store.group import MemberSlot, StoreGroup
 from kube_actors.simulation.store.history import History
-from kube_actors.simulation.store.judges import LeaseJudge, WatchJudge
 from kube_actors.simulation.store.operator import Operator
 from kube_actors.store import GetHash, Hashed, NoSpace, Put, Range, Txn, member_address
 
@@ -27,10 +27,10 @@ class Left(Protocol):
 
     group: StoreGroup
     operator: Operator
-    chaos: Chaos
+    chaos: StoreInjector
     history: History
-    watches: list[WatchJudge]
-    leases: LeaseJudge
+    watches: list[WatchChecker]
+    leases: LeaseChecker
     violations: Violations
 
     def settle(self, *, final: bool = False) -> None:
@@ -61,7 +61,7 @@ async def recover(left: Left) -> None:
     await _compare(left)
 
 
-async def _use(left: Left, place: Place) -> str:
+async def _use(left: Left, place: MemberSlot) -> str:
     """Write and read at one member alone; say what is wrong."""
     client = left.operator.client(place)
     key, value = b"f/%d" % place.at, b"fresh at %r" % anyio.current_time()

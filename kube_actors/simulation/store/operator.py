@@ -10,7 +10,7 @@ import anyio
 from anyio.abc import TaskGroup
 
 from kube_actors.actor import Actor, ActorError, Address
-from kube_actors.simulation.store.group import Place, StoreGroup
+from kube_actors.simulation.store.group import MemberSlot, StoreGroup
 from kube_actors.simulation.store.history import History
 from kube_actors.store import (
     AlarmKind,
@@ -46,7 +46,7 @@ class Operator:
         self.saved: list[tuple[str, SavedSnapshot]] = []
         """Snapshots for people that were taken, and at which member."""
 
-    def client(self, *places: Place) -> StoreClient:
+    def client(self, *places: MemberSlot) -> StoreClient:
         """Speak to some places, or to all where somebody lives."""
         chosen = places or self._group.inhabited or tuple(self._group.places.values())
         addresses = [member_address(place.at) for place in chosen]
@@ -56,7 +56,7 @@ class Operator:
         """Ask one member; raises what it or the channel says."""
         return await self._actor.call(address, request, timeout_s=PATIENCE_S)
 
-    def begin(self, verb: str, places: Sequence[Place], amount: float) -> None:
+    def begin(self, verb: str, places: Sequence[MemberSlot], amount: float) -> None:
         """Begin one of the verbs."""
         todo: dict[str, Callable[[], Awaitable[None]]] = {
             "compact": lambda: self.compact(int(amount)),
@@ -92,15 +92,15 @@ class Operator:
     async def _disarm(self) -> None:
         await self.client().disarm_alarm(0, AlarmKind.NOSPACE)
 
-    async def _move_leader(self, place: Place) -> None:
+    async def _move_leader(self, place: MemberSlot) -> None:
         if place.number:
             await self.client().move_leader(place.member)
 
-    async def _defragment(self, place: Place) -> None:
+    async def _defragment(self, place: MemberSlot) -> None:
         if place.number:
             await self.client(place).defragment()
 
-    async def _save(self, place: Place) -> None:
+    async def _save(self, place: MemberSlot) -> None:
         """Take a snapshot for people, to be compared with the history."""
         if not place.number:
             return
@@ -113,7 +113,7 @@ class Operator:
     async def _infos(self) -> tuple[MemberInfo, ...]:
         return await self.client().members()
 
-    async def _add(self, place: Place, *, learner: bool) -> None:
+    async def _add(self, place: MemberSlot, *, learner: bool) -> None:
         async with self._changing:
             if place.number or place.dead:
                 return
@@ -127,7 +127,7 @@ class Operator:
                 await self._group.settle(place, number)
                 self._history.replaced(place.at)
 
-    async def _number_at(self, place: Place, otherwise: int) -> int:
+    async def _number_at(self, place: MemberSlot, otherwise: int) -> int:
         """Find out who belongs in a place, when nobody said what became of a change.
 
         ``otherwise`` is what to go on with if nobody can tell.
@@ -144,11 +144,11 @@ class Operator:
                 return found[-1] if found else 0
         return otherwise
 
-    async def _promote(self, place: Place) -> None:
+    async def _promote(self, place: MemberSlot) -> None:
         if place.number:
             await self.client().promote_member(place.member)
 
-    async def _remove(self, place: Place) -> None:
+    async def _remove(self, place: MemberSlot) -> None:
         async with self._changing:
             voters = [one for one in await self._infos() if not one.learner]
             number = place.member

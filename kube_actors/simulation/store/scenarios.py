@@ -18,10 +18,10 @@ from kube_actors.simulation.store.faults import (
     VERBS,
     draw_schedule,
 )
-from kube_actors.simulation.store.weather import Weather, draw, draw_crowded, draw_membership
-from kube_actors.simulation.store.world import StoreWorld
+from kube_actors.simulation.store.simulator import StoreSimulation
+from kube_actors.simulation.store.swarm import SwarmConfig, draw, draw_crowded, draw_membership
 
-DrawSchedule = Callable[[Random, Weather], FaultSchedule]
+DrawSchedule = Callable[[Random, SwarmConfig], FaultSchedule]
 
 
 @frozen
@@ -30,11 +30,11 @@ class StoreScenario:
 
     name: str
     summary: str
-    draw: Callable[[Random], Weather]
+    draw: Callable[[Random], SwarmConfig]
     draw_faults: DrawSchedule
     backend: str = "asyncio"
 
-    def prepare(self, seed: int) -> tuple[Weather, FaultSchedule]:
+    def prepare(self, seed: int) -> tuple[SwarmConfig, FaultSchedule]:
         """Return what the seed draws."""
         random = Random(f"{self.name}/{seed}")
         weather = self.draw(random)
@@ -52,14 +52,14 @@ class StoreScenario:
         if schedule is not None:
             schedule.check(VERBS, weather.addresses, end_s=weather.faults_s)
             drawn = schedule
-        world = StoreWorld(seed, weather, drawn, backend=self.backend, recording=recording)
+        world = StoreSimulation(seed, weather, drawn, backend=self.backend, recording=recording)
         return world.result(self.name)
 
 
 def of(*verbs: str, share: float = 0.4, turns: int = 1) -> DrawSchedule:
     """Draw faults of these verbs."""
 
-    def draw_it(random: Random, weather: Weather) -> FaultSchedule:
+    def draw_it(random: Random, weather: SwarmConfig) -> FaultSchedule:
         return draw_schedule(random, weather, verbs, share=share, turns=turns)
 
     return draw_it

@@ -21,7 +21,7 @@ from anyio.abc import ByteStream
 from kube_actors.actor import Clock
 from kube_actors.apiserver.http import serve_connection
 from kube_actors.simulation.guest import GuestLoop, epoch_of, host_guests
-from kube_actors.simulation.surroundings import place
+from kube_actors.simulation.harness import describe_exception
 from kube_actors.trials.operators.protocol import Life, Output, Stage
 
 _ADDRESS = ("10.0.0.1", 80)
@@ -105,7 +105,7 @@ class _Guest:
             await self._main()
         except (Exception, SystemExit) as error:
             if not self._loop.cut_off:
-                self._how = place(error)
+                self._how = describe_exception(error)
                 traceback.print_exc()
 
     def kill(self) -> None:

@@ -4,10 +4,10 @@ import pytest
 
 from kube_actors.actor import Clock
 from kube_actors.invariants import Violations
-from kube_actors.simulation.cluster import PROMISES, Change
+from kube_actors.simulation.cluster import INVARIANTS, Change
+from kube_actors.simulation.cluster.checkers import LeaseExclusive
 from kube_actors.simulation.cluster.faults import MachineClocks
 from kube_actors.simulation.cluster.faults.clocks import MachineClock, machine_of
-from kube_actors.simulation.cluster.judges import LeaseExclusive
 
 LEASE = "/registry/coordination.k8s.io/leases/kube-system/kube-scheduler"
 
@@ -77,7 +77,7 @@ def test_an_actor_reads_the_clock_of_its_machine(address: str, machine: str) -> 
 def test_a_lease_that_changes_hands_too_early_is_found(
     after_s: float, given_back: bool, found: int
 ) -> None:
-    violations = Violations(PROMISES)
+    violations = Violations(INVARIANTS)
     judge = LeaseExclusive(violations, 2.0, lambda holder, read_s: read_s - 50.0 * ("2" in holder))
 
     def tell(holder: str, seconds: float) -> None:

@@ -9,13 +9,13 @@ from kube_actors.controllers import registry
 from kube_actors.controllers.loop import Update
 from kube_actors.controllers.namespaces import deletion as namespace
 from kube_actors.invariants import Violations
-from kube_actors.simulation.cluster import ClusterWorld, Part, Plan
+from kube_actors.simulation.cluster import ClusterSimulation, Part, Plan
 from kube_actors.simulation.cluster.faults import Shape
 
 SHAPE = Shape(masters=1, nodes=1, faults_s=2.0, verbs=("pause",))
 
 
-async def _a_space_comes_and_goes(world: ClusterWorld) -> None:
+async def _a_space_comes_and_goes(world: ClusterSimulation) -> None:
     async with world.client("client/space") as client:
         meta = {"name": "content", "namespace": "space"}
         await client.create(
@@ -27,7 +27,7 @@ async def _a_space_comes_and_goes(world: ClusterWorld) -> None:
 
 def _live(part: Part) -> Violations:
     plan = Plan(shape=SHAPE, users=0, registers=False, settle_s=10.0, setup=(part,))
-    world = ClusterWorld(0, plan=plan)
+    world = ClusterSimulation(0, plan=plan)
     world.run()
     return world.violations
 

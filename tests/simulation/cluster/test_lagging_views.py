@@ -17,7 +17,7 @@ from kube_actors.cluster import NodeSpec
 from kube_actors.invariants import Violations
 from kube_actors.node import Script, Stage
 from kube_actors.simulation import determinism
-from kube_actors.simulation.cluster import PROMISES
+from kube_actors.simulation.cluster import INVARIANTS
 from kube_actors.simulation.cluster.clients import Acknowledged
 from kube_actors.simulation.cluster.history import History
 from kube_actors.simulation.cluster.workload import Workload
@@ -46,7 +46,7 @@ class Lagging(MemoryNetwork):
 
 
 async def calls_while_stalled(seed: int) -> Counter[str]:
-    network, draw, violations = Lagging(seed), Random(seed), Violations(PROMISES)
+    network, draw, violations = Lagging(seed), Random(seed), Violations(INVARIANTS)
     nodes = [NodeSpec(runtime="simulated", script=Script(start=Stage(delay_s=1.0)))] * 2
     timings, clock = Timings.quick(), Clock(1.8e9)
     async with Cluster(

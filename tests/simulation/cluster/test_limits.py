@@ -7,10 +7,10 @@ from attrs import evolve
 
 from kube_actors.invariants import Violations
 from kube_actors.simulation import Fault, FaultSchedule
-from kube_actors.simulation.cluster import PROMISES, Change
+from kube_actors.simulation.cluster import INVARIANTS, Change
+from kube_actors.simulation.cluster.checkers import ServiceAddresses
+from kube_actors.simulation.cluster.checkers.limits import RecentValues, most_pods, requests
 from kube_actors.simulation.cluster.faults import Shape
-from kube_actors.simulation.cluster.judges import ServiceAddresses
-from kube_actors.simulation.cluster.judges.limits import Lately, most_pods, requests
 from kube_actors.simulation.cluster.scenarios import GENERAL, ClusterScenario
 
 
@@ -31,7 +31,7 @@ def test_a_deployment_may_have_so_many_pods(
 
 
 def test_what_was_asked_for_lately_counts_and_what_was_long_ago_does_not() -> None:
-    lately = Lately()
+    lately = RecentValues()
     for revision, number in ((10, 7), (50, 2), (300, 3)):
         lately.note("a", revision, number)
     assert [lately.most("a", at) for at in (300, 600)] == [3, 3]
@@ -47,7 +47,7 @@ def test_what_a_pod_asks_for_is_the_sum_of_its_containers() -> None:
 
 
 def test_two_services_with_one_address_are_found_and_an_address_may_go_to_another() -> None:
-    violations = Violations(PROMISES)
+    violations = Violations(INVARIANTS)
     judge = ServiceAddresses(violations)
 
     def service(name: str, revision: int, ip: str, had: str = "") -> None:

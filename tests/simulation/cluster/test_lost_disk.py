@@ -5,7 +5,7 @@ under its old number after an election timeout, and the judge of ``damage-refuse
 """
 
 from kube_actors.simulation import find_mutants
-from kube_actors.simulation.cluster import ClusterWorld, Plan
+from kube_actors.simulation.cluster import ClusterSimulation, Plan
 from kube_actors.simulation.cluster.faults import Shape
 from kube_actors.simulation.schedule import Fault, FaultSchedule
 
@@ -14,7 +14,7 @@ IDLE = Plan(shape=Shape(nodes=1, faults_s=2.0), users=0, registers=False, settle
 
 
 def breached() -> dict[str, object]:
-    world = ClusterWorld(77, schedule=LOST, plan=IDLE)
+    world = ClusterSimulation(77, schedule=LOST, plan=IDLE)
     world.run()
     return dict(world.violations.first)
 

@@ -4,7 +4,7 @@ import pytest
 from attrs import evolve
 
 from kube_actors.simulation import Mutant
-from kube_actors.simulation.cluster import ClusterScenario, ClusterWorld, Plan
+from kube_actors.simulation.cluster import ClusterScenario, ClusterSimulation, Plan
 from kube_actors.simulation.cluster.mutants import MUTANTS
 
 
@@ -23,6 +23,6 @@ def test_without_the_bug_its_seeds_find_nothing(mutant: Mutant) -> None:
     # A broken world is not waited for as patiently as a sound one.
     plan = evolve(scenario.plan, settle_s=Plan().settle_s)
     for seed in range(mutant.seeds_max):
-        world = ClusterWorld(seed, plan=plan)
+        world = ClusterSimulation(seed, plan=plan)
         world.run()
         assert world.violations.first == {}

@@ -2,8 +2,8 @@
 and healed.
 """
 
-from kube_actors.simulation.cluster.faults.chaos import Chaos
 from kube_actors.simulation.cluster.faults.clocks import MachineClocks
-from kube_actors.simulation.cluster.faults.weather import VERBS, Shape, draw_schedule
+from kube_actors.simulation.cluster.faults.generator import VERBS, Shape, draw_schedule
+from kube_actors.simulation.cluster.faults.injection import ClusterInjector
 
-__all__ = ["Chaos", "MachineClocks", "Shape", "VERBS", "draw_schedule"]
+__all__ = ["ClusterInjector", "MachineClocks", "Shape", "VERBS", "draw_schedule"]

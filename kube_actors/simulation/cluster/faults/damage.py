@@ -9,7 +9,7 @@ from collections.abc import Mapping
 import anyio
 
 from kube_actors.cluster import Cluster
-from kube_actors.simulation.surroundings import SimulatedDisk
+from kube_actors.simulation.harness import SimulatedDisk
 
 VERBS = ("disk-rot", "disk-misdirected", "disk-lost")
 POWER_OFF_S = 0.05

@@ -17,10 +17,10 @@ from kube_actors.simulation.cluster.scenarios import (
     READ_ONLY,
     ClusterScenario,
 )
+from kube_actors.simulation.cluster.simulator import Plan
 from kube_actors.simulation.cluster.users import come_and_go
-from kube_actors.simulation.cluster.world import Plan
+from kube_actors.simulation.harness import forgets_what_was_synced, serves_what_is_damaged
 from kube_actors.simulation.mutant import Mutant, Patch
-from kube_actors.simulation.surroundings import forgets_what_was_synced, serves_what_is_damaged
 
 SMALL = Plan(shape=Shape(nodes=3, faults_s=12.0), settle_s=40.0)
 BUSY = Plan(shape=Shape(nodes=3, faults_s=12.0, verbs=("pause",)), users=4, settle_s=20.0)

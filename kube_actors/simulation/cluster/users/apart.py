@@ -6,8 +6,8 @@ from kube_actors.actor import ActorError
 from kube_actors.api import StatusError
 from kube_actors.simulation.cluster.clients import NAMESPACE
 from kube_actors.simulation.cluster.history import Object
+from kube_actors.simulation.cluster.simulator import ClusterSimulation
 from kube_actors.simulation.cluster.workload import pod_template
-from kube_actors.simulation.cluster.world import ClusterWorld
 
 LONER = {"loner": "yes"}
 GAP_S = 0.4
@@ -22,7 +22,7 @@ def loner(name: str) -> Object:
     return {"apiVersion": "v1", "kind": "Pod", **pod}
 
 
-async def keep_apart(world: ClusterWorld) -> None:
+async def keep_apart(world: ClusterSimulation) -> None:
     """Make all at once, and take them away again, for as long as the world lasts."""
     names = [f"loner-{number}" for number in range(world.plan.shape.nodes)]
     async with world.client("loners") as client:

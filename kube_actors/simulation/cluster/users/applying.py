@@ -10,21 +10,21 @@ import anyio
 from kube_actors.actor import ActorError
 from kube_actors.api import StatusError
 from kube_actors.client import Client
-from kube_actors.simulation.cluster.world import ClusterWorld
+from kube_actors.simulation.cluster.simulator import ClusterSimulation
 
 APPLIERS = 2
 _FIELDS = "abcd"
 _VALUES = "xyz"
 
 
-async def apply_by_turns(world: ClusterWorld) -> None:
+async def apply_by_turns(world: ClusterSimulation) -> None:
     """Be every applier, each through an apiserver of its own, until cancelled."""
     async with anyio.create_task_group() as appliers:
         for number in range(1, APPLIERS + 1):
             appliers.start_soon(_visit, world, number)
 
 
-async def _visit(world: ClusterWorld, number: int) -> None:
+async def _visit(world: ClusterSimulation, number: int) -> None:
     who = f"client/applier-{number}"
     async with world.client(who, number) as client:
         await _apply(client, f"applier-{number}", Random(f"{world.seed}/{who}"))

@@ -13,12 +13,12 @@ from kube_actors.api import StatusError
 from kube_actors.client import Client
 from kube_actors.simulation.cluster.clients import NAMESPACE
 from kube_actors.simulation.cluster.history import Object
-from kube_actors.simulation.cluster.world import ClusterWorld
+from kube_actors.simulation.cluster.simulator import ClusterSimulation
 
 USERS, NAMES = 2, 2
 
 
-async def claim_and_release(world: ClusterWorld) -> None:
+async def claim_and_release(world: ClusterSimulation) -> None:
     """Be every user while there are faults."""
     with anyio.move_on_after(world.plan.shape.faults_s):
         async with anyio.create_task_group() as users:
@@ -26,7 +26,7 @@ async def claim_and_release(world: ClusterWorld) -> None:
                 users.start_soon(_visit, world, number)
 
 
-async def _visit(world: ClusterWorld, number: int) -> None:
+async def _visit(world: ClusterSimulation, number: int) -> None:
     who = f"client/claimant-{number}"
     async with world.client(who, number) as client:
         draw = Random(f"{world.seed}/{who}")

@@ -4,14 +4,14 @@ The deletion touches more versions than a store member may process in one step.
 """
 
 from kube_actors.actor import Blob
-from kube_actors.simulation.cluster.world import ClusterWorld
+from kube_actors.simulation.cluster.simulator import ClusterSimulation
 from kube_actors.store import DeleteRange, Put, StoreClient, Txn, member_address
 
 KEYS = 2500
 KEYS_PER_TXN = 100
 
 
-async def come_and_go(world: ClusterWorld) -> None:
+async def come_and_go(world: ClusterSimulation) -> None:
     """Write very many keys, and delete them all at once."""
     async with world.system.client("client/crowd") as actor:
         store = StoreClient(actor, [member_address(1)])

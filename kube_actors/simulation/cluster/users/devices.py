@@ -9,8 +9,8 @@ from kube_actors.actor import ActorError
 from kube_actors.api import StatusError
 from kube_actors.simulation.cluster.clients import NAMESPACE
 from kube_actors.simulation.cluster.history import Object
+from kube_actors.simulation.cluster.simulator import ClusterSimulation
 from kube_actors.simulation.cluster.workload import pod_template
-from kube_actors.simulation.cluster.world import ClusterWorld
 
 PODS = 5
 GAP_S = 2.0
@@ -33,7 +33,7 @@ def _offered(nodes: int) -> Iterator[tuple[str, Object, Object]]:
         )
 
 
-async def offer_devices(world: ClusterWorld) -> None:
+async def offer_devices(world: ClusterSimulation) -> None:
     """Give each node one device, as its driver would."""
     for kind, metadata, spec in _offered(world.plan.shape.nodes):
         await world.cluster.client.create(
@@ -41,7 +41,7 @@ async def offer_devices(world: ClusterWorld) -> None:
         )
 
 
-async def compete_for_devices(world: ClusterWorld) -> None:
+async def compete_for_devices(world: ClusterSimulation) -> None:
     """Make all pods anew, again and again while there are faults, whether they have run or not."""
     claims = [{"name": "device", "resourceClaimTemplateName": "one"}]
     pod = pod_template({}, {"run-s": "0.5"}, restartPolicy="Never", resourceClaims=claims)
@@ -57,7 +57,7 @@ async def compete_for_devices(world: ClusterWorld) -> None:
                 await anyio.sleep(GAP_S)
 
 
-async def devices_are_free(world: ClusterWorld) -> None:
+async def devices_are_free(world: ClusterSimulation) -> None:
     """Raise AssertionError until every pod has had its turn, and its claim is gone."""
     left = list(world.history.of("resource.k8s.io/resourceclaims"))
     assert not left, f"{left[0]} is still there"

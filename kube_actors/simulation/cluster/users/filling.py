@@ -11,7 +11,7 @@ from random import Random
 import anyio
 
 from kube_actors.actor import ActorError, Blob
-from kube_actors.simulation.cluster.world import ClusterWorld
+from kube_actors.simulation.cluster.simulator import ClusterSimulation
 from kube_actors.store import (
     AlarmKind,
     Compacted,
@@ -29,7 +29,7 @@ PATIENCE_S = 2.0
 PAUSE_S_MAX = 6.0
 
 
-async def fill_and_make_room(world: ClusterWorld) -> None:
+async def fill_and_make_room(world: ClusterSimulation) -> None:
     """Fill the store while there are faults; make room whenever it has none, to the end."""
     draw, shape = Random(f"{world.seed}/filling"), world.plan.shape
     until_s = anyio.current_time() + shape.faults_s

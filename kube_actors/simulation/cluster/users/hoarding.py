@@ -11,7 +11,7 @@ from kube_actors.actor import ActorError
 from kube_actors.api import StatusError
 from kube_actors.client import Client
 from kube_actors.simulation.cluster.history import Object
-from kube_actors.simulation.cluster.world import ClusterWorld
+from kube_actors.simulation.cluster.simulator import ClusterSimulation
 
 HOARDERS = 3
 SPACE = "hoard"
@@ -19,14 +19,14 @@ _BEAT_S = 0.125
 _NAMES, _LEAST, _MOST = 4, 3, 7
 
 
-async def hoard(world: ClusterWorld) -> None:
+async def hoard(world: ClusterSimulation) -> None:
     """Be every hoarder until cancelled."""
     async with anyio.create_task_group() as hoarders:
         for number in range(1, HOARDERS + 1):
             hoarders.start_soon(_visit, world, number)
 
 
-async def _visit(world: ClusterWorld, number: int) -> None:
+async def _visit(world: ClusterSimulation, number: int) -> None:
     who = f"client/hoarder-{number}"
     async with world.client(who, number) as client:
         await _hoard(client, f"h{number}", Random(f"{world.seed}/{who}"))

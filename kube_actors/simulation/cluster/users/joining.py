@@ -11,12 +11,12 @@ import anyio
 from kube_actors.actor import ActorError
 from kube_actors.api import StatusError
 from kube_actors.controllers.nodes import first_block
-from kube_actors.simulation.cluster.world import ClusterWorld
+from kube_actors.simulation.cluster.simulator import ClusterSimulation
 
 NODES = 3
 
 
-async def join_and_leave(world: ClusterWorld) -> None:
+async def join_and_leave(world: ClusterSimulation) -> None:
     """Be each node's owner while there are faults."""
     rivals = (name for number in count() if not first_block(name := f"guest-{number}"))
     with anyio.move_on_after(world.plan.shape.faults_s):
@@ -25,7 +25,7 @@ async def join_and_leave(world: ClusterWorld) -> None:
                 users.start_soon(_own, world, name, number)
 
 
-async def _own(world: ClusterWorld, name: str, number: int) -> None:
+async def _own(world: ClusterSimulation, name: str, number: int) -> None:
     draw = Random(f"{world.seed}/{name}")
     async with world.client(f"client/{name}", number) as client:
         while True:

@@ -1,15 +1,7 @@
 """Faults of a Raft group. It has the verbs, sequences of them, and the injector."""
 
 from kube_actors.simulation.raft.faults.injection import Injector
-from kube_actors.simulation.raft.faults.stories import (
-    joint_cut,
-    late_handover,
-    late_word,
-    lost_alone,
-    overwritten,
-    restarted,
-)
-from kube_actors.simulation.raft.faults.troubles import (
+from kube_actors.simulation.raft.faults.leader_sequences import (
     crossing_changes,
     forgotten,
     handed_over,
@@ -17,6 +9,14 @@ from kube_actors.simulation.raft.faults.troubles import (
     reboots,
     silenced,
     unknown_change,
+)
+from kube_actors.simulation.raft.faults.sequences import (
+    joint_cut,
+    late_handover,
+    late_word,
+    lost_alone,
+    overwritten,
+    restarted,
 )
 from kube_actors.simulation.raft.faults.verbs import (
     CLOCK,

@@ -10,7 +10,7 @@ from typing import Final
 
 from attrs import frozen
 
-from kube_actors.simulation.raft.weather import Weather
+from kube_actors.simulation.raft.swarm import SwarmConfig
 from kube_actors.simulation.schedule import Fault, FaultSchedule, VerbRule
 
 MEMBER: Final = "member"
@@ -158,7 +158,7 @@ RULES: Final[dict[str, VerbRule]] = {
 }
 
 
-def targets_of(weather: Weather) -> list[str]:
+def targets_of(weather: SwarmConfig) -> list[str]:
     """List every target that a schedule may name: members, and links as ``1>2``."""
     ids = weather.every_id
     links = [f"{source}>{target}" for source in ids for target in ids if source != target]
@@ -167,7 +167,7 @@ def targets_of(weather: Weather) -> list[str]:
 
 def draw_schedule(
     random: Random,
-    weather: Weather,
+    weather: SwarmConfig,
     verbs: Sequence[str],
     *,
     share: float = 0.35,
@@ -184,7 +184,7 @@ def draw_schedule(
     return FaultSchedule.of(faults)
 
 
-def draw_fault(random: Random, weather: Weather, name: str) -> Fault:
+def draw_fault(random: Random, weather: SwarmConfig, name: str) -> Fault:
     """Draw one fault of a verb."""
     verb = VERBS[name]
     at_s = round(random.uniform(0.05, weather.faults_s * 0.95), 3)
@@ -196,7 +196,7 @@ def draw_fault(random: Random, weather: Weather, name: str) -> Fault:
     )
 
 
-def _residual(random: Random, weather: Weather) -> list[Fault]:
+def _residual(random: Random, weather: SwarmConfig) -> list[Fault]:
     """Draw what stays broken for ever: a minority dead, one link slow, one member hard to reach."""
     at_s = weather.faults_s
     faults = []
@@ -228,11 +228,11 @@ def _residual(random: Random, weather: Weather) -> list[Fault]:
     return faults
 
 
-def _member(random: Random, weather: Weather) -> tuple[str, ...]:
+def _member(random: Random, weather: SwarmConfig) -> tuple[str, ...]:
     return (str(random.choice(weather.every_id)),)
 
 
-def _link(random: Random, weather: Weather) -> tuple[str, ...]:
+def _link(random: Random, weather: SwarmConfig) -> tuple[str, ...]:
     ids = weather.every_id
     if len(ids) < 2:
         return ()
@@ -240,25 +240,25 @@ def _link(random: Random, weather: Weather) -> tuple[str, ...]:
     return (f"{source}>{target}",)
 
 
-def _side(random: Random, weather: Weather) -> tuple[str, ...]:
+def _side(random: Random, weather: SwarmConfig) -> tuple[str, ...]:
     ids = weather.every_id
     return tuple(map(str, sorted(random.sample(ids, random.randint(1, max(1, len(ids) - 1))))))
 
 
-def _spare(random: Random, weather: Weather) -> tuple[str, ...]:
+def _spare(random: Random, weather: SwarmConfig) -> tuple[str, ...]:
     return (str(random.choice(weather.every_id[weather.members :] or weather.ids)),)
 
 
-def _many(random: Random, weather: Weather) -> tuple[str, ...]:
+def _many(random: Random, weather: SwarmConfig) -> tuple[str, ...]:
     ids = weather.every_id
     return tuple(map(str, sorted(random.sample(ids, random.randint(1, min(3, len(ids)))))))
 
 
-def _none(random: Random, weather: Weather) -> tuple[str, ...]:
+def _none(random: Random, weather: SwarmConfig) -> tuple[str, ...]:
     return ()
 
 
-_TARGETS: Final[dict[str, Callable[[Random, Weather], tuple[str, ...]]]] = {
+_TARGETS: Final[dict[str, Callable[[Random, SwarmConfig], tuple[str, ...]]]] = {
     MEMBER: _member,
     LINK: _link,
     SIDE: _side,

@@ -6,6 +6,6 @@ A mutant patches a rule of the algorithm or uses a faulty driver, only inside ``
 
 from kube_actors.simulation.raft.mutants.callers import AnswersBeforeTheDisk, drives
 from kube_actors.simulation.raft.mutants.catalogue import MUTANTS
-from kube_actors.simulation.raft.mutants.worlds import SMALL
+from kube_actors.simulation.raft.mutants.scenarios import SMALL
 
 __all__ = ["AnswersBeforeTheDisk", "MUTANTS", "SMALL", "drives"]

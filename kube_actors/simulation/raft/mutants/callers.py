@@ -9,14 +9,14 @@ from kube_actors.simulation.mutant import Patch
 from kube_actors.simulation.raft.group import SimulatedGroup
 from kube_actors.simulation.raft.member import SimulatedMember
 from kube_actors.simulation.raft.registers import CAS, Operation, Registers
-from kube_actors.simulation.raft.world import RaftWorld
+from kube_actors.simulation.raft.simulator import RaftSimulation
 
 
 def drives(member_type: type[SimulatedMember]) -> Callable[[Patch], None]:
     """Plant a careless caller: every world that names no other is driven by it."""
 
     def plant(patch: Patch) -> None:
-        patch.setattr(RaftWorld, "member_type", member_type)
+        patch.setattr(RaftSimulation, "member_type", member_type)
         duties = [name for name in vars(member_type) if name in vars(SimulatedMember)]
         patch.changed = [
             f"simulation.raft.member.SimulatedMember.{name}"

@@ -5,7 +5,7 @@ from typing import Final
 
 from kube_actors.simulation.mutant import Mutant, Patch
 from kube_actors.simulation.raft.mutants import callers, joints, reads, rules
-from kube_actors.simulation.raft.mutants.worlds import SMALL
+from kube_actors.simulation.raft.mutants.scenarios import SMALL
 from kube_actors.simulation.scenario import find_scenario
 
 PARTING: Final = (

@@ -7,10 +7,10 @@ disk would start from.
 from collections.abc import Iterable
 
 from kube_actors.raft import ConfigState, Quorum
-from kube_actors.simulation.store.group import Place, StoreGroup
+from kube_actors.simulation.store.group import MemberSlot, StoreGroup
 
 
-def spares(group: StoreGroup, *places: Place, gone: Iterable[int] = ()) -> bool:
+def spares(group: StoreGroup, *places: MemberSlot, gone: Iterable[int] = ()) -> bool:
     """Say whether the group lives on without these places' disks, and without members ``gone``."""
     lost = {place.at for place in places}
     whole = [

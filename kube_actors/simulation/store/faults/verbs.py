@@ -8,7 +8,7 @@ from random import Random
 from typing import Final
 
 from kube_actors.simulation.schedule import Fault, FaultSchedule, VerbRule
-from kube_actors.simulation.store.weather import Weather
+from kube_actors.simulation.store.swarm import SwarmConfig
 
 _TWO, _ONE, _NONE = (2, 2), (1, 1), (0, 0)
 
@@ -74,7 +74,12 @@ _AMOUNTS: Final = {
 
 
 def draw_schedule(
-    random: Random, weather: Weather, verbs: Sequence[str], *, share: float = 0.4, turns: int = 1
+    random: Random,
+    weather: SwarmConfig,
+    verbs: Sequence[str],
+    *,
+    share: float = 0.4,
+    turns: int = 1,
 ) -> FaultSchedule:
     """Choose which of the verbs this seed knows, and when they come; ``turns``: how many more."""
     known = [verb for verb in verbs if random.random() < share] or [random.choice(verbs)]
@@ -91,7 +96,9 @@ def draw_schedule(
     return FaultSchedule.of(faults)
 
 
-def draw_fault(random: Random, weather: Weather, verb: str, at_s: float, lasting_s: float) -> Fault:
+def draw_fault(
+    random: Random, weather: SwarmConfig, verb: str, at_s: float, lasting_s: float
+) -> Fault:
     """Draw one fault of a verb that begins at a time."""
     rule = VERBS[verb]
     places = weather.addresses if verb in MEMBERSHIP else weather.addresses[: weather.members]

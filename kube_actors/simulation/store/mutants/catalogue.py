@@ -6,22 +6,22 @@ from typing import Final
 
 from attrs import evolve
 
+from kube_actors.simulation.harness import forgets_what_was_synced, serves_what_is_damaged
 from kube_actors.simulation.mutant import Mutant
 from kube_actors.simulation.patching import Patch
 from kube_actors.simulation.schedule import Fault, FaultSchedule
 from kube_actors.simulation.store.mutants import incarnations, rules
 from kube_actors.simulation.store.scenarios import CROWDED, DISKS_ONLY, StoreScenario, of
-from kube_actors.simulation.store.weather import Weather, draw
-from kube_actors.simulation.surroundings import forgets_what_was_synced, serves_what_is_damaged
+from kube_actors.simulation.store.swarm import SwarmConfig, draw
 
 
-def _calm(random: Random) -> Weather:
+def _calm(random: Random) -> SwarmConfig:
     """A small store in which nothing but the story matters."""
     weather = evolve(draw(random), members=3, faults_s=8.0, holders=0, watchers=0)
     return evolve(weather, limits={"snapshot_entries": random.choice((10, 10_000))})
 
 
-def _lost_alone(random: Random, weather: Weather) -> FaultSchedule:
+def _lost_alone(random: Random, weather: SwarmConfig) -> FaultSchedule:
     """One is cut off while others write; one of these loses its disk and meets only the first."""
     first, second, third = (f"store/{place}" for place in random.sample((1, 2, 3), 3))
     # As a rule before anybody has said in the log that it has begun.
@@ -37,27 +37,27 @@ def _lost_alone(random: Random, weather: Weather) -> FaultSchedule:
     )
 
 
-def _leaders_go(random: Random, weather: Weather) -> FaultSchedule:
+def _leaders_go(random: Random, weather: SwarmConfig) -> FaultSchedule:
     """The leadership moves again and again, and members die."""
     return of("kill", "crash", "move-leader", "isolate", share=0.7)(random, weather)
 
 
-def _snapshots(weather: Weather) -> Weather:
+def _snapshots(weather: SwarmConfig) -> SwarmConfig:
     return evolve(weather, limits={**weather.limits, "snapshot_entries": 8, "keep_entries": 0})
 
 
-def _busy(random: Random) -> Weather:
+def _busy(random: Random) -> SwarmConfig:
     weather = evolve(draw(random), members=3, faults_s=4.0, users=5, think_s=0.02, holders=0)
     return _snapshots(evolve(weather, watchers=0))
 
 
-def _holding(random: Random) -> Weather:
+def _holding(random: Random) -> SwarmConfig:
     weather = evolve(draw(random), members=3, faults_s=8.0, users=1, holders=4, watchers=0)
     limits = {"lease_checkpoint_s": 0.5, "snapshot_entries": random.choice((8, 30))}
     return evolve(weather, limits={**weather.limits, **limits})
 
 
-def _watching(random: Random) -> Weather:
+def _watching(random: Random) -> SwarmConfig:
     weather = evolve(draw(random), users=4, think_s=0.05, holders=0, watchers=4)
     return _snapshots(weather)
 

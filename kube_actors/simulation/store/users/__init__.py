@@ -5,8 +5,8 @@ checkers.
 """
 
 from kube_actors.simulation.store.users.holders import Holder
-from kube_actors.simulation.store.users.told import Told
+from kube_actors.simulation.store.users.requests import RequestRecorder
 from kube_actors.simulation.store.users.watchers import watch_for_ever, watch_in_a_session
 from kube_actors.simulation.store.users.writers import Writer
 
-__all__ = ["Holder", "Told", "Writer", "watch_for_ever", "watch_in_a_session"]
+__all__ = ["Holder", "RequestRecorder", "Writer", "watch_for_ever", "watch_in_a_session"]

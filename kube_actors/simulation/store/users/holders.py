@@ -6,7 +6,7 @@ from random import Random
 import anyio
 
 from kube_actors.actor import ActorError, Blob
-from kube_actors.simulation.store.judges import LEASES, Held, LeaseJudge
+from kube_actors.simulation.store.checkers import LEASES, Held, LeaseChecker
 from kube_actors.store import (
     LeaseGrant,
     LeaseKeepAlive,
@@ -25,7 +25,7 @@ class Holder:
         who: str,
         client: StoreClient,
         random: Random,
-        judge: LeaseJudge,
+        judge: LeaseChecker,
         now_s: Callable[[], float],
     ) -> None:
         self._who = who

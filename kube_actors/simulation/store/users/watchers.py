@@ -6,14 +6,14 @@ import anyio
 
 from kube_actors.actor import ActorError
 from kube_actors.invariants import Violations
-from kube_actors.simulation.store.judges import WatchJudge
+from kube_actors.simulation.store.checkers import WatchChecker
 from kube_actors.store import Compacted, Event, SessionKind, StoreClient, Watch
 
 AGAIN_S = 0.1
 
 
 async def watch_for_ever(
-    client: StoreClient, judge: WatchJudge, random: Random, violations: Violations
+    client: StoreClient, judge: WatchChecker, random: Random, violations: Violations
 ) -> None:
     """Watch until cancelled; now and then leave and come back."""
     while True:
@@ -33,7 +33,7 @@ async def watch_for_ever(
 
 
 async def watch_in_a_session(
-    client: StoreClient, judge: WatchJudge, random: Random, violations: Violations
+    client: StoreClient, judge: WatchChecker, random: Random, violations: Violations
 ) -> None:
     """The same, as one of several watches on one stream."""
     while True:
@@ -61,7 +61,7 @@ async def watch_in_a_session(
         await anyio.sleep(AGAIN_S)
 
 
-def _listed(judge: WatchJudge, start: int, compacted: int, violations: Violations) -> None:
+def _listed(judge: WatchChecker, start: int, compacted: int, violations: Violations) -> None:
     """Go on after what is gone, as a client does that lists again."""
     if start >= compacted:
         text = (

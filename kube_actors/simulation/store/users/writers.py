@@ -6,7 +6,7 @@ import anyio
 
 from kube_actors.actor import Blob
 from kube_actors.simulation.store.history import History
-from kube_actors.simulation.store.users.told import Told
+from kube_actors.simulation.store.users.requests import RequestRecorder
 from kube_actors.store import (
     Compare,
     CompareResult,
@@ -33,7 +33,7 @@ class Writer:
         who: str,
         client: StoreClient,
         random: Random,
-        told: Told,
+        told: RequestRecorder,
         history: History,
         *,
         think_s: float,

@@ -1,0 +1,349 @@
+"""One simulated run of a whole cluster: its workload, faults and checkers.
+
+A run boots the cluster and plays the fault schedule while clients write, read and watch. It then
+heals every fault but the permanent ones and waits for convergence. An unexpected exception is a
+violation too. A seed gives the same bytes on one backend; asyncio and trio interleave differently.
+"""
+
+from collections.abc import Awaitable, Callable
+from contextlib import AbstractAsyncContextManager
+from functools import partial
+from random import Random
+
+import anyio
+from attrs import field, frozen
+
+from kube_actors.actor import ActorSystem
+from kube_actors.client import Client
+from kube_actors.cluster import Cluster, NodeSpec, Timings
+from kube_actors.node import DEFAULT_CAPACITY, Script, Stage
+from kube_actors.simulation import determinism
+from kube_actors.simulation.cluster.checkers import (
+    LeaseExclusive,
+    OwnersKeep,
+    WatchChecker,
+    WithinRights,
+    history_checkers,
+)
+from kube_actors.simulation.cluster.clients import (
+    REGISTERS,
+    Acknowledged,
+    Registers,
+    register,
+    visiting,
+    watch_for_ever,
+)
+from kube_actors.simulation.cluster.coverage_points import COVERAGE_POINTS
+from kube_actors.simulation.cluster.faults import (
+    VERBS,
+    ClusterInjector,
+    MachineClocks,
+    Shape,
+    draw_schedule,
+)
+from kube_actors.simulation.cluster.history import History
+from kube_actors.simulation.cluster.invariants import INVARIANTS
+from kube_actors.simulation.cluster.liveness import RecoveryState, recover
+from kube_actors.simulation.cluster.observers import observing
+from kube_actors.simulation.cluster.read_only import probe
+from kube_actors.simulation.cluster.small_limits import small_limits
+from kube_actors.simulation.cluster.workload import PODS_MAX, Workload
+from kube_actors.simulation.harness import ActorSimulation, SimulatedDisk
+from kube_actors.simulation.recording import Recording
+from kube_actors.simulation.schedule import FaultSchedule
+
+EPOCH_S = 1_767_225_600.0
+JUDGE_S = 0.25
+COLLECT_TURNS = 80
+NODE_CPU_M = 1000 * int(DEFAULT_CAPACITY["cpu"])
+WATCHED = (("pods", "core/pods"), ("configmaps", "core/configmaps"))
+
+Part = Callable[["ClusterSimulation"], Awaitable[None]]
+"""Something of a test's own that takes part in a world."""
+
+
+@frozen
+class Plan:
+    """The configuration of a run. ``users`` is the number of general workload clients.
+
+    ``pods_fit`` of their pods fit on the nodes that survive. ``setup`` runs before the faults begin
+    and ``parts`` run to the end. ``expectations`` are polled after the faults stop, and raise
+    AssertionError until they hold. The cluster must converge within ``settle_s`` seconds.
+    ``quota_bytes`` limits the store (0: no limit).
+    """
+
+    shape: Shape = field(factory=Shape)
+    users: int = 1
+    only: str = ""
+    pods_fit: int = PODS_MAX + 6
+    registers: bool = True
+    read_only_probe: bool = False
+    timings: Timings = field(factory=Timings.quick)
+    settle_s: float = 150.0
+    quota_bytes: int = 0
+    setup: tuple[Part, ...] = ()
+    parts: tuple[Part, ...] = ()
+    expectations: tuple[Part, ...] = ()
+
+
+@frozen
+class ForkPoint:
+    """The step at which a fork diverges from its origin, and how it continues."""
+
+    at_step: int
+    then: Part | None
+    schedule: FaultSchedule | None
+
+
+class ClusterSimulation(ActorSimulation):
+    """One run of a cluster. Call ``run`` once, then read ``violations``."""
+
+    cluster: Cluster
+    system: ActorSystem
+    chaos: ClusterInjector
+
+    def __init__(
+        self,
+        seed: int,
+        *,
+        backend: str = "asyncio",
+        schedule: FaultSchedule | None = None,
+        plan: Plan | None = None,
+        recording: Recording | None = None,
+        until: tuple[str, ...] = (),
+    ) -> None:
+        """``until``: the run is given up as soon as one of these promises is broken.
+
+        Raises ScheduleError if the schedule is impossible here, ValueError on the backend.
+        """
+        self.plan = plan or Plan()
+        shape = self.plan.shape
+        schedule = draw_schedule(seed, shape) if schedule is None else schedule
+        schedule.check(VERBS, tuple(shape.targets), end_s=shape.faults_s)
+        super().__init__(
+            seed,
+            schedule,
+            INVARIANTS,
+            COVERAGE_POINTS,
+            backend=backend,
+            recording=recording,
+            until=until,
+        )
+        self.clocks = MachineClocks(EPOCH_S)
+        self.history = History(self.violations)
+        keep = OwnersKeep(self.history, self.violations)
+        self.network.listeners += [keep.hear, WithinRights(self.violations).hear]
+        self.history.listeners += [
+            *history_checkers(self.history, self.violations),
+            LeaseExclusive(self.violations, self.plan.timings.renew_deadline_s, self.clocks.true_s),
+            keep,
+        ]
+        self.acknowledged = Acknowledged(self.history, self.violations)
+        self.registers = Registers(self.network)
+        self.watches: list[WatchChecker] = []
+        self.dead: tuple[str, ...] = ()
+        self._draw = Random(f"{seed}/world")
+        self._disks: dict[int, SimulatedDisk] = {}
+        self._crossroads: ForkPoint | None = None
+
+    @property
+    def digest(self) -> str:
+        """A hash of every envelope of the run, and of all that the store's members applied."""
+        return self.network.digest
+
+    @property
+    def living(self) -> tuple[int, ...]:
+        """The masters that are not dead for good."""
+        masters = range(1, self.plan.shape.masters + 1)
+        return tuple(number for number in masters if f"master/{number}" not in self.dead)
+
+    def _hurt(self) -> tuple[int, ...]:
+        return self.chaos.damage.hurt if hasattr(self, "chaos") else ()
+
+    def _refuses(self, master: int) -> bool:
+        return hasattr(self, "chaos") and self.chaos.damage.refusing(master)
+
+    @property
+    def digest_at_fork(self) -> str:
+        """The digest when a forked world left the way of its origin; empty before."""
+        return self.network.digest_at_mark
+
+    def run(self) -> None:
+        """Run once. An exception inside the run becomes the violation ``crash``."""
+        with self._monitored(), small_limits(self.seed), observing(self.history, self._refuses):
+            determinism.run(self._begin, backend=self.backend, seed=self.seed)
+        self.registers.judge(self.violations)
+
+    def fork(
+        self, at_step: int, then: Part | None = None, *, schedule: FaultSchedule | None = None
+    ) -> "ClusterSimulation":
+        """Make a world that goes this one's way up to envelope ``at_step``, and another from there.
+
+        At that moment ``then`` is called with it, beside all that goes on; ``schedule`` takes the
+        place of the faults that have not begun. It gets there by living through the same run again
+        when it is ``run``; its ``digest_at_fork`` is this run's digest at that step.
+        """
+        forked = ClusterSimulation(
+            self.seed, backend=self.backend, schedule=self.schedule, plan=self.plan
+        )
+        forked._crossroads = ForkPoint(at_step, then, schedule)
+        return forked
+
+    def client(self, who: str, apiserver: int = 0) -> AbstractAsyncContextManager[Client]:
+        """``async with world.client("name") as client:`` of one apiserver, or of any (0)."""
+        masters = self.plan.shape.masters
+        return visiting(self.system, who, (apiserver,) if apiserver else range(1, masters + 1))
+
+    # How it lives.
+
+    def _nodes(self) -> list[NodeSpec]:
+        draw = self._draw
+        script = Script(
+            pull=Stage(delay_s=round(draw.uniform(0, 0.5), 3)),
+            start=Stage(delay_s=round(draw.uniform(0, 0.3), 3)),
+        )
+        return [NodeSpec(runtime="simulated", script=script)] * self.plan.shape.nodes
+
+    async def _begin(self) -> None:
+        with anyio.CancelScope() as self._scope:
+            await self._live()
+        self._scope = None
+        for revision, changes in sorted(self.history.changes.items()):
+            for change in changes:
+                self.network.note(f"{revision} {change.key}\n".encode() + change.value)
+
+    async def _live(self) -> None:
+        shape = self.plan.shape
+        for number in range(1, shape.masters + 1):
+            sync_s = self._draw.choice((0.0, 0.001, 0.01))
+            self._disks[number] = SimulatedDisk(f"{self.seed}/disk/{number}", sync_s=sync_s)
+        async with Cluster(
+            shape.masters,
+            self._nodes(),
+            listen=None,
+            seed=self.seed,
+            network=self.network,
+            clock=self.clocks,
+            timings=self.plan.timings,
+            quota_bytes=self.plan.quota_bytes,
+            disk=self._disks.__getitem__,
+        ) as self.cluster:
+            self.system = self.cluster.system
+            self._player = self.chaos = chaos = ClusterInjector(
+                self.cluster, self.network, self._disks, self.clocks, self.schedule, shape
+            )
+            async with anyio.create_task_group() as lookers:
+                lookers.start_soon(self._judge)
+                lookers.start_soon(self._turn_off, chaos)
+                for part in self.plan.setup:
+                    await part(self)
+                for position, part in enumerate(self.plan.parts):
+                    lookers.start_soon(self._take_part, part, name=f"part {position}")
+                await self._use(lookers, chaos)
+                await chaos.calm()
+                self.dead = chaos.dead
+                async with self.client("client/liveness") as client:
+                    await recover(client, self._aftermath())
+                self.network.stop_recording()
+                lookers.cancel_scope.cancel()
+            self.simulated_s = anyio.current_time()
+
+    def _aftermath(self) -> RecoveryState:
+        return RecoveryState(
+            self.history,
+            self.violations,
+            self.watches,
+            self.dead,
+            self.living,
+            lambda final: self.settle(final=final),
+            tuple(partial(expectation, self) for expectation in self.plan.expectations),
+            self.plan.settle_s,
+        )
+
+    async def _use(self, lookers: anyio.abc.TaskGroup, chaos: ClusterInjector) -> None:
+        """Let users use the cluster while the schedule lasts."""
+        masters = self.plan.shape.masters
+        for number in range(REGISTERS if self.plan.registers else 0):
+            answer = await self.cluster.client.create(register(f"register-{number}", 0))
+            self.acknowledged.note("client/embedder", "core/configmaps", answer)
+            self.registers.begin(f"register-{number}")
+        async with anyio.create_task_group() as users:
+            for number in range(1, masters + 1):
+                for kind, resource in WATCHED:
+                    name = f"client/watch-{kind}-{number}"
+                    judge = WatchChecker(name, resource, self.history, self.violations)
+                    self.watches.append(judge)
+                    lookers.start_soon(
+                        self._visit, name, number, partial(watch_for_ever, kind=kind, judge=judge)
+                    )
+                if self.plan.registers:
+                    who = f"client/register-{number}"
+                    use = partial(
+                        self.registers.use,
+                        who=who,
+                        draw=Random(f"{self.seed}/{who}"),
+                        acked=self.acknowledged,
+                    )
+                    users.start_soon(self._visit, who, number, use)
+                if self.plan.read_only_probe:
+                    ask = partial(probe, master=number, chaos=chaos, violations=self.violations)
+                    users.start_soon(self._visit, f"client/probe-{number}", number, ask)
+            for number in range(1, self.plan.users + 1):
+                users.start_soon(self._work, number)
+            await chaos.play()
+            users.cancel_scope.cancel()
+
+    async def _work(self, number: int) -> None:
+        who = f"client/user-{number}"
+        draw = Random(f"{self.seed}/{who}")
+        async with self.client(who) as client:
+            plan, shape = self.plan, self.plan.shape
+            # One of several nodes may die, see the weather.
+            nodes = shape.nodes - 1 if shape.nodes > 2 else shape.nodes
+            user = Workload(
+                client,
+                who,
+                draw,
+                self.acknowledged,
+                only=plan.only,
+                cpu_m=NODE_CPU_M // -(-plan.pods_fit // nodes),
+            )
+            await user.run()
+
+    async def _visit(
+        self, who: str, apiserver: int, use: Callable[[Client], Awaitable[None]]
+    ) -> None:
+        async with self.client(who, apiserver) as client:
+            await use(client)
+
+    async def _turn_off(self, chaos: ClusterInjector) -> None:
+        """Wait for the crossroads; every world waits, so that a fork and its origin are alike."""
+        passed = anyio.Event()
+        crossroads = self._crossroads
+        self.network.mark(crossroads.at_step if crossroads else -1, passed.set)
+        await passed.wait()
+        assert crossroads is not None
+        if crossroads.schedule is not None:
+            chaos.replace(crossroads.schedule)
+        if crossroads.then is not None:
+            await crossroads.then(self)
+
+    async def _take_part(self, part: Part) -> None:
+        await part(self)
+
+    async def _judge(self) -> None:
+        """Look again and again at what waits to be judged; collect garbage now and then."""
+        turn = 0
+        while True:
+            await anyio.sleep(JUDGE_S)
+            turn += 1
+            self.settle()
+            if turn % COLLECT_TURNS == 0:
+                determinism.collect()
+
+    def settle(self, *, final: bool = False) -> None:
+        """Judge what can be judged by now."""
+        self.simulated_s = anyio.current_time()
+        self.acknowledged.settle(final=final)
+        for watch in self.watches:
+            watch.settle()

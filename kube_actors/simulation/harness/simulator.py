@@ -1,0 +1,120 @@
+"""Base class of the simulations that run real actors on virtual time: the store and the cluster."""
+
+from abc import ABC, abstractmethod
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import contextmanager, suppress
+
+import anyio
+
+from kube_actors._compat_hooks import OldAttribute
+from kube_actors._dependencies import DependencyError
+from kube_actors.invariants import Violation, Violations
+from kube_actors.simulation import determinism
+from kube_actors.simulation.coverage import Coverage, CoveragePoints
+from kube_actors.simulation.harness.crashes import CrashMonitor, describe_exception
+from kube_actors.simulation.harness.network_log import LoggedNetwork
+from kube_actors.simulation.harness.player import SchedulePlayer
+from kube_actors.simulation.recording import Recording
+from kube_actors.simulation.scenario import Finding, Run, failures_as_findings
+from kube_actors.simulation.schedule import FaultSchedule
+
+
+class ActorSimulation(ABC):
+    """One run of one seed. A subclass supplies the workload, the injector and the checkers.
+
+    The run ends early when one of the invariants named in ``until`` is violated.
+    """
+
+    breaches = OldAttribute()
+    counts = OldAttribute()
+
+    def __init__(
+        self,
+        seed: int,
+        schedule: FaultSchedule,
+        invariants: Mapping[str, str],
+        points: CoveragePoints,
+        *,
+        backend: str,
+        recording: Recording | None,
+        until: Collection[str],
+    ) -> None:
+        if backend not in determinism.BACKENDS:
+            raise ValueError(f"unknown backend {backend!r}: use asyncio or trio")
+        self.seed = seed
+        self.schedule = schedule
+        self.backend = backend
+        self.network = LoggedNetwork(seed, recording)
+        self.violations = Violations(invariants, self._moment, self._active_faults, self._violated)
+        self.coverage = Coverage(points)
+        self.simulated_s = 0.0
+        self._recording = recording
+        self._until = until
+        self._player: SchedulePlayer | None = None
+        self._scope: anyio.CancelScope | None = None
+
+    @property
+    def withheld(self) -> tuple[str, ...]:
+        """The faults that the fault budget did not allow, with their times."""
+        return tuple(self._player.withheld) if self._player else ()
+
+    @abstractmethod
+    def run(self) -> None:
+        """Run once. An exception inside the run becomes the violation ``crash``."""
+
+    def result(self, scenario: str) -> Run:
+        """Run once and return the outcome, under the name of ``scenario``."""
+
+        def run() -> Run:
+            self.run()
+            found = self.violations.first.values()
+            return Run(
+                scenario,
+                self.seed,
+                tuple(Finding.of(scenario, self.seed, each) for each in found),
+                self.network.steps,
+                self.simulated_s,
+                self.network.digest,
+                self.schedule,
+                self.withheld,
+                tuple(self.coverage.items()),
+            )
+
+        return failures_as_findings(scenario, self.seed, self.schedule, run)
+
+    @abstractmethod
+    def _hurt(self) -> tuple[int, ...]:
+        """Return the store members whose disks are damaged, which may therefore crash."""
+
+    @contextmanager
+    def _monitored(self) -> Iterator[None]:
+        """Count coverage, and report crashes and livelocks as violations."""
+        try:
+            with CrashMonitor(self.violations, self._hurt).listening(), self.coverage.counting():
+                yield
+        except determinism.Livelock as error:
+            self.violations.report("time-passes", str(error))
+        except DependencyError:
+            raise
+        except Exception as error:
+            self.violations.report("crash", describe_exception(error))
+
+    def _now_s(self) -> float:
+        self.simulated_s = anyio.current_time()
+        return self.simulated_s
+
+    def _moment(self) -> tuple[int, float]:
+        with suppress(anyio.NoEventLoopError):  # After the run, the time of its end stands.
+            self._now_s()
+        return self.network.steps, self.simulated_s
+
+    def _active_faults(self) -> list[str]:
+        return list(map(str, self._player.in_force)) if self._player else []
+
+    def _violated(self, found: Violation) -> None:
+        if self._recording is not None:
+            self._recording.violation(
+                found.step, found.time_s, found.object, found.invariant, found.text
+            )
+        if found.invariant in self._until and self._scope is not None:
+            self._scope.cancel()

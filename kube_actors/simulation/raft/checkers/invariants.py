@@ -1,0 +1,356 @@
+"""The safety checker of a Raft group, run after every step.
+
+A ``Ledger`` knows every disk and remembers each term's leader and votes, each entry seen or
+committed, and each request's result. It raises ``InvariantViolation``. Checks are incremental: a
+step that changed nothing costs a few comparisons.
+"""
+
+from bisect import bisect_left
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, Final
+from zlib import crc32
+
+from attrs import define
+
+from kube_actors.raft import (
+    Append,
+    AppendReply,
+    ConfigState,
+    Entry,
+    EntryType,
+    Heartbeat,
+    HeartbeatReply,
+    InstallSnapshot,
+    Message,
+    PreVoteReply,
+    Raft,
+    ReadIndex,
+    Ready,
+    Role,
+    SnapshotMetadata,
+    TimeoutNow,
+    Vote,
+    VoteReply,
+)
+from kube_actors.simulation.coverage import Coverage
+from kube_actors.simulation.raft.checkers.configurations import Configurations
+from kube_actors.simulation.raft.checkers.leadership import Leadership
+from kube_actors.simulation.raft.checkers.properties import agree, violated
+from kube_actors.simulation.raft.checkers.sessions import SessionModel
+from kube_actors.simulation.raft.coverage_points import COVERAGE_POINTS
+from kube_actors.simulation.raft.disk import Disk, Durable
+from kube_actors.simulation.raft.registers import CAS, WRITE, Operation
+
+if TYPE_CHECKING:
+    from kube_actors.raft import RaftState
+
+_TERM_PROMISED: Final = frozenset(
+    (Append, AppendReply, Heartbeat, HeartbeatReply, InstallSnapshot, Vote, VoteReply)
+)
+_LEADER: Final = Role.LEADER
+
+
+@define
+class Seen:
+    """The last observed state of one incarnation of one member."""
+
+    term: int = 0
+    vote: int = 0
+    commit: int = 0
+    led_term: int = 0
+    led_last: int = 0
+    config: tuple[int, ConfigState] | None = None
+
+
+class Ledger:
+    """The history of a run, as far as needed to detect a violation."""
+
+    def __init__(
+        self,
+        operations: Mapping[bytes, Operation],
+        disks: Mapping[int, Disk],
+        founders: Sequence[int],
+        sessions_max: int,
+    ) -> None:
+        """``sessions_max``: how many clients are remembered at once."""
+        self.operations = operations
+        self.disks = disks
+        self.coverage = coverage = Coverage(COVERAGE_POINTS)
+        self.configurations = Configurations(founders, coverage, self._fail)
+        self.leadership = Leadership(coverage, agree, self._fail)
+        self.turns = SessionModel(sessions_max, coverage)
+        self.leaders: dict[int, int] = {}
+        self.votes: dict[tuple[int, int], set[int]] = {}
+        self.entries: dict[tuple[int, int], tuple[int, bytes]] = {}
+        self.chosen: list[int] = [0]  # per index: its term
+        self.chosen_in: list[int] = [0]  # per index: the term that committed it
+        self.digests: list[int] = [0]  # per index: digest of everything applied up to it
+        self.results: list[int] = [0]  # per index: what its request came to
+        self.executed: dict[int, tuple[int, int]] = {}  # request: (index, result)
+        self.values: dict[int, int] = {}
+        self.history: dict[int, list[tuple[int, int]]] = {}  # key: (index, value) …
+        self._seen: dict[int, Seen] = {}
+
+    @property
+    def last_chosen(self) -> int:
+        """The largest index that is known to be committed; 0 when nothing is."""
+        return len(self.chosen) - 1
+
+    def restarted(self, raft: Raft, durable: Durable) -> None:
+        """Forget what only memory held; what was durable must be what came back."""
+        seen = self._seen.get(raft.id) or Seen()
+        hard = durable.hard_state
+        self.configurations.forget(raft.id)
+        self._seen[raft.id] = Seen(hard.term, hard.vote, 0, seen.led_term)
+        log = raft.log
+        came_back = (raft.vote if raft.term == hard.term else hard.vote, log.last_index)
+        if came_back != (hard.vote, durable.last_index) or log.entries != durable.entries:
+            self._fail(
+                "restart from the disk",
+                f"{raft.id} has vote and last entry {came_back}, "
+                f"its disk {hard.vote} and {durable.last_index}",
+            )
+
+    # -- after every step ----------------------------------------------------------------
+
+    def observe(self, state: "RaftState") -> None:
+        """Check one member after one step."""
+        seen = self._seen[state.id]
+        log = state.log
+        commit = log.committed
+        if state.term != seen.term or state.vote != seen.vote:
+            self._check_vote(state, seen)
+        if commit != seen.commit:
+            self._check_commit(state, seen, commit)
+        configs = state.configs
+        if configs[-1] is not seen.config:
+            seen.config = configs[-1]
+            self.configurations.check_newest(state)
+        last_index = log.last_index
+        if not log.applied <= commit <= last_index:
+            self._fail(
+                "applied ≤ commit ≤ last", f"{state.id}: {log.applied}, {commit}, {last_index}"
+            )
+        if state.role is _LEADER:
+            if seen.led_term != state.term:
+                self._check_new_leader(state, seen)
+            elif last_index < seen.led_last:
+                self._fail("leader append-only", f"{state.id}: {seen.led_last} to {last_index}")
+            seen.led_last = last_index
+            # A new leader may not know yet that the one before was committed.
+            if len(configs) > 2 and configs[-2][0] > commit and configs[-2][0] >= len(self.chosen):
+                self._fail("one change at a time", f"{state.id} leads with {configs}")
+
+    def _check_vote(self, state: "RaftState", seen: Seen) -> None:
+        if state.term < seen.term:
+            self._fail("monotone term", f"{state.id} went from {seen.term} to {state.term}")
+        if state.term == seen.term and seen.vote:
+            self._fail("one vote per term", f"{state.id} voted {seen.vote}, then {state.vote}")
+        seen.term = state.term
+        seen.vote = state.vote
+
+    def _check_commit(self, state: "RaftState", seen: Seen, commit: int) -> None:
+        log = state.log
+        if commit < seen.commit:
+            self._fail("monotone commit", f"{state.id} at {seen.commit}, then {commit}")
+        chosen = self.chosen
+        last = len(chosen) - 1
+        if commit > last:
+            first = last + 1
+            while len(chosen) <= commit:
+                index = len(chosen)
+                chosen.append(log.term(index))
+                self.chosen_in.append(max(state.term, self.chosen_in[-1]))
+                self.configurations.chose(state, index)
+            if state.role is _LEADER:
+                self._check_durable(state, first, commit, chosen[commit])
+        elif commit >= log.offset and log.term(commit) != chosen[commit]:
+            self._fail(
+                "a chosen entry stays",
+                f"{state.id} commits {commit}@{log.term(commit)}, chosen was @{chosen[commit]}",
+            )
+        if len(self.configurations.chosen) > 1:
+            self.configurations.check_commit(state, commit)
+        seen.commit = commit
+
+    def _check_durable(self, state: "RaftState", first: int, index: int, term: int) -> None:
+        # What was on a disk that is lost since did count, and the budget knows of it.
+        holding = [m for m, d in self.disks.items() if d.wiped or d.view.holds(index, term)]
+        if agree(state.config_state, holding):
+            return
+        # A configuration that was committed a moment ago may have been followed by the next one
+        # in the same step: the one before it must have agreed.
+        for since, who in reversed(state.configs[:-1]):
+            if since <= index and agree(who, holding):
+                return
+        self._fail(
+            "durable on a quorum",
+            f"{state.id} commits {first}..{index}@{term} in {state.config_state}, "
+            f"held by {holding}",
+        )
+
+    def _check_new_leader(self, state: "RaftState", seen: Seen) -> None:
+        term = state.term
+        seen.led_term = term
+        self.coverage["leader elected"] += 1
+        if self.leaders.setdefault(term, state.id) != state.id:
+            self._fail("election safety", f"{self.leaders[term]} and {state.id} led term {term}")
+        votes = {*self.votes.get((term, state.id), ())}
+        if self.disks[state.id].view.hard_state.vote == state.id:
+            votes.add(state.id)
+        if not agree(state.config_state, votes):
+            self._fail(
+                "elected by a quorum", f"{state.id} leads {term} by the votes of {sorted(votes)}"
+            )
+        index = bisect_left(self.chosen_in, term) - 1
+        if index > 0 and index >= state.log.offset:
+            chosen = self.chosen[index]
+            if not state.log.matches(index, chosen):
+                self._fail(
+                    "leader completeness", f"{state.id} leads {term} without {index}@{chosen}"
+                )
+
+    def check_limits(self, state: "RaftState") -> None:
+        """Check a leader's appends under way; asked for once per tick."""
+        config = state.config
+        for member, progress in state.progress.items():
+            if len(progress.inflight) > config.inflight_messages_max:
+                self._fail("in-flight limits", f"{state.id} to {member}: {len(progress.inflight)}")
+
+    # -- what members do -----------------------------------------------------------------
+
+    def handed_out(self, member: int, ready: Ready, writing: Collection[Ready]) -> None:
+        """Check what a member is given to write and to apply, and what of it is at home.
+
+        ``writing`` are the writes under way before this one.
+        """
+        view = self.disks[member].view
+        if ready.committed_entries:
+            last = ready.committed_entries[-1]
+            if not view.holds(last.index, last.term):
+                self._fail(
+                    "applied at home",
+                    f"{member} is to apply {last.index}@{last.term}, its disk holds "
+                    f"{view.last_index} and another write is under way",
+                )
+        if ready.entries:
+            first = ready.entries[0].index
+            if first <= view.last_index:
+                self.coverage["entries replaced"] += 1
+            elif any(before.entries and before.entries[-1].index >= first for before in writing):
+                self.coverage["entries replaced in flight"] += 1
+
+    def written(self, member: int, entries: Iterable[Entry], previous_term: int) -> None:
+        """Check log matching: one entry per (index, term), with one predecessor."""
+        known = self.entries
+        for entry in entries:
+            term = entry.term
+            fact = known.setdefault((entry.index, term), (previous_term, entry.data))
+            if fact[0] != previous_term or fact[1] != entry.data:
+                self._fail("log matching", f"{member} holds another {entry.index}@{term}")
+            previous_term = term
+
+    def applied(self, member: int, entry: Entry, digest: int, result: int) -> int:
+        """Check one applied entry and what it came to; return the new digest of all so far."""
+        index = entry.index
+        digest = crc32(entry.data, (digest * 31 + entry.term) & 0xFFFFFFFF)
+        if index == len(self.digests):
+            if index >= len(self.chosen) or self.chosen[index] != entry.term:
+                self._fail("state machine safety", f"{member} applies {index}, which is not chosen")
+            self.digests.append(digest)
+            self.results.append(self._model(entry))
+        elif self.digests[index] != digest:
+            self._fail("state machine safety", f"{member} applies another {index}")
+        if self.results[index] != result:
+            self._fail(
+                "session applied once",
+                f"{member} answers {result} at {index}, the model {self.results[index]}",
+            )
+        return digest
+
+    def _model(self, entry: Entry) -> int:
+        """Work out what an entry comes to: -1 nothing, else 2 * had its turn + result."""
+        if entry.type is not EntryType.NORMAL or not entry.data:
+            return -1
+        operation = self.operations[entry.data]
+        turn = self.turns.take(operation)
+        if turn is not None:
+            return self.executed[turn][1] if turn > 0 else turn
+        key, result = operation.key, 1
+        if operation.kind == WRITE or (
+            operation.kind == CAS and self.values.get(key, 0) == operation.expected
+        ):
+            self.values[key] = operation.value
+        else:
+            result = 0
+        if result:
+            self.history.setdefault(key, [(0, 0)]).append((entry.index, operation.value))
+        self.executed[operation.number] = (entry.index, result)
+        return 2 + result
+
+    def restored(self, member: int, metadata: SnapshotMetadata, digest: int) -> None:
+        """Check that a snapshot equals the replay that it replaces."""
+        index = metadata.index
+        if index >= len(self.digests):
+            self._fail("snapshot is committed", f"{member} restores {index}")
+        self.coverage["snapshot installed"] += 1
+        self.configurations.check_snapshot(member, metadata)
+        if self.digests[index] != digest or self.chosen[index] != metadata.term:
+            self._fail("snapshot equals replay", f"{member} restores another {index}")
+
+    def snapshotted(self, state: "RaftState", metadata: SnapshotMetadata) -> None:
+        """Check a snapshot that a member is about to take of its own."""
+        self.coverage["snapshot taken"] += 1
+        if state.configs[-1][0] > metadata.index:
+            self.coverage["snapshot before a newer configuration"] += 1
+        self.configurations.check_snapshot(state.id, metadata)
+
+    def sent(self, message: Message, durable: Durable) -> None:
+        """Check that a message promises only what its sender has on disk."""
+        kind = type(message)
+        if kind not in _TERM_PROMISED:
+            self._sent_freely(message)
+            return
+        hard = durable.hard_state
+        term = message.term
+        if term > hard.term:
+            self._fail("persist before send", f"term of {message!r} but {hard!r} is durable")
+        if kind is AppendReply:
+            # What was promised in an older term may have been undone in a newer one since, on
+            # disk as well: that is no different from a message that was long under way.
+            reply: Any = message
+            self.coverage["append refused"] += reply.rejected
+            if term == hard.term and not reply.rejected and reply.index > durable.last_index:
+                self._fail("persist before send", f"{message!r}, durable to {durable.last_index}")
+        elif kind is Vote and message.force:  # type: ignore[union-attr]
+            self.leadership.check_forced(message)  # type: ignore[arg-type]
+        elif kind is InstallSnapshot:
+            self.coverage["snapshot sent"] += 1
+        elif isinstance(message, VoteReply):
+            if not message.granted:
+                self.coverage["vote refused"] += 1
+                return
+            if term == hard.term and hard.vote != message.target:
+                self._fail("persist before send", f"{message!r} but {hard!r} is durable")
+            self.votes.setdefault((term, message.target), set()).add(message.source)
+
+    def _sent_freely(self, message: Message) -> None:
+        """Count what promises nothing."""
+        if isinstance(message, TimeoutNow):
+            self.leadership.told(message)
+        elif isinstance(message, PreVoteReply) and not message.granted:
+            self.coverage["pre-vote refused"] += 1
+        elif isinstance(message, ReadIndex):
+            self.coverage["read forwarded"] += 1
+
+    def read(self, member: int, index: int, floor: int) -> None:
+        """Check that a read sees everything that was chosen before it was asked."""
+        self.coverage["read answered"] += 1
+        if index < floor:
+            self._fail(
+                "linearizable read",
+                f"member {member} answers as of {index}, {floor} was chosen before it was asked",
+            )
+
+    def _fail(self, rule: str, text: str) -> None:
+        raise violated(rule, text)

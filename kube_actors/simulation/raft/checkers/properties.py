@@ -1,0 +1,58 @@
+"""The invariants of a Raft group, each with its name and one sentence."""
+
+from collections.abc import Collection
+from typing import Final
+
+from kube_actors.invariants import InvariantViolation, Violation
+from kube_actors.raft import ConfigState
+
+INVARIANTS: Final[dict[str, str]] = {
+    "election safety": "at most one member ever leads a term",
+    "elected by a quorum": "a leader has the durable votes of a quorum of voters, not of learners",
+    "leader append-only": "a leader never removes or replaces an entry of its own log",
+    "log matching": "two logs with an entry of one index and term agree on it and on all before",
+    "leader completeness": "a leader's log has every entry chosen in an earlier term",
+    "state machine safety": "every member applies the same entries in the same order",
+    "a chosen entry stays": "what was committed at an index is never committed otherwise",
+    "durable on a quorum": "what a leader commits is on the disks of a quorum, of both if joint",
+    "monotone term": "a member's term never goes back, also over a restart",
+    "one vote per term": "a member votes once in a term, also over a restart",
+    "monotone commit": "a member's commit index never goes back while it runs",
+    "applied ≤ commit ≤ last": "nothing is applied before it is committed, or committed unseen",
+    "persist before send": "no message promises what its sender's disk does not hold",
+    "restart from the disk": "a member restarts with exactly what was durable",
+    "one change at a time": "a leader has at most one configuration that is not committed",
+    "linearizable read": "a read sees everything that was chosen before it began",
+    "applied at home": "a member is given to apply only what its own disk holds",
+    "the log says who belongs": "a member counts by the newest configuration in its log",
+    "snapshot names its configuration": "a snapshot names who belonged at its index",
+    "a leader has a quorum": "under check-quorum a leader unheard for an election timeout is gone",
+    "force is asked for": "only whom its leader told to campaigns by force",
+    "snapshot is committed": "a snapshot stands only for chosen entries",
+    "snapshot equals replay": "a snapshot at an index equals the replay up to it",
+    "in-flight limits": "a leader has no more appends under way than configured",
+    "session applied once": "a repeated request has its effect once and gets the same answer",
+    "acknowledged write": "a write that was acknowledged is in the log",
+    "linearizable history": "what clients saw is explained by the order of the log and real time",
+    "one state": "members that applied the same index hold the same registers",
+    "liveness": "once faults stop, but for a minority, everything makes progress within a time",
+    "bounded terms": "with pre-vote, terms do not grow once a leader can live",
+    "crash": "nothing raises what it does not announce",
+}
+
+
+def violated(invariant: str, text: str) -> InvariantViolation:
+    """Return the error that a checker raises; the scenario adds the time and the active faults."""
+    assert invariant in INVARIANTS, invariant
+    return InvariantViolation(Violation(invariant, text))
+
+
+def agree(who: ConfigState, members: Collection[int]) -> bool:
+    """Say whether these are a majority of the voters, and of the outgoing ones if joint.
+
+    Counted here once more, as the checker must not believe the arithmetic that it checks.
+    """
+    for group in (who.voters, who.voters_outgoing):
+        if group and 2 * sum([member in members for member in group]) <= len(group):
+            return False
+    return True

@@ -1,0 +1,41 @@
+"""An independent model of client sessions.
+
+A client's first request opens its session, which remembers its last request. When there are too
+many, the least recently used is evicted for good (thesis 6.3).
+"""
+
+from kube_actors.simulation.coverage import Coverage
+from kube_actors.simulation.raft.registers import NO_SESSION, Operation
+
+
+class SessionModel:
+    """``sessions_max``: how many are remembered at once."""
+
+    def __init__(self, sessions_max: int, coverage: Coverage) -> None:
+        self.sessions_max = sessions_max
+        self.coverage = coverage
+        self._opened: set[int] = set()
+        self._last: dict[int, int] = {}  # By client, the least recently used first.
+
+    def take(self, operation: Operation) -> int | None:
+        """Take a request in, in the log's order; None if it has its turn.
+
+        Else the number of the request whose answer it gets, 0 if that was let go, or
+        ``NO_SESSION``.
+        """
+        client, number, held = operation.client, operation.number, self._last
+        if client not in self._opened:
+            self._opened.add(client)
+            held[client] = -1
+            if len(held) > self.sessions_max:
+                del held[next(iter(held))]
+                self.coverage["session evicted"] += 1
+        last = held.pop(client, None)
+        if last is None:
+            self.coverage["request without a session"] += 1
+            return NO_SESSION
+        held[client] = max(last, number)
+        if last < number:
+            return None
+        self.coverage["request repeated"] += 1
+        return number if last == number else 0

@@ -1,0 +1,135 @@
+"""Fault sequences whose order and timing matter, each aimed at one rule of Raft.
+
+Independent random faults would rarely produce them. Their times are randomized, and the member that
+a sequence expects to lead may not be the leader.
+"""
+
+from random import Random
+
+from kube_actors.simulation.raft.swarm import TICK_US, SwarmConfig
+from kube_actors.simulation.schedule import Fault
+
+
+def joint_cut(random: Random, weather: SwarmConfig) -> list[Fault]:
+    """All voters but the leader are replaced, and those that go are cut off before they know.
+
+    What goes is still a half of the joint configuration: without it nobody may be elected, commit,
+    be read from, or go on leading. It may elect somebody meanwhile, as it knows of no change.
+    """
+    leader = weather.slow or random.choice(weather.ids)
+    going = [member for member in weather.ids if member != leader]
+    coming = weather.every_id[weather.members :]
+    at_s = round(random.uniform(0.2, weather.faults_s - 1.1), 3)
+    learn = [
+        Fault(round(at_s + 0.02 + 0.04 * n, 3), "add-learner", (str(member),))
+        for n, member in enumerate(coming)
+    ]
+    joint_s = round(at_s + random.uniform(0.2, 0.3), 3)
+    cut_s = round(joint_s + random.choice((-0.001, 0.0, 0.001, 0.004)), 3)
+    until_s = round(cut_s + random.uniform(0.4, 0.7), 3)
+    changes = tuple(map(str, sorted([*going, *coming])))
+    apart = Fault(cut_s, "partition", tuple(map(str, sorted(going))), until_s)
+    return [
+        Fault(at_s, "transfer", (str(leader),)),
+        *learn,
+        Fault(joint_s, "joint", changes, None, float(random.choice((1, 2)))),
+        apart,
+    ]
+
+
+def restarted(random: Random, weather: SwarmConfig) -> list[Fault]:
+    """A leader is cut off, and everybody else crashes and is back at once; somebody campaigns.
+
+    Each had promised the leader its vote just before: a voter that restarts promises it anew.
+    """
+    at_s = round(random.uniform(0.15, weather.faults_s - 0.6), 3)
+    leader = random.choice(weather.ids)
+    others = [member for member in weather.ids if member != leader]
+    dies_s = round(at_s + 0.15 + random.choice((0.0, 0.001, 0.004)), 3)
+    up_s = round(dies_s + random.uniform(0.001, 0.01), 4)
+    asks_s = round(up_s + random.uniform(0.001, 0.015), 4)
+    return [
+        Fault(at_s, "transfer", (str(leader),)),
+        Fault(round(at_s + 0.15, 3), "isolate-leader", (), round(at_s + 0.15 + 0.35, 3)),
+        *(Fault(dies_s, "crash", (str(member),), up_s, 1.0) for member in others),
+        Fault(asks_s, "campaign", (str(random.choice(others)),)),
+    ]
+
+
+def late_handover(random: Random, weather: SwarmConfig) -> list[Fault]:
+    """A transfer is given up, somebody else leads, and then the word to campaign arrives."""
+    leader, heir = random.sample(weather.ids, 2)
+    timeout_s = weather.election_ticks * TICK_US / 1e6
+    at_s = round(random.uniform(0.1, max(0.11, weather.faults_s - 0.4 - 5 * timeout_s)), 3)
+    held_s = round(at_s + 0.12, 3)
+    asked = [
+        Fault(round(held_s + 0.003 + 0.004 * turn, 3), "transfer", (str(heir),))
+        for turn in range(3)
+    ]
+    gone_s = round(held_s + random.choice((0.03, timeout_s * 1.2)), 3)
+    back_s = round(gone_s + 2.5 * timeout_s, 3)
+    return [
+        Fault(at_s, "transfer", (str(leader),)),
+        Fault(held_s, "hold", (f"{leader}>{heir}",), round(back_s + 0.05, 3)),
+        *asked,
+        Fault(gone_s, "isolate-leader", (), back_s),
+    ]
+
+
+def late_word(random: Random, weather: SwarmConfig) -> list[Fault]:
+    """A transfer is given up, its leader leads on, is heard by nobody, and its word arrives.
+
+    The heir is elected by force. Whoever promised the old leader its vote has broken the promise.
+    """
+    leader, heir = random.sample(weather.ids, 2)
+    timeout_s = weather.election_ticks * TICK_US / 1e6
+    at_s = round(random.uniform(0.1, max(0.11, weather.faults_s - 0.6 - 2 * timeout_s)), 3)
+    held_s = round(at_s + 0.12, 3)
+    apart_s = round(held_s + 0.01 + timeout_s * random.uniform(1.2, 1.6), 3)
+    until_s = round(apart_s + timeout_s, 3)
+    others = [member for member in weather.every_id if member != leader]
+    links = [(f"{other}>{leader}", f"{leader}>{other}") for other in others if other != heir]
+    cut = [link for pair in links for link in pair] + [f"{heir}>{leader}"]
+    return [
+        Fault(at_s, "transfer", (str(leader),)),
+        Fault(held_s, "hold", (f"{leader}>{heir}",), round(apart_s + 0.002, 3)),
+        *(Fault(round(held_s + 0.001 * n, 3), "transfer", (str(heir),)) for n in (1, 3, 5)),
+        *(Fault(apart_s, "cut", (link,), until_s) for link in cut),
+    ]
+
+
+def overwritten(random: Random, weather: SwarmConfig) -> list[Fault]:
+    """A follower's writes last long, and what they write is replaced by two leaders in turn.
+
+    Its leader is heard by it alone; the others elect somebody, who replaces what that leader sent,
+    and hands over at once to one that knows already that this is committed.
+    """
+    leader, follower, *others = random.sample(weather.ids, len(weather.ids))
+    at_s = round(random.uniform(0.1, weather.faults_s - 1.3), 3)
+    apart_s = round(at_s + 0.15, 3)
+    until_s = round(apart_s + 0.8, 3)
+    late_s = random.choice((0.1, 0.2, 0.3))
+    handed_s = apart_s + random.choice((0.18, 0.22, 0.27))
+    cuts = [(f"{leader}>{other}", f"{other}>{leader}") for other in others]
+    heirs = random.sample(others, min(2, len(others)))
+    return [
+        Fault(at_s, "transfer", (str(leader),)),
+        Fault(round(apart_s - 0.005, 3), "slow-disk", (str(follower),), until_s, late_s),
+        *(Fault(apart_s, "cut", (link,), until_s) for pair in cuts for link in pair),
+        *(
+            Fault(round(handed_s + 0.02 * turn, 3), "transfer", (str(heir),))
+            for turn, heir in enumerate(heirs)
+        ),
+    ]
+
+
+def lost_alone(random: Random, weather: SwarmConfig) -> list[Fault]:
+    """A member that is cut off from everybody loses its disk, and is replaced."""
+    one = str(random.choice(weather.ids))
+    at_s = round(random.uniform(0.1, weather.faults_s - 1.0), 3)
+    lost_s = round(at_s + random.uniform(0.02, 0.3), 3)
+    together_s = round(lost_s + random.uniform(0.05, 0.4), 3)
+    return [
+        Fault(at_s, "partition", (one,), together_s),
+        Fault(lost_s, "lose-disk", (one,)),
+    ]

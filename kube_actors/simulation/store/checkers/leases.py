@@ -1,0 +1,70 @@
+"""Checks that leases expire neither early nor much too late.
+
+A lease lives for its TTL from each acknowledged request. After the holder's last request it lives
+one more TTL, or longer only if the leader changes.
+"""
+
+from collections.abc import Callable
+
+from attrs import define
+
+from kube_actors.invariants import Violations
+from kube_actors.store import Event, EventType
+
+LEASES = b"l/"
+SLACK_S = 4.0
+"""For an election, a write and a tick, once everybody is there."""
+
+
+@define
+class Held:
+    """One lease: it must live until ``sure_s``; its holder asked for the last time at ``last_s``.
+
+    ``free``: its holder gave it back, or may have, so that it may end at any time.
+    """
+
+    holder: str
+    ttl_s: int
+    sure_s: float
+    last_s: float
+    free: bool = False
+    abandoned: bool = False
+
+
+class LeaseChecker:
+    """``lease-kept`` and ``lease-ends``, by what becomes of the key that each lease holds."""
+
+    def __init__(self, violations: Violations, now_s: Callable[[], float]) -> None:
+        self._violations = violations
+        self._now_s = now_s
+        self.held: dict[bytes, Held] = {}
+        self.calm_s = float("inf")
+        """Since when there are no faults."""
+
+    def __call__(self, event: Event) -> None:
+        """Take in a change, when the first member tells of it."""
+        key = event.kv.key
+        if event.type is not EventType.DELETE or not key.startswith(LEASES):
+            return
+        lease, now_s = self.held.pop(key, None), self._now_s()
+        if lease is not None and not lease.free and now_s < lease.sure_s:
+            text = (
+                f"{key.decode()} of {lease.holder} ended {lease.sure_s - now_s:.3f} s early at"
+                f" revision {event.kv.mod_revision}; its lease is of {lease.ttl_s} s"
+            )
+            self._violations.report("lease-kept", text, object=lease.holder)
+
+    @property
+    def pending(self) -> bool:
+        """Whether a lease that nobody keeps alive is still there, and may be."""
+        return any(lease.abandoned for lease in self.held.values())
+
+    def settle(self) -> None:
+        """Look for leases that should be gone by now; asked once there are no faults."""
+        now_s = self._now_s()
+        for key, lease in self.held.items():
+            since_s = max(lease.last_s, self.calm_s)
+            if lease.abandoned and now_s > since_s + lease.ttl_s + SLACK_S:
+                text = f"{key.decode()} of {lease.holder} is there {now_s - since_s:.1f} s after"
+                text += f" the last that was asked; its lease is of {lease.ttl_s} s"
+                self._violations.report("lease-ends", text, object=lease.holder)

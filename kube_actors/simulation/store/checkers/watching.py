@@ -1,0 +1,59 @@
+"""Checks a watch against the store's history: no item is skipped, repeated or reordered.
+
+Pure. A watch may run ahead of the history, so items wait here until it has caught up.
+"""
+
+from collections import deque
+
+from kube_actors.invariants import Violations
+from kube_actors.simulation.store.history import History, covers, described
+from kube_actors.store import Event
+
+
+class WatchChecker:
+    """``watch-complete``: one client's view of a range, over all its watches.
+
+    ``revision`` is up to where everything has been shown, by what the store says.
+    """
+
+    def __init__(
+        self, name: str, key: bytes, end: bytes, history: History, violations: Violations
+    ) -> None:
+        self.name = name
+        self.key = key
+        self.end = end
+        self.revision = 1
+        self._history = history
+        self._violations = violations
+        self._shown: deque[tuple[int, int, tuple[Event, ...]]] = deque()
+
+    def skipped_to(self, revision: int) -> None:
+        """The client lists again, and goes on after that."""
+        self.revision = max(self.revision, revision)
+
+    def saw(self, revision: int, events: tuple[Event, ...]) -> None:
+        """An item came: everything up to ``revision`` has been shown."""
+        if revision < self.revision and not events:
+            # Another member, which is not as far.
+            return
+        self._shown.append((self.revision, revision, events))
+        self.revision = max(self.revision, revision)
+
+    def settle(self) -> None:
+        """Judge what the history has reached."""
+        while self._shown and self._shown[0][1] <= self._history.revision:
+            after, revision, events = self._shown.popleft()
+            expected = self._history.between(after, revision, self.key, self.end)
+            if [(e.type, e.kv) for e in events] != [(e.type, e.kv) for e in expected]:
+                text = f"{self.name} was shown {described(events)} after revision {after}, up to"
+                text += f" {revision}: there was {described(expected)}"
+                self._violations.report("watch-complete", text, object=self.name)
+
+    def missing(self, revision: int) -> bool:
+        """Say whether something up to a revision has not been shown yet."""
+        self.settle()
+        return any(
+            covers(self.key, self.end, event.kv.key)
+            for number in range(self.revision + 1, revision + 1)
+            for event in self._history.events.get(number, ())
+        )

@@ -1,0 +1,40 @@
+"""Checks that each write, whose value is unique, takes effect at most once, and never if
+rejected.
+"""
+
+from collections import Counter
+
+from kube_actors.invariants import Violations
+from kube_actors.simulation.store.history import History
+from kube_actors.store import EventType
+
+
+class WriteOnceChecker:
+    """``write-once``: judged at the end, when everybody has told everything."""
+
+    def __init__(self, history: History, violations: Violations) -> None:
+        self._history = history
+        self._violations = violations
+        self._refused: dict[bytes, str] = {}
+        self.unknown = 0
+
+    def refused(self, value: bytes, who: str, why: str) -> None:
+        """Somebody was told that this value was surely not written."""
+        self._refused[value] = f"{who} was told that {value[:12].decode()} is not written ({why})"
+
+    def judge(self) -> None:
+        """Look at every write there ever was."""
+        counts: Counter[tuple[bytes, bytes]] = Counter()
+        for revision, events in self._history.events.items():
+            for event in events:
+                if event.type is not EventType.PUT:
+                    continue
+                value = bytes(event.kv.value)
+                if value in self._refused:
+                    text = f"{self._refused[value]}, and it stands at revision {revision}"
+                    self._violations.report("write-once", text)
+                counts[event.kv.key, value] += 1
+        for (key, value), count in counts.items():
+            if count > 1:
+                text = f"{value[:12].decode()} was written to {key.decode()} {count} times"
+                self._violations.report("write-once", text)

@@ -1,0 +1,34 @@
+"""The invariants of the store, each with its name and one sentence."""
+
+from typing import Final
+
+INVARIANTS: Final[dict[str, str]] = {
+    "history-whole": "Revisions follow one another, and every member has the same.",
+    "write-kept": "What was acknowledged stands in the history at the revision that was said.",
+    "write-once": "A write happens at most once, and one that was refused never does.",
+    "answers-right": (
+        "What a transaction or a read answers is what the keys were at the revision that it names."
+    ),
+    "answers-fresh": (
+        "Nothing is answered from before what anybody was told earlier, unless asked for."
+    ),
+    "registers-linearizable": "What clients wrote and read is what one register would have done.",
+    "watch-complete": (
+        "A watch delivers every change of its keys once, in the order of revisions, without a gap."
+    ),
+    "compaction-honest": (
+        "Only what somebody let go is said to be compacted, and nothing older is served after it."
+    ),
+    "lease-kept": "A lease that is kept alive does not end before its time.",
+    "lease-ends": "A lease that nobody keeps alive ends, and its keys with it, in bounded time.",
+    "members-equal": "Members at one revision have one hash.",
+    "damage-refused": (
+        "A member whose log was damaged or lost votes for nobody and acknowledges nothing under its"
+        " old number."
+    ),
+    "files-faithful": "Real files give back what was synced, wherever their segments end.",
+    "store-heals": "When the faults stop, every member serves a fresh write and a fresh read.",
+    "time-passes": "What happens at one moment comes to an end.",
+    "crash": "Nothing in a run raises what nobody expects.",
+}
+"""Every promise by name."""
