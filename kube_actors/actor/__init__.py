@@ -6,7 +6,7 @@ Every message crosses as msgpack bytes over a ``Network`` that can be broken on 
 asyncio and trio, and imports nothing else of this package.
 """
 
-from kube_actors.actor.address import Address
+from kube_actors.actor.address import Address, covering
 from kube_actors.actor.errors import (
     ActorCrashed,
     ActorEnded,
@@ -35,6 +35,7 @@ from kube_actors.actor.life import (
     Workers,
     tell_metrics,
 )
+from kube_actors.actor.link_rules import Fault as LinkQuality
 from kube_actors.actor.loop import Clock, Parking
 from kube_actors.actor.memory_network import MemoryNetwork
 from kube_actors.actor.message import Blob, message, register
@@ -75,6 +76,7 @@ __all__ = [
     "Histogram",
     "InjectedCrash",
     "MalformedMessage",
+    "LinkQuality",
     "MemoryNetwork",
     "Metrics",
     "MetricsText",
@@ -102,6 +104,7 @@ __all__ = [
     "decode",
     "encode",
     "event_of",
+    "covering",
     "log_event",
     "message",
     "mutual_tls",

@@ -41,6 +41,21 @@ class Fault:
         if not 0 <= least <= most:
             raise ValueError(f"delay_s goes from least to most seconds, not {self.delay_s}")
 
+    def combined(self, other: "Fault") -> "Fault":
+        """Return the effect of both faults on one link: independent chances, added delays."""
+
+        def either(one: float, another: float) -> float:
+            return min(1.0, one + another - one * another)
+
+        return Fault(
+            either(self.drop, other.drop),
+            (self.delay_s[0] + other.delay_s[0], self.delay_s[1] + other.delay_s[1]),
+            either(self.duplicate, other.duplicate),
+            either(self.reorder, other.reorder),
+            either(self.corrupt, other.corrupt),
+            max(self.reorder_s, other.reorder_s),
+        )
+
 
 NO_FAULT = Fault()
 

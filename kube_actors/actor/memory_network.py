@@ -69,6 +69,7 @@ class MemoryNetwork:
         self._cuts: Rules[bool] = Rules(False)
         self._holds: Rules[bool] = Rules(False)
         self._faults: Rules[Fault] = Rules(NO_FAULT)
+        self._policy: Callable[[str, str], tuple[bool, Fault]] | None = None
         self._under_way = 0
         self._calm = True
         self._counts = NetworkStatistics()
@@ -155,6 +156,14 @@ class MemoryNetwork:
         self._faults.put(prefixes(source), prefixes(target), fault)
         self._changed()
 
+    def set_policy(self, policy: Callable[[str, str], tuple[bool, Fault]] | None) -> None:
+        """Set a function of source and target that returns whether a link is cut, and its fault.
+
+        It applies on top of the rules, and ``heal`` keeps it. Its results are cached per link.
+        """
+        self._policy = policy
+        self._changed()
+
     def heal(self) -> None:
         """Undo every cut, hold and fault; what is held or under way arrives."""
         self._cuts.clear()
@@ -184,7 +193,7 @@ class MemoryNetwork:
 
     def _changed(self) -> None:
         """Bring the known links up to date with the rules."""
-        ruled = bool(len(self._cuts) or len(self._holds) or len(self._faults))
+        ruled = bool(self._policy or len(self._cuts) or len(self._holds) or len(self._faults))
         self.lossy = self.lossy or ruled
         for ends, link in list(self._links.items()):
             self._apply(ends, link)
@@ -194,13 +203,16 @@ class MemoryNetwork:
         self._settle()
 
     def _settle(self) -> None:
-        ruled = len(self._cuts) or len(self._holds) or len(self._faults)
+        ruled = self._policy or len(self._cuts) or len(self._holds) or len(self._faults)
         self._calm = not ruled and not self._under_way
 
     def _apply(self, ends: tuple[Address, Address], link: _Link) -> None:
         link.cut = self._cuts.verdict(*ends)
         link.held = self._holds.verdict(*ends)
         link.fault = self._faults.verdict(*ends)
+        if self._policy is not None:
+            cut, fault = self._policy(*ends)
+            link.cut, link.fault = link.cut or cut, link.fault.combined(fault)
 
     def _link(self, source: Address, target: Address) -> _Link:
         ends = (source, target)

@@ -7,7 +7,7 @@ from kube_actors.cluster.addresses import NoFreeBlock, claim_block
 from kube_actors.cluster.cluster import Cluster
 from kube_actors.cluster.config import ClusterConfig, InvalidConfig, NodeSpec, Timings
 from kube_actors.cluster.directory import DirectoryRefused, keep_masters, sweep_scratch
-from kube_actors.cluster.faults import Faults, UnknownTarget
+from kube_actors.cluster.faults import FaultHandle, Faults, UnknownTarget
 from kube_actors.cluster.host_loop import FORKED
 from kube_actors.cluster.keys import ADMIN_GROUP, ADMIN_USER, cluster_number, write_kubeconfig
 from kube_actors.cluster.life import NotRunning, RunsAlready
@@ -25,6 +25,7 @@ __all__ = [
     "ClusterConfig",
     "DirectoryRefused",
     "Engine",
+    "FaultHandle",
     "FaultRule",
     "Faults",
     "Image",

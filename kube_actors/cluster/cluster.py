@@ -281,6 +281,7 @@ class Cluster(Life, Talking):
                 engine = self._engine(embedder) if self._engine else None
                 self.store = engine or StoreClient(embedder, self._every("store"))
                 self.health = Health(embedder, self.config.masters, self.app, engine)
+                self.faults.connect(tasks, self.client, lambda: self.health.leader)
                 self._lookout = Lookout(embedder, self.app, engine)
                 for each in filter(None, (listener, self.wiring.listener)):
                     tls = server_context(self.keys.server, self.keys.authority.certificate_pem)
@@ -333,7 +334,7 @@ class Cluster(Life, Talking):
             number=number,
             masters=self.config.masters,
             timings=self.config.timings,
-            disk=partial(self._disks.open, number),
+            disk=lambda: self.faults.disks.wrap(number, self._disks.open(number)),
             api=api,
             authority=self.keys.authority,
             engine=self._engine,
@@ -351,7 +352,7 @@ class Cluster(Life, Talking):
         self, system: ActorSystem, root: Supervisor, number: int, spec: NodeSpec
     ) -> None:
         node = plan_node(spec, number, self.wiring, self._every("apiserver"), self.config.timings)
-        machine = self.faults.machines[node.name] = Machine(node.name)
+        machine = self.faults.machines[node.name] = Machine(node.name, labels=spec.labels)
         run = partial(run_node, system, node, machine, self._files, self.config.images)
         root.start(Child(node.name, run, rests=True))
 

@@ -62,6 +62,7 @@ class StoreDisks:
                 number = await _prepared(self._directory(master))
                 # What failed once is not trusted again; this is another log.
                 self._disks.pop(master, None)
+            faults.disk_replaced(master)
         finally:
             faults.revive(name)
         return number

@@ -219,6 +219,7 @@ def _children(plan: MasterPlan, machine: Machine, door: FrontDoor) -> list[Child
         def serving(server: Server) -> None:
             door.opened(number, create_app(server, faults=door.faults))
             door.serving(server)
+            machine.cache = server.cache
 
         lease = scheduling.lease_name if scheduling.election else ""
         config = attrs.evolve(plan.api, stores=plan.stores, scheduler_lease=lease)

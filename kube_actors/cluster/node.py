@@ -18,7 +18,7 @@ from kube_actors.cluster.addresses import Wiring, pods_dns
 from kube_actors.cluster.config import InvalidConfig, NodeSpec, Timings
 from kube_actors.cluster.faults import Machine
 from kube_actors.network import NodeNetwork
-from kube_actors.node import KubeletConfig, run_kubelet
+from kube_actors.node import KubeletConfig, PodFaults, run_kubelet
 from kube_actors.node.images import Image
 from kube_actors.node.runtimes import ContainerRuntime, ProcessRuntime, SimulatedRuntime
 from kube_actors.proxy import ProxyConfig, run_proxy
@@ -94,12 +94,12 @@ async def run_node(
         async with Supervisor(
             system, name=plan.name, intensity=20, window_s=30.0, within=actor
         ) as supervisor:
-            machine.supervisor = supervisor
+            machine.supervisor, machine.runtime = supervisor, runtime
             machine.shut_down = partial(actor.spawn, _shut_down, system, plan)
             try:
                 name = plan.spec.name
                 supervisor.start(Child(f"proxy/{name}", partial(_run_proxy, plan), rests=True))
-                kubelet = partial(_run_kubelet, plan, runtime)
+                kubelet = partial(_run_kubelet, plan, runtime, machine.pods)
                 supervisor.start(Child(f"kubelet/{name}", kubelet, rests=True))
                 # A kubelet plans heartbeats, probes and token renewals in wall time. A new one
                 # plans them again and adopts the running containers.
@@ -108,7 +108,7 @@ async def run_node(
                     while True:
                         await actor.resting.wait()
             finally:
-                machine.supervisor = machine.shut_down = None
+                machine.supervisor = machine.shut_down = machine.runtime = None
     finally:
         with anyio.CancelScope(shield=True):
             await runtime.aclose()
@@ -165,7 +165,9 @@ async def _run_proxy(plan: NodePlan, actor: Actor) -> None:
     await run_proxy(actor, config)
 
 
-async def _run_kubelet(plan: NodePlan, runtime: ContainerRuntime, actor: Actor) -> None:
+async def _run_kubelet(
+    plan: NodePlan, runtime: ContainerRuntime, faults: PodFaults, actor: Actor
+) -> None:
     spec, timings, ours = plan.spec, plan.timings, isinstance(runtime, ProcessRuntime)
     handlers = ("process",) if spec.isolation == "none" else _HANDLERS
     config = KubeletConfig(
@@ -190,7 +192,7 @@ async def _run_kubelet(plan: NodePlan, runtime: ContainerRuntime, actor: Actor) 
         restart_backoff_s=timings.restart_backoff_s,
         restart_backoff_max_s=timings.restart_backoff_max_s,
     )
-    await run_kubelet(actor, config)
+    await run_kubelet(actor, config, faults)
 
 
 def stage_player(manifest: Any, apiservers: Sequence[Address], timings: Timings) -> Child:

@@ -218,15 +218,24 @@ class OomKill(ContainerFault):
     """End a running container with exit code 137 and the reason OOMKilled."""
 
 
+@frozen(slots=False)
+class LastingPodFault(TargetedFault):
+    """Base class of pod faults that also apply to matching pods created while they are active."""
+
+    future: bool = field(
+        default=False, kw_only=True, metadata=about("Accept selectors that match no pod yet.")
+    )
+
+
 @register("unready", "pod", _PODS)
 @frozen
-class Unready(ContainerFault):
+class Unready(ContainerFault, LastingPodFault):
     """Report containers as not ready, whatever their probes say."""
 
 
 @register("slow-start", "pod", _PODS)
 @frozen
-class SlowStart(TargetedFault):
+class SlowStart(LastingPodFault):
     """Keep containers that are about to start in ContainerCreating for longer."""
 
     delay_s: float = field(metadata=about("Seconds added to each start.", 0, _SECONDS_MAX))
@@ -234,7 +243,7 @@ class SlowStart(TargetedFault):
 
 @register("pull-failure", "pod", _PODS)
 @frozen
-class PullFailure(TargetedFault):
+class PullFailure(LastingPodFault):
     """Fail the image pull of containers that are about to start, with ErrImagePull."""
 
 

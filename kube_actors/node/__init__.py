@@ -9,6 +9,7 @@ the next one.
 from kube_actors.node.config import DEFAULT_CAPACITY, KubeletConfig
 from kube_actors.node.images import BUILTIN_IMAGES, Catalogue, Image
 from kube_actors.node.kubelet import run_kubelet
+from kube_actors.node.pods import PodCondition, PodFaults
 from kube_actors.node.registration import HEARTBEAT_SLOTS
 from kube_actors.node.runtimes import (
     ContainerRuntime,
@@ -27,6 +28,8 @@ __all__ = [
     "HEARTBEAT_SLOTS",
     "Image",
     "KubeletConfig",
+    "PodCondition",
+    "PodFaults",
     "ProcessRuntime",
     "Script",
     "SimulatedRuntime",

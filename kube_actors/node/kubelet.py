@@ -23,6 +23,7 @@ from kube_actors.node.pods import (
     Events,
     NodeContext,
     PodEntry,
+    PodFaults,
     PodNumbers,
     PodQueue,
     PodWorker,
@@ -31,9 +32,9 @@ from kube_actors.node.runtimes import Stocked
 from kube_actors.node.serving import LogServer, UsageMeter
 
 
-async def run_kubelet(actor: Actor, config: KubeletConfig) -> None:
+async def run_kubelet(actor: Actor, config: KubeletConfig, faults: PodFaults | None = None) -> None:
     """Run one node until cancelled. Crashes only by a programmer's error, never by the world."""
-    kubelet = Kubelet(actor, config)
+    kubelet = Kubelet(actor, config, faults)
     try:
         await kubelet.run()
     finally:
@@ -43,7 +44,9 @@ async def run_kubelet(actor: Actor, config: KubeletConfig) -> None:
 class Kubelet:
     """The node's pods in memory, and what has each decided on in its turn."""
 
-    def __init__(self, actor: Actor, config: KubeletConfig) -> None:
+    def __init__(
+        self, actor: Actor, config: KubeletConfig, faults: PodFaults | None = None
+    ) -> None:
         self._actor = actor
         self._config = config
         self._runtime = config.runtime
@@ -74,7 +77,9 @@ class Kubelet:
             self._events,
             PodNumbers(self._metrics),
             self._troubles,
+            faults or PodFaults(),
         )
+        context.faults.attach(self._queue)
         self._allocator = Allocator(context)
         self._reporter = NodeReporter(
             config, self._client, actor.clock, self._troubles, self._node_seen
@@ -136,6 +141,7 @@ class Kubelet:
     def close(self) -> None:
         """Hear no more of a runtime that goes on without this kubelet."""
         self._queue.close()
+        self._context.faults.attach(None)
 
     def _answer(self, delivery: Delivery) -> None:
         if isinstance(delivery.message, ShutDown):

@@ -30,6 +30,8 @@ class Runtime(Protocol):
     """Where actors run: what a supervisor needs of its system, and all that an actor has of it."""
 
     timers: Timers
+    on_launch: Callable[[str], None] | None
+    """Called with the address of each supervised actor that has just been started."""
     open_supervisors: dict[object, None]
     """An ordered set."""
 

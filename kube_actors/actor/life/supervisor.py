@@ -151,6 +151,7 @@ class Supervisor:
         record = ChildRecord(child, self._runtime)
         self._launch(record)
         self._records[child.address] = record
+        self._announce(record)
 
     async def stop(self, address: str) -> None:
         """End a child and forget it; returns when no task of it is left."""
@@ -211,6 +212,11 @@ class Supervisor:
             record.state = State.RUNNING
             record.port.resume()
 
+    @property
+    def runtime(self) -> Runtime:
+        """The actor system that its children run in."""
+        return self._runtime
+
     def __contains__(self, address: str) -> bool:
         return address in self._records
 
@@ -242,6 +248,11 @@ class Supervisor:
             record.live_resting(home, self._exited)
         else:
             self._tasks.start_soon(self._live, record, name=record.child.address)
+        self._announce(record)
+
+    def _announce(self, record: ChildRecord) -> None:
+        if self._runtime.on_launch is not None and self._has(record):
+            self._runtime.on_launch(record.child.address)
 
     async def _live(self, record: ChildRecord) -> None:
         await record.live()

@@ -58,6 +58,9 @@ class ActorSystem:
         self.numbers = count(first_number)
         self.ports: dict[Address, Port] = {}
         self.open_supervisors: dict[object, None] = {}
+        self.on_launch: Callable[[str], None] | None = None
+        self.clock_at: Callable[[str], Clock] | None = None
+        """Replaces ``clock.at`` as the source of each new incarnation's clock."""
         self._sweeping = False
         self._lossy_since_s = math.inf
         self._incarnations: dict[Address, int] = {}
@@ -145,7 +148,8 @@ class ActorSystem:
         incarnation = self._incarnations.get(address, 0) + 1
         self._incarnations[address] = incarnation
         seed = f"{self.seed}/{address}/{incarnation}"
-        return Actor(self, port, tasks, clock=self.clock.at(address), seed=seed)
+        clock = (self.clock_at or self.clock.at)(address)
+        return Actor(self, port, tasks, clock=clock, seed=seed)
 
     def stream_opened(self) -> None:
         """Keep streams alive from now on, as long as there are any."""

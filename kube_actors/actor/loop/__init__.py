@@ -10,7 +10,7 @@ or a message is.
 from kube_actors.actor.loop.clock import Clock, loop_time
 from kube_actors.actor.loop.collector import growing, serving, short_collections
 from kube_actors.actor.loop.exception_groups import only
-from kube_actors.actor.loop.host_clock import HostClock
+from kube_actors.actor.loop.host_clock import STEP_MIN_S, HostClock
 from kube_actors.actor.loop.parking import Library, Parking, Slot
 from kube_actors.actor.loop.running import running_library
 from kube_actors.actor.loop.shortage import (
@@ -29,6 +29,7 @@ __all__ = [
     "loop_time",
     "Slot",
     "Clock",
+    "STEP_MIN_S",
     "HostClock",
     "Library",
     "MEMORY",

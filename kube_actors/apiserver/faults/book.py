@@ -131,6 +131,7 @@ class RuleBook:
         self._hits: deque[FaultHit] = deque(maxlen=HITS_MAX)
         self.standing: dict[str, Standing] = {}
         self.listeners: list[Callable[[Traced], None]] = []
+        self.on_change: Callable[[], None] = lambda: None
 
     def add(self, *rules: FaultRule) -> tuple[str, ...]:
         """Let rules stand until they are healed, and return their names.
@@ -150,6 +151,7 @@ class RuleBook:
             name = rule.name or self._new_name(rule)
             added[name] = Standing(attrs.evolve(rule, name=name), self._now(), labels)
         self.standing.update(added)
+        self.on_change()
         return tuple(added)
 
     def _now(self) -> float:
@@ -175,6 +177,8 @@ class RuleBook:
                 raise ValueError(f"there is no rule {name!r}: there are {there}")
         for name in wanted:
             self.standing.pop(name).heal()
+        if wanted:
+            self.on_change()
 
     def heal_all(self) -> None:
         """End every rule; what they struck stays known."""

@@ -9,6 +9,7 @@ from kube_actors.node.pods.allocator import Allocator
 from kube_actors.node.pods.context import NodeContext
 from kube_actors.node.pods.entry import PodEntry
 from kube_actors.node.pods.events import Events
+from kube_actors.node.pods.faults import PodCondition, PodFaults
 from kube_actors.node.pods.numbers import MEANINGS as POD_MEANINGS
 from kube_actors.node.pods.numbers import PodNumbers
 from kube_actors.node.pods.queue import PodQueue
@@ -19,7 +20,9 @@ __all__ = [
     "Events",
     "NodeContext",
     "POD_MEANINGS",
+    "PodCondition",
     "PodEntry",
+    "PodFaults",
     "PodNumbers",
     "PodQueue",
     "PodWorker",

@@ -1,12 +1,13 @@
 """What all that makes a node's pods happen has in common, so that none of it knows the kubelet."""
 
-from attrs import frozen
+from attrs import field, frozen
 
 from kube_actors.actor import Clock, Tasks
 from kube_actors.client import Client
 from kube_actors.node.config import KubeletConfig
 from kube_actors.node.pods.entry import PodEntry
 from kube_actors.node.pods.events import Events
+from kube_actors.node.pods.faults import PodFaults
 from kube_actors.node.pods.numbers import PodNumbers
 from kube_actors.node.pods.queue import PodQueue
 from kube_actors.node.runtimes import ContainerRuntime
@@ -26,6 +27,7 @@ class NodeContext:
     numbers: PodNumbers
     troubles: set[str]
     """The Node's conditions that are not as they should be: Ready, and those of pressure."""
+    faults: PodFaults = field(factory=PodFaults)
 
     @property
     def runtime(self) -> ContainerRuntime:

@@ -127,7 +127,9 @@ class Prober:
         probe.flying = False
         if entry.probes.get((name, spec.kind)) is not probe:
             return
-        if isinstance(outcome, ProbeErrored):
+        if self._queue.paused:
+            pass  # The container was stopped under this probe; it is probed again on resumption.
+        elif isinstance(outcome, ProbeErrored):
             # The result is discarded: it neither counts nor interrupts a run of equal results.
             text = f"errored and resulted in {outcome.state} state: {outcome}"
             self._warn(entry, name, probe, "Unhealthy", text)

@@ -37,18 +37,29 @@ class PodQueue:
         self._alarm: Timer | None = None
         self._alarm_at = inf
         self.closed = False
+        self.paused = False
 
     def open(self, step: Step) -> None:
         """Have ``step`` decide on every pod now, and on each whenever it is to be looked at."""
         self._step = step
+        self.look_at_all()
+
+    def look_at_all(self) -> None:
+        """Sync every pod soon."""
         for uid in self._pods:
             self.look(uid)
         self.nudge()
 
+    def pause(self, paused: bool) -> None:
+        """Stop all timers and syncs, or catch up with them."""
+        resumes, self.paused = self.paused and not paused, paused
+        if resumes:
+            self.look_at_all()
+
     def look(self, uid: str) -> None:
         """Decide on the pod again soon; one that is not the node's (any more) is ignored."""
         entry = self._pods.get(uid)
-        if entry is None or self._step is None or self.closed:
+        if entry is None or self._step is None or self.closed or self.paused:
             return
         entry.again = True
         if not entry.busy:
@@ -70,7 +81,7 @@ class PodQueue:
     def nudge(self) -> None:
         """Set the alarm earlier, if it would ring after what the runtime has just planned."""
         due_at = min(self._timers.due_at, self._runtime.next_due())
-        if due_at < self._alarm_at and self._step is not None and not self.closed:
+        if due_at < self._alarm_at and self._step is not None and not (self.closed or self.paused):
             if self._alarm is not None:
                 self._alarm.cancel()
             delay_s = max(0.0, due_at - self._actor.clock.now())
@@ -88,6 +99,9 @@ class PodQueue:
         await step(entry)
 
     def _rung(self) -> None:
+        if self.paused:
+            self._alarm_at = inf
+            return
         try:
             self._turn()
         except Exception as error:

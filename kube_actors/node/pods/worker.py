@@ -78,6 +78,7 @@ class PodWorker:
         self._queue = context.queue
         self._events = context.events
         self._numbers = context.numbers
+        self._faults = context.faults
         self._addresses = addresses
         self._allocator = allocator
         self._patience = Patience(
@@ -143,6 +144,8 @@ class PodWorker:
         if entry.resize is not None:
             await self._resizer.apply(entry, pod)
         observed = self._observe(entry, pod, now)
+        if self._faults.condition_of is not None:
+            observed = self._faults.overlay(entry, observed)
         plan = decide(pod, observed, self._patience, now)
         if not plan.actions or isinstance(plan.actions[0], Finish):
             self._report(entry, pod, observed, now)
@@ -228,6 +231,8 @@ class PodWorker:
 
     async def _do(self, entry: PodEntry, pod: Object, observed: Observed, action: Action) -> bool:
         now = self._clock.now()
+        if self._faults.condition_of is not None and self._faults.defers(entry, action, now):
+            return True
         match action:
             case RunSandbox():
                 if observed.sandbox is not None:

@@ -169,6 +169,13 @@ class ProcessGroup:
         with contextlib.suppress(ProcessLookupError, PermissionError):
             os.killpg(self.pid, number)
 
+    def signal_family(self, number: int) -> None:
+        """Send a signal to the group, and to descendants of the leader that have left it."""
+        self.signal(number)
+        for pid in family(self.pid):
+            with contextlib.suppress(ProcessLookupError, PermissionError):
+                os.kill(pid, number)
+
     def inner_inputs(self) -> list[str]:
         """Return where the inputs are of those that the leader stands in for."""
         return [f"/proc/{child}/fd/0" for child in (_children(self.pid) if self.stands_in else ())]

@@ -7,6 +7,7 @@ Closing the runtime, also when cancelled, kills and reaps every group; if this p
 itself, the ``keeper`` does, and the next start clears what a pid file still names.
 """
 
+import signal
 from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
 from contextlib import asynccontextmanager
 from functools import cache, partial
@@ -95,7 +96,8 @@ class ProcessRuntime:
         self.list_images = self._pulls.held
         self._cgroups = find_parents()
         self._watch, self._stragglers = GroupWatch(), Stragglers()
-        self._closed = False
+        self._closed = self._paused = False
+        self._faked_exits: dict[str, tuple[int, str]] = {}
         clear_leftovers(root_dir)
 
     async def __aenter__(self) -> "ProcessRuntime":
@@ -273,6 +275,8 @@ class ProcessRuntime:
         with anyio.CancelScope(shield=True):
             await self._start(container)
         await container.begin(now, partial(self._changed, container.config.pod_uid))
+        if self._paused:
+            self.pause(True)
 
     async def _start(self, container: ProcessContainer) -> None:
         namespaces = self._pods[container.config.pod_uid].namespaces
@@ -365,6 +369,21 @@ class ProcessRuntime:
         if container is not None and container.group is not None:
             container.group.signal(number)
 
+    def crash_container(
+        self, container_id: str, now: float, exit_code: int = 1, reason: str = ""
+    ) -> None:
+        """Fault injection: kill a running container, and report this exit code and reason."""
+        if (group := self._containers[container_id].group) is not None:
+            self._faked_exits[container_id] = (exit_code, reason)
+            group.kill()
+
+    def pause(self, paused: bool) -> None:
+        """Fault injection: stop every process of every container, or continue them."""
+        self._paused = paused
+        for container in self._containers.values():
+            if container.group is not None:
+                container.group.signal_family(signal.SIGSTOP if paused else signal.SIGCONT)
+
     # Ends
 
     async def run(self) -> None:
@@ -390,6 +409,8 @@ class ProcessRuntime:
 
     def _ended(self, container: ProcessContainer, code: int, *why: str) -> None:
         container.group = None
+        if faked := self._faked_exits.pop(container.status.id, None):
+            code, why = faked[0], faked[1:]
         container.ended(code, self._now(), *why)
         if (pod := self._pods.get(container.config.pod_uid)) and pod.namespaces:
             pod.namespaces.end(container.config)

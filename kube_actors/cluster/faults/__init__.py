@@ -1,0 +1,21 @@
+"""The fault injector of a running cluster: ``Cluster.faults``.
+
+The injector holds the set of active faults. Whenever that set changes, or an actor starts, it
+derives the state of every process, link, disk, clock and pod from it. So faults compose, survive
+restarts and heal one by one. A fault is validated whole before anything changes.
+"""
+
+from kube_actors.cluster.faults.handle import AddedRules, FaultHandle
+from kube_actors.cluster.faults.machines import Machine
+from kube_actors.cluster.faults.methods import TARGETED_VERBS, VERBS, Faults
+from kube_actors.faults import UnknownTarget
+
+__all__ = [
+    "TARGETED_VERBS",
+    "VERBS",
+    "AddedRules",
+    "FaultHandle",
+    "Faults",
+    "Machine",
+    "UnknownTarget",
+]

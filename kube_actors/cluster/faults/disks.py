@@ -1,0 +1,185 @@
+"""Disk faults: a wrapper around any ``Disk``, in memory or in a directory.
+
+No fault changes stored bytes, so a cluster that stops with a fault active opens again intact. Only
+the healing of bit rot and disk loss sets a member's log aside, as ``store rebuild`` does.
+"""
+
+from collections.abc import Callable, Coroutine, Iterable, Sequence
+from random import Random
+from typing import Any
+
+import anyio
+
+from kube_actors.cluster.faults.handle import FaultHandle
+from kube_actors.faults import BitRot, DiskFailure, DiskLoss, DiskSlow, Fault, TornWrite
+from kube_actors.faults import DiskFull as FullFault
+from kube_actors.raft import Entry, HardState
+from kube_actors.store import CorruptLog, Disk, DiskFailed, LostLog
+from kube_actors.store.disk import (
+    DiskFull,
+    ForgetfulKeeper,
+    Identity,
+    KeepsIdentity,
+    Recovered,
+    SavesAtOnce,
+    SignsFiles,
+    StateSnapshot,
+    TimesSyncs,
+)
+
+ERASING = (BitRot, DiskLoss)
+
+
+class DiskState:
+    """The faults on one member's disk; it outlives the member.
+
+    ``needs_rebuild`` is set from the injection of an erasing fault until the member starts after
+    its healing.
+    """
+
+    def __init__(self, master: int, seed: int) -> None:
+        self.master = master
+        self.names = (f"master/{master}", f"store/{master}")
+        self.disk: Disk | None = None
+        self.handles: list[FaultHandle] = []
+        self.needs_rebuild = False
+        self.random = Random(f"{seed}/disk/{master}")
+        self.changed: anyio.Event | None = None
+
+    def having(self, kind: type[Fault] | tuple[type[Fault], ...]) -> list[FaultHandle]:
+        """Return the active faults of a kind."""
+        return [handle for handle in self.handles if isinstance(handle.fault, kind)]
+
+    @property
+    def is_intact(self) -> bool:
+        """True unless the member's log is erased or still being rebuilt."""
+        if self.needs_rebuild or not isinstance(self.disk, KeepsIdentity):
+            return False
+        identity = self.disk.identity.load()
+        return not (identity.replacing or identity.rebuild or identity.promote)
+
+    def check(self) -> None:
+        """Raise the error of a disk that can be neither read nor written."""
+        if self.having(DiskLoss):
+            raise LostLog("the disk is empty (injected fault disk-loss)")
+        if self.having(BitRot):
+            raise CorruptLog("log", 0, "checksum mismatch (injected fault bit-rot)")
+        if self.having(DiskFailure):
+            raise DiskFailed("input/output error (injected fault disk-failure)")
+
+    async def before_write(self) -> None:
+        """Wait as long as the disk is slow, then raise the error of a write that fails."""
+        began_s = anyio.current_time()
+        while delay_s := sum(
+            h.fault.delay_s for h in self.handles if isinstance(h.fault, DiskSlow)
+        ):
+            self.changed = self.changed or anyio.Event()
+            with anyio.CancelScope(deadline=began_s + delay_s) as scope:
+                await self.changed.wait()
+            if scope.cancelled_caught:
+                break
+        self.check()
+        if self.having(FullFault):
+            raise DiskFull("no space left on device (injected fault disk-full)")
+
+
+class FaultyDisk:
+    """A ``Disk`` that behaves as ``inner`` does, except for the faults in ``state``."""
+
+    def __init__(self, inner: Disk, state: DiskState) -> None:
+        self._inner = inner
+        self._state = state
+        self.identity = inner.identity if isinstance(inner, KeepsIdentity) else ForgetfulKeeper()
+        # The member detects optional abilities by the presence of these attributes.
+        if isinstance(inner, SignsFiles):
+            self.sign = inner.sign
+        if isinstance(inner, TimesSyncs):
+            self.sync_seconds = inner.sync_seconds
+        if isinstance(inner, SavesAtOnce):
+            at_once = inner.save_at_once
+            self.save_at_once = lambda hard, entries: not state.handles and at_once(hard, entries)
+
+    @property
+    def size_bytes(self) -> int:
+        """Bytes of log entries since the newest snapshot."""
+        return self._inner.size_bytes
+
+    async def open(self) -> Recovered:
+        """Open the disk. Raises DiskError."""
+        self._state.check()
+        return await self._inner.open()
+
+    def save(
+        self, hard_state: HardState | None, entries: Sequence[Entry]
+    ) -> Coroutine[Any, Any, None]:
+        """Append durably. Not a coroutine itself, so that a sound disk pays for none."""
+        if self._state.handles:
+            return self._save_faulty(hard_state, entries)
+        return self._inner.save(hard_state, entries)
+
+    async def _save_faulty(self, hard_state: HardState | None, entries: Sequence[Entry]) -> None:
+        state = self._state
+        await state.before_write()
+        if not (tearing := state.having(TornWrite)):
+            await self._inner.save(hard_state, entries)
+            return
+        # The log has the hard state after the entries, so a torn write always loses it.
+        if kept := entries[: state.random.randint(0, len(entries))]:
+            await self._inner.save(None, kept)
+        tearing[0].release(*state.names)
+        raise DiskFailed("power failed during a write (injected fault torn-write)")
+
+    async def save_snapshot(self, snapshot: StateSnapshot) -> None:
+        """Store a snapshot durably. Raises DiskError."""
+        await self._state.before_write()
+        await self._inner.save_snapshot(snapshot)
+
+    async def close(self) -> None:
+        """Release the disk."""
+        await self._inner.close()
+
+
+class Disks:
+    """The disks of a cluster's store members; ``restart`` restarts an actor or a machine."""
+
+    def __init__(self, seed: int, restart: Callable[[str], None]) -> None:
+        self._seed = seed
+        self._restart = restart
+        self.states: dict[int, DiskState] = {}
+
+    def wrap(self, master: int, disk: Disk) -> Disk:
+        """Return the disk for a member that is starting."""
+        state = self.states.get(master) or DiskState(master, self._seed)
+        self.states[master], state.disk = state, disk
+        wrapped = FaultyDisk(disk, state)
+        if state.needs_rebuild and not state.having(ERASING):
+            old = wrapped.identity.load()
+            wrapped.identity.keep(Identity(replacing=old.replacing or old.member or master))
+            state.needs_rebuild = False
+        return wrapped
+
+    def state_of(self, name: str) -> DiskState | None:
+        """Return the state of the disk of ``master/N`` or ``store/N``, if it has one."""
+        return next((state for state in self.states.values() if name in state.names), None)
+
+    def can_spare(self, names: Iterable[str]) -> bool:
+        """Test whether a majority of logs is intact without those of these targets."""
+        spent = set(names)
+        intact = [s for s in self.states.values() if spent.isdisjoint(s.names) and s.is_intact]
+        return 2 * len(intact) > len(self.states)
+
+    def apply(self, active: Iterable[FaultHandle]) -> None:
+        """Give each disk its faults, and restart the members that must notice a change."""
+        handles = list(active)
+        for state in self.states.values():
+            was_erased = bool(state.having(ERASING))
+            state.handles = [h for h in handles if any(n in h.remaining for n in state.names)]
+            if state.changed is not None:
+                state.changed.set()
+                state.changed = None
+            if state.having(ERASING) and not was_erased:
+                state.needs_rebuild = True
+                self._restart(f"store/{state.master}")
+            elif was_erased and not state.having(ERASING):
+                # A member that has found its log unusable stays down until its machine restarts.
+                self._restart(f"master/{state.master}")

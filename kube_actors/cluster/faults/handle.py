@@ -1,0 +1,120 @@
+"""Handles of injected faults."""
+
+from collections.abc import Callable
+from typing import Any, Self
+
+import anyio
+
+from kube_actors.apiserver.faults import RuleBook
+from kube_actors.debug import FaultHit
+from kube_actors.faults import Fault
+
+
+class FaultHandle:
+    """One injected fault. As a context manager it heals the fault when its block ends.
+
+    Attributes:
+        id: Its number in this cluster, from 1.
+        fault: The fault as it was given.
+        targets: The names of all that it has hit; for an API fault, the name of its rule.
+        remaining: The targets on which it is still in force; ``revive`` and ``resume`` take some.
+        groups: The names that each of the fault's selectors matched.
+        peers: The names that a link fault's ``peers`` matched.
+        began_s: The event loop's time at its injection.
+        for_s: Its duration; None if it lasts until healed.
+        active: True until it is healed or over.
+        error: Why the API rejected a ``pod-kill``; otherwise empty.
+    """
+
+    def __init__(
+        self,
+        number: int,
+        fault: Fault,
+        groups: tuple[tuple[str, ...], ...],
+        peers: tuple[str, ...],
+        for_s: float | None,
+        heal: Callable[["FaultHandle"], None],
+    ) -> None:
+        self.id = number
+        self.fault = fault
+        self.groups = groups
+        self.peers = peers
+        self.targets = tuple(dict.fromkeys(name for group in groups for name in group))
+        self.remaining = self.targets
+        self.began_s = anyio.current_time()
+        self.for_s = for_s
+        self.active = True
+        self.error = ""
+        self._heal = heal
+        self._ended: anyio.Event | None = None
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.heal()
+
+    def heal(self) -> None:
+        """End this fault and no other. Does nothing if it has ended already."""
+        if self.active:
+            self.active = False
+            self.remaining = ()
+            self._heal(self)
+            if self._ended is not None:
+                self._ended.set()
+
+    def release(self, *targets: str) -> None:
+        """Remove targets from ``remaining``, and heal the fault if none is left."""
+        self.remaining = tuple(name for name in self.remaining if name not in targets)
+        if not self.remaining:
+            self.heal()
+
+    async def wait(self) -> None:
+        """Wait until the fault is healed or over. Raises RuntimeError if it has an ``error``."""
+        if self.active:
+            self._ended = self._ended or anyio.Event()
+            await self._ended.wait()
+        if self.error:
+            raise RuntimeError(f"{self.fault}: {self.error}")
+
+    def to_data(self) -> dict[str, Any]:
+        """Return the handle as JSON data; call it in the cluster's event loop."""
+        return {
+            "id": self.id,
+            "fault": self.fault.to_data(),
+            "text": str(self.fault),
+            "targets": list(self.remaining if self.active else self.targets),
+            "active": self.active,
+            "age_s": round(anyio.current_time() - self.began_s, 3),
+            "for_s": self.for_s,
+        }
+
+    def __str__(self) -> str:
+        text, hit = str(self.fault), ",".join(self.remaining if self.active else self.targets)
+        return text if not hit or hit in text.split() else f"{text} (on {hit})"
+
+    def __repr__(self) -> str:
+        return f"<FaultHandle {self.id}: {self}{'' if self.active else ', ended'}>"
+
+
+class AddedRules:
+    """API fault rules that apply until ``heal``, or until their ``with`` block ends."""
+
+    def __init__(self, book: RuleBook, names: tuple[str, ...]) -> None:
+        self._book = book
+        self.names = names
+
+    def __enter__(self) -> "AddedRules":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.heal()
+
+    @property
+    def hits(self) -> tuple[FaultHit, ...]:
+        """The requests and events that these rules affected, oldest first."""
+        return tuple(hit for hit in self._book.hits if hit.rule in self.names)
+
+    def heal(self) -> None:
+        """Remove those of the rules that still apply."""
+        self._book.heal(name for name in self.names if name in self._book.standing)

@@ -1,0 +1,303 @@
+"""The set of active faults: validation, injection, healing, and the state derived from it."""
+
+import logging
+from collections.abc import Callable, Iterable
+from functools import partial
+from itertools import count
+from random import Random
+from typing import Final
+
+from anyio.abc import TaskGroup
+
+from kube_actors.actor import ActorSystem, MemoryNetwork, Supervisor, log_event
+from kube_actors.actor.loop import Timer
+from kube_actors.apiserver.faults import RuleBook
+from kube_actors.client import Client
+from kube_actors.cluster.faults.clocks import Clocks
+from kube_actors.cluster.faults.disks import ERASING, Disks
+from kube_actors.cluster.faults.handle import FaultHandle
+from kube_actors.cluster.faults.links import link_state
+from kube_actors.cluster.faults.machines import Machine, machine_of
+from kube_actors.cluster.faults.pods import Pods, cached, delete_pod
+from kube_actors.cluster.faults.processes import Processes
+from kube_actors.debug import FaultRule
+from kube_actors.faults import (
+    CATALOGUE,
+    ApiRule,
+    ContainerExit,
+    Crash,
+    Fault,
+    LastingPodFault,
+    LinkFault,
+    OomKill,
+    PodKill,
+    Selector,
+    Target,
+    TargetedFault,
+    UnknownTarget,
+    UnsupportedFault,
+    check_duration,
+    parse_selectors,
+    require_supported,
+    select,
+)
+
+_log = logging.getLogger(__name__)
+
+SUPPORTED: Final = tuple(
+    name for name, spec in CATALOGUE.items() if spec.fault_class.__module__ == ApiRule.__module__
+)
+"""The faults that a cluster supports: the built-in ones, and no extension of the catalogue."""
+
+
+class Injector:
+    """Injects faults into the actors under ``root``, their network, and the API's HTTP listener.
+
+    Attributes:
+        machines: The masters and nodes by name; the cluster adds them.
+        listeners: Called with a handle after its injection and again after its end.
+        links_changed: Called after each change of the network faults.
+        leader: Returns the number of the master whose store member leads; 0 if none does.
+    """
+
+    def __init__(self, root: Supervisor, network: MemoryNetwork, api: RuleBook) -> None:
+        system = root.runtime
+        assert isinstance(system, ActorSystem)
+        self._root = root
+        self._system = system
+        self._network = network
+        self._api = api
+        self.machines: dict[str, Machine] = {}
+        self.listeners: list[Callable[[FaultHandle], None]] = []
+        self.links_changed: Callable[[], None] = lambda: None
+        self.leader: Callable[[], int] = lambda: 0
+        self._active: dict[int, FaultHandle] = {}
+        self._rules: dict[str, FaultHandle] = {}
+        self._timers: dict[int, Timer] = {}
+        self._numbers = count(1)
+        self._random = Random(f"{system.seed}/faults")
+        self._deleter: tuple[TaskGroup, Client] | None = None
+        self._processes = Processes(system, root, self.machines)
+        self._pods = Pods(self.machines)
+        self.disks = Disks(system.seed, self._processes.restart)
+        self.clocks = Clocks(system.clock, self._clock_stepped)
+        system.clock_at = self.clocks.at
+        api.on_change = self._follow_rules
+
+    def connect(self, tasks: TaskGroup, client: Client, leader: Callable[[], int]) -> None:
+        """Supply what exists only once the machines run: an API client and the store's leader."""
+        self._deleter, self.leader = (tasks, client), leader
+
+    @property
+    def active(self) -> tuple[FaultHandle, ...]:
+        """The faults that are in force, oldest first."""
+        return tuple(self._active.values())
+
+    def inject(self, fault: Fault | FaultRule, for_s: float | None = None) -> FaultHandle:
+        """Inject a fault. If this raises, nothing has changed.
+
+        Args:
+            fault: A fault of ``kube_actors.faults``, or an API rule.
+            for_s: Heal it after this many seconds; by default it lasts until healed.
+
+        Raises:
+            UnknownTarget: A selector matches nothing.
+            UnsupportedFault: The cluster or one of the targets cannot have this fault.
+            ValueError: The duration is invalid.
+        """
+        fault = ApiRule(fault) if isinstance(fault, FaultRule) else fault
+        if not isinstance(fault, Fault):
+            raise TypeError(f"expected a fault such as Kill('master/1'), not {fault!r}")
+        require_supported(fault, SUPPORTED, "a cluster")
+        check_duration(fault, for_s)
+        if isinstance(fault, ApiRule):
+            handle = self._rules[self._api.add(fault.rule)[0]]
+            handle.fault = fault
+        else:
+            assert isinstance(fault, TargetedFault)
+            try:
+                handle = self._begin(fault, *self._resolve(fault), for_s)
+            finally:
+                self._pods.known.clear()
+        if for_s is not None:
+            handle.for_s = for_s
+            self._timers[handle.id] = self._system.timers.after(for_s, handle.heal)
+        return handle
+
+    def heal(self, *ids: int) -> None:
+        """End the faults with these ids, or all faults.
+
+        Raises ValueError, and heals none, if one of the ids is not that of an active fault.
+        """
+        for number in (each for each in ids if each not in self._active):
+            listed = ", ".join(map(str, self._active)) or "none"
+            raise ValueError(f"there is no active fault {number!r}; active: {listed}")
+        # Kills last, so that what restarts meets no fault that is about to end.
+        chosen = [self._active[number] for number in ids or self._active]
+        for handle in sorted(chosen, key=lambda each: each.fault.name == "kill"):
+            handle.heal()
+        if not ids:
+            self._network.heal()
+
+    # Targets
+
+    def targets(self) -> list[str]:
+        """Return the names of the machines and of the supervised actors."""
+        children = (
+            child.address
+            for supervisor in self._processes.supervisors()
+            for child in supervisor.statistics().children
+        )
+        return sorted({*self.machines, *children})
+
+    def _resolve(self, fault: TargetedFault) -> tuple[tuple[tuple[str, ...], ...], tuple[str, ...]]:
+        """Return the fault's groups and peers as names, or raise what ``inject`` raises."""
+        groups = tuple(self._select(fault, (text,)) for text in fault.targets)
+        peers = self._select(fault, fault.peers) if isinstance(fault, LinkFault) else ()
+        names = [name for group in groups for name in group]
+        if isinstance(fault, ERASING) and not self.disks.can_spare(names):
+            raise UnsupportedFault(
+                f"{', '.join(names)} cannot have the fault {fault.name}: a majority of the "
+                "store's members must keep an intact log to rebuild from"
+            )
+        return groups, peers
+
+    def _select(self, fault: Fault, texts: Iterable[str]) -> tuple[str, ...]:
+        names: dict[str, None] = {}
+        for selector in (each for text in texts for each in parse_selectors(text)):
+            for name in self._matches(fault, selector):
+                if obstacle := self._obstacle(fault, name):
+                    raise UnsupportedFault(f"{name} cannot have the fault {fault.name}: {obstacle}")
+                names[name] = None
+        return tuple(names)
+
+    def _matches(self, fault: Fault, selector: Selector) -> tuple[str, ...]:
+        if selector.pattern.startswith("pod/"):
+            candidates = self._pods.targets()
+            expects = isinstance(fault, LastingPodFault) and fault.future and not selector.count
+            if expects and not any(map(selector.matches, candidates)):
+                return ()
+        elif selector.is_name and self._processes.supervisor_of(selector.pattern):
+            return (selector.pattern,)
+        else:
+            candidates = self._parts(fault)
+        if selector.role and not any(each.role for each in candidates):
+            raise UnknownTarget(f"nothing here is {selector.text!r}: the store has no leader now")
+        if selector.count:
+            # Sample among those that can have the fault; if none can, the caller reports why.
+            matched = [each for each in candidates if selector.matches(each)]
+            able = [each for each in matched if not self._obstacle(fault, each.name)]
+            candidates = able or candidates
+        return select(selector.text, candidates, self._random)
+
+    def _parts(self, fault: Fault) -> list[Target]:
+        """Return every target but pods. Links and disks exist while their machine is down, too."""
+        names = {*self.targets(), *self._system.ports}
+        if fault.spec.group != "process":
+            names.update(part for machine in self.machines.values() for part in machine.parts())
+        labels = {name: machine.labels for name, machine in self.machines.items()}
+        labels |= {f"node/{node.name}": node.labels for node in cached(self.machines, "nodes")}
+        roles = {}
+        if leader := self.leader():
+            for master, state in self.disks.states.items():
+                roles |= dict.fromkeys(state.names, "leader" if master == leader else "follower")
+        return [Target(n, labels.get(machine_of(n), {}), roles.get(n, "")) for n in sorted(names)]
+
+    def _obstacle(self, fault: Fault, name: str) -> str:
+        """Return why a target cannot have a fault; empty if it can."""
+        spec, head = fault.spec, name.partition("/")[0]
+        kinds = [head] if name in self.machines or head == "pod" else ["actor"]
+        if not any(kind in spec.targets for kind in (*kinds, "store" if head == "store" else "")):
+            return f"it applies to a {' or '.join(spec.targets)}"
+        if spec.group == "pod":
+            return self._pods.obstacle(fault, name)
+        if spec.group == "disk" and self.disks.state_of(name) is None:
+            return "it runs no member of the embedded store"
+        if spec.group == "process" and self._processes.supervisor_of(name) is None:
+            return "it has no supervisor"
+        if isinstance(fault, Crash) and not self._processes.is_running(name):
+            return "it is not running"
+        return ""
+
+    # Changes
+
+    def _begin(
+        self,
+        fault: Fault,
+        groups: tuple[tuple[str, ...], ...],
+        peers: tuple[str, ...] = (),
+        for_s: float | None = None,
+    ) -> FaultHandle:
+        handle = FaultHandle(next(self._numbers), fault, groups, peers, for_s, self._end)
+        self._active[handle.id] = handle
+        self._derive(fault.spec.group)
+        self._announce(handle, "fault-injected")
+        if not fault.spec.lasting:
+            self._strike(handle)
+        return handle
+
+    def _end(self, handle: FaultHandle) -> None:
+        del self._active[handle.id]
+        if (timer := self._timers.pop(handle.id, None)) is not None:
+            timer.cancel()
+        if isinstance(handle.fault, ApiRule):
+            del self._rules[handle.targets[0]]
+            self._api.heal(name for name in handle.targets if name in self._api.standing)
+        self._derive(handle.fault.spec.group)
+        self._announce(handle, "fault-healed" if handle.fault.spec.lasting else "")
+
+    def _strike(self, handle: FaultHandle) -> None:
+        """Carry out a fault that does not last."""
+        fault = handle.fault
+        for name in handle.targets:
+            if isinstance(fault, PodKill):
+                assert self._deleter is not None
+                tasks, client = self._deleter
+                uid = self._pods.known[name]["metadata"]["uid"]
+                tasks.start_soon(delete_pod, client, handle, name, uid)
+            elif isinstance(fault, ContainerExit | OomKill):
+                node = self._pods.known[name]["spec"]["nodeName"]
+                self._pods.end_containers(fault, name, self.clocks.at(f"node/{node}"))
+            elif supervisor := self._processes.supervisor_of(name):
+                supervisor.crash(name)
+        if not isinstance(fault, PodKill):
+            handle.heal()
+
+    def _of_group(self, group: str) -> list[FaultHandle]:
+        return [each for each in self._active.values() if each.fault.spec.group == group]
+
+    def _derive(self, group: str) -> None:
+        active = self._of_group(group)
+        if group == "network":
+            self._network.set_policy(partial(link_state, active) if active else None)
+            self.links_changed()
+        elif group == "process":
+            self._processes.apply(active)
+        elif group == "disk":
+            self.disks.apply(active)
+        elif group == "clock":
+            self.clocks.apply(active)
+        elif group == "pod":
+            self._pods.apply(active)
+
+    def _follow_rules(self) -> None:
+        """Keep one handle per API rule, however it was added or removed."""
+        for name, handle in list(self._rules.items()):
+            if name not in self._api.standing:
+                handle.heal()
+        for name, standing in list(self._api.standing.items()):
+            if name not in self._rules:
+                self._rules[name] = self._begin(ApiRule(standing.rule), ((name,),))
+
+    def _clock_stepped(self, machine: str) -> None:
+        # As after a step of the host's clock: these keep deadlines in wall time.
+        kind, _, name = machine.partition("/")
+        self._processes.restart(f"{'kubelet' if kind == 'node' else 'controllers'}/{name}")
+
+    def _announce(self, handle: FaultHandle, event: str) -> None:
+        if handle.error:
+            log_event(_log, logging.ERROR, "chaos", "fault-failed", id=handle.id, why=handle.error)
+        elif event:
+            log_event(_log, logging.INFO, "chaos", event, id=handle.id, fault=str(handle))
+        for listener in tuple(self.listeners):
+            listener(handle)

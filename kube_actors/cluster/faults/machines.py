@@ -1,0 +1,73 @@
+"""The machines of a cluster, and which machine each actor runs on."""
+
+from collections.abc import Callable, Mapping
+from typing import Final
+
+import attrs
+
+from kube_actors.actor import State, Supervisor, covering
+from kube_actors.apiserver.cache import WatchCache
+from kube_actors.node import ContainerRuntime, PodFaults
+
+MASTER_PARTS: Final = ("store", "apiserver", "controllers", "scheduler")
+NODE_PARTS: Final = ("kubelet", "proxy")
+
+
+@attrs.define
+class Machine:
+    """A master or a node.
+
+    Attributes:
+        supervisor: The supervisor of its actors while it is up.
+        trouble: Why its disk cannot be used, according to the last attempt.
+        shut_down: For a node that is up: ends its pods, then calls its argument.
+        labels: A node's configured labels.
+        runtime: A node's container runtime while it is up.
+        cache: The watch cache of a master's latest API server.
+    """
+
+    name: str
+    supervisor: Supervisor | None = None
+    trouble: str = ""
+    shut_down: Callable[[Callable[[], None]], None] | None = None
+    labels: Mapping[str, str] = attrs.field(factory=dict)
+    runtime: ContainerRuntime | None = None
+    pods: PodFaults = attrs.field(factory=PodFaults)
+    cache: WatchCache | None = None
+
+    def addresses(self) -> tuple[str, ...]:
+        """Return its actors, including killed ones; none while it is down."""
+        if self.supervisor is None:
+            return ()
+        return tuple(child.address for child in self.supervisor.statistics().children)
+
+    def running(self) -> tuple[str, ...]:
+        """Return the actors that run on it now."""
+        if self.supervisor is None:
+            return ()
+        children = self.supervisor.statistics().children
+        return tuple(child.address for child in children if child.state is State.RUNNING)
+
+    def parts(self) -> tuple[str, ...]:
+        """Return the actors that it has when it is up."""
+        kind, _, name = self.name.partition("/")
+        return tuple(f"{part}/{name}" for part in (NODE_PARTS if kind == "node" else MASTER_PARTS))
+
+
+def machine_of(address: str) -> str:
+    """Return the name of the machine that an address belongs to; empty if there is none."""
+    head, _, rest = address.partition("/")
+    first = rest.partition("/")[0]
+    if head == "controller":
+        return f"master/{rest.rpartition('/')[2]}"
+    if head == "master" or head in MASTER_PARTS:
+        return f"master/{first}"
+    return f"node/{first}" if head in ("node", "power", *NODE_PARTS) else ""
+
+
+def owners(address: str) -> frozenset[str]:
+    """Return every target name that includes an address: its prefixes, parent and machine."""
+    names = [*covering(address), machine_of(address)]
+    if address.startswith("controller/"):
+        names.append(f"controllers/{address.rpartition('/')[2]}")
+    return frozenset(filter(None, names))

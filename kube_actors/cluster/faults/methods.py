@@ -1,0 +1,364 @@
+"""``Faults``: one method per fault, and the chaos verbs by name."""
+
+import logging
+import re
+from collections.abc import Sequence
+
+import kube_actors.faults as kinds
+from kube_actors.actor import MemoryNetwork, Supervisor, log_event
+from kube_actors.apiserver.faults import RuleBook
+from kube_actors.cluster.faults.disks import ERASING
+from kube_actors.cluster.faults.handle import AddedRules, FaultHandle
+from kube_actors.cluster.faults.injector import Injector
+from kube_actors.cluster.faults.links import link_state
+from kube_actors.cluster.faults.machines import machine_of
+from kube_actors.debug import FaultHit, FaultRule
+from kube_actors.faults import Direction, Target, UnknownTarget, select
+
+_log = logging.getLogger(__name__)
+
+TARGETED_VERBS = ("kill", "revive", "crash", "pause", "resume", "shutdown")
+"""The verbs that take only targets."""
+
+VERBS = (*TARGETED_VERBS, "partition", "lose", "delay", "heal")
+
+Targets = str | Sequence[str]
+
+
+class Faults(Injector):
+    """The fault injector of a cluster.
+
+    Each method that is named after a fault injects it as ``inject`` does, and returns its handle.
+    A target is a selector or a list of them; ``kube_actors.faults`` describes both.
+    """
+
+    def __init__(self, root: Supervisor, network: MemoryNetwork, api: RuleBook) -> None:
+        super().__init__(root, network, api)
+        self._settings: dict[tuple[str, tuple[str, ...]], FaultHandle] = {}
+
+    # Processes
+
+    def kill(self, target: Targets, *, for_s: float | None = None) -> FaultHandle:
+        """Stop the target at once; it stays down until healed or revived."""
+        return self.inject(kinds.Kill(target), for_s)
+
+    def crash(self, target: Targets) -> FaultHandle:
+        """End the target as an exception does; its supervisor restarts it.
+
+        Unlike ``inject``, this accepts a target that is down: it logs a warning, and the handle's
+        ``targets`` leave it out.
+        """
+        fault = kinds.Crash(target)
+        names = self._select(kinds.Kill(target), fault.targets)
+        running = tuple(filter(self._processes.is_running, names))
+        for name in (name for name in names if name not in running):
+            log_event(_log, logging.WARNING, "chaos", "fault-skipped", fault="crash", down=name)
+        return self._begin(fault, (running,))
+
+    def pause(self, target: Targets, *, for_s: float | None = None) -> FaultHandle:
+        """Hold all that the target sends and receives; a node's pods stop too."""
+        return self.inject(kinds.Pause(target), for_s)
+
+    def shutdown(self, target: Targets, *, for_s: float | None = None) -> FaultHandle:
+        """Have a node end its pods and power off. Raises ValueError unless it is a node and up."""
+        fault = kinds.Shutdown(target)
+        kinds.check_duration(fault, for_s)
+        names = self._select(kinds.Kill(target), fault.targets)
+        for name in names:
+            if name not in self.machines or self.machines[name].shut_down is None:
+                raise kinds.UnsupportedFault(
+                    f"only a node that is up shuts down, as node/NAME; kill takes {name}"
+                )
+        return self.inject(kinds.Shutdown(names), for_s)
+
+    def revive(self, target: Targets) -> None:
+        """Release the target from every kill and shutdown; it restarts with what it had stored."""
+        self._release(target, (kinds.Kill, kinds.Shutdown))
+
+    def resume(self, target: Targets) -> None:
+        """Release the target, and a machine's actors, from every pause."""
+        self._release(target, (kinds.Pause,))
+
+    def _release(self, target: Targets, classes: tuple[type[kinds.Fault], ...]) -> None:
+        handles = [each for each in self.active if isinstance(each.fault, classes)]
+        # An actor that is held down has no supervisor while its machine is down too.
+        held = [Target(name) for each in handles for name in each.remaining]
+        names: list[str] = []
+        for text in kinds.Kill(target).targets:
+            for selector in kinds.parse_selectors(text):
+                try:
+                    names += self._matches(kinds.Kill(target), selector)
+                except UnknownTarget:
+                    if not any(map(selector.matches, held)):
+                        raise
+                    names += select(selector.text, held, self._random)
+        for handle in handles:
+            released = self._split_machines(handle, names) if kinds.Pause in classes else names
+            handle.release(*released)
+        self._derive("process")
+
+    def _split_machines(self, pause: FaultHandle, names: list[str]) -> list[str]:
+        """Turn a paused machine into its actors if one of them resumes; return all that resume."""
+        for machine in dict.fromkeys(map(machine_of, names)):
+            if machine in pause.remaining:
+                others = (name for name in pause.remaining if name != machine)
+                pause.remaining = (*others, *self.machines[machine].parts())
+        return [*names, *(name for name in pause.remaining if machine_of(name) in names)]
+
+    # Network
+
+    def partition(
+        self, *groups: Targets, one_way: bool = False, for_s: float | None = None
+    ) -> FaultHandle:
+        """Cut the links between the groups, or between a single group and everything else."""
+        return self.inject(kinds.Partition(groups, one_way=one_way), for_s)
+
+    def loss(
+        self,
+        target: Targets,
+        probability: float,
+        *,
+        peers: Targets = (),
+        direction: Direction = "both",
+        for_s: float | None = None,
+    ) -> FaultHandle:
+        """Drop messages between the target and its peers, which are all others by default."""
+        return self.inject(kinds.Loss(target, probability, peers=peers, direction=direction), for_s)
+
+    def lose(self, target: Targets, probability: float) -> FaultHandle:
+        """Set the target's loss: as ``loss``, but replacing an earlier ``lose`` on it."""
+        return self._set(kinds.Loss(target, probability), probability)
+
+    def delay(
+        self,
+        target: Targets,
+        seconds: float,
+        jitter_s: float = 0.0,
+        *,
+        peers: Targets = (),
+        direction: Direction = "both",
+        for_s: float | None = None,
+    ) -> FaultHandle:
+        """Delay messages between the target and its peers, which are all others by default.
+
+        A call with only ``target`` and ``seconds`` replaces an earlier such call on that target.
+        """
+        fault = kinds.Delay(target, seconds, jitter_s, peers=peers, direction=direction)
+        if for_s is None and fault == kinds.Delay(target, seconds):
+            return self._set(fault, seconds)
+        return self.inject(fault, for_s)
+
+    def _set(self, fault: kinds.LinkFault, amount: float) -> FaultHandle:
+        """Inject a fault in place of the last one set on the same targets; 0 only removes that."""
+        handle = self.inject(fault)
+        key = (fault.name, handle.targets)
+        if key in self._settings:
+            self._settings[key].heal()
+        self._settings[key] = handle
+        if not amount:
+            handle.heal()
+        return handle
+
+    def reorder(
+        self,
+        target: Targets,
+        probability: float,
+        *,
+        peers: Targets = (),
+        direction: Direction = "both",
+        for_s: float | None = None,
+    ) -> FaultHandle:
+        """Let later messages overtake some between the target and its peers."""
+        fault = kinds.Reorder(target, probability, peers=peers, direction=direction)
+        return self.inject(fault, for_s)
+
+    def duplicate(
+        self,
+        target: Targets,
+        probability: float,
+        *,
+        peers: Targets = (),
+        direction: Direction = "both",
+        for_s: float | None = None,
+    ) -> FaultHandle:
+        """Deliver some messages between the target and its peers twice."""
+        fault = kinds.Duplicate(target, probability, peers=peers, direction=direction)
+        return self.inject(fault, for_s)
+
+    def corrupt(
+        self,
+        target: Targets,
+        probability: float,
+        *,
+        peers: Targets = (),
+        direction: Direction = "both",
+        for_s: float | None = None,
+    ) -> FaultHandle:
+        """Flip a bit in some messages between the target and its peers."""
+        fault = kinds.Corrupt(target, probability, peers=peers, direction=direction)
+        return self.inject(fault, for_s)
+
+    # Disks
+
+    def disk_slow(
+        self, target: Targets, delay_s: float, *, for_s: float | None = None
+    ) -> FaultHandle:
+        """Add ``delay_s`` to each write of a store member."""
+        return self.inject(kinds.DiskSlow(target, delay_s), for_s)
+
+    def disk_full(self, target: Targets, *, for_s: float | None = None) -> FaultHandle:
+        """Fail each write of a store member for lack of space."""
+        return self.inject(kinds.DiskFull(target), for_s)
+
+    def disk_failure(self, target: Targets, *, for_s: float | None = None) -> FaultHandle:
+        """Fail each write of a store member, and each opening of its disk."""
+        return self.inject(kinds.DiskFailure(target), for_s)
+
+    def torn_write(self, target: Targets, *, for_s: float | None = None) -> FaultHandle:
+        """Crash a store member in the middle of its next write."""
+        return self.inject(kinds.TornWrite(target), for_s)
+
+    def bit_rot(self, target: Targets, *, for_s: float | None = None) -> FaultHandle:
+        """Restart a store member with a corrupt log; healing rebuilds it."""
+        return self.inject(kinds.BitRot(target), for_s)
+
+    def disk_loss(self, target: Targets, *, for_s: float | None = None) -> FaultHandle:
+        """Restart a store member with an empty disk; healing rebuilds it."""
+        return self.inject(kinds.DiskLoss(target), for_s)
+
+    # Clocks
+
+    def clock_skew(
+        self, target: Targets, offset_s: float, *, for_s: float | None = None
+    ) -> FaultHandle:
+        """Step a machine's wall clock ahead, or back if ``offset_s`` is negative."""
+        return self.inject(kinds.ClockSkew(target, offset_s), for_s)
+
+    def clock_drift(
+        self, target: Targets, rate: float, *, for_s: float | None = None
+    ) -> FaultHandle:
+        """Run a machine's clock at ``rate`` seconds per true second."""
+        return self.inject(kinds.ClockDrift(target, rate), for_s)
+
+    # Pods
+
+    def pod_kill(self, target: Targets, grace_s: int = 0) -> FaultHandle:
+        """Delete pods in the background; ``await handle.wait()`` returns once they are deleted."""
+        return self.inject(kinds.PodKill(target, grace_s))
+
+    def container_exit(
+        self, target: Targets, exit_code: int = 137, *, container: str = ""
+    ) -> FaultHandle:
+        """End the running containers of pods with an exit code."""
+        return self.inject(kinds.ContainerExit(target, exit_code, container=container))
+
+    def oom_kill(self, target: Targets, *, container: str = "") -> FaultHandle:
+        """End the running containers of pods as the OOM killer does."""
+        return self.inject(kinds.OomKill(target, container=container))
+
+    def unready(
+        self,
+        target: Targets,
+        *,
+        container: str = "",
+        future: bool = False,
+        for_s: float | None = None,
+    ) -> FaultHandle:
+        """Report the containers of matching pods as not ready."""
+        return self.inject(kinds.Unready(target, container=container, future=future), for_s)
+
+    def slow_start(
+        self, target: Targets, delay_s: float, *, future: bool = False, for_s: float | None = None
+    ) -> FaultHandle:
+        """Delay each container start in matching pods."""
+        return self.inject(kinds.SlowStart(target, delay_s, future=future), for_s)
+
+    def pull_failure(
+        self, target: Targets, *, future: bool = False, for_s: float | None = None
+    ) -> FaultHandle:
+        """Fail each image pull of matching pods."""
+        return self.inject(kinds.PullFailure(target, future=future), for_s)
+
+    # API
+
+    def add(self, *rules: FaultRule) -> AddedRules:
+        """Add fault rules for the API's HTTP clients; the cluster's components are not affected.
+
+        Raises ValueError, and adds none, for a name that is taken or an invalid label selector.
+        """
+        for each in (rule for rule in rules if not isinstance(rule, FaultRule)):
+            raise TypeError(f"a rule is a FaultRule, as FaultRule('lose-answer'), not {each!r}")
+        return AddedRules(self._api, self._api.add(*rules))
+
+    @property
+    def hits(self) -> tuple[FaultHit, ...]:
+        """The latest requests and events that API rules affected, oldest first."""
+        return self._api.hits
+
+    # Verbs by name
+
+    def carry_out(self, verb: str, groups: Sequence[Sequence[str]]) -> None:
+        """Run one of ``VERBS``. If this raises, nothing has changed.
+
+        Raises:
+            ValueError: The verb is unknown or lacks its arguments.
+            UnknownTarget: A selector matches nothing.
+        """
+        targets = [",".join(group) for group in groups]
+        if verb == "heal" and not groups:
+            self.heal()
+        elif verb == "partition" and groups:
+            self.partition(*targets)
+        elif verb in ("lose", "delay"):
+            if len(groups) != 2 or not re.fullmatch(r"\d*\.?\d+", targets[1]):
+                raise ValueError("use lose TARGET PROBABILITY, or delay TARGET SECONDS")
+            for name in self._select(kinds.Partition(targets[0]), targets[:1]):
+                getattr(self, verb)(name, float(targets[1]))
+        elif verb in TARGETED_VERBS and groups:
+            getattr(self, verb)(targets)
+        else:
+            raise ValueError(
+                f"use {'|'.join(TARGETED_VERBS)}|partition TARGET…, lose TARGET PROBABILITY, "
+                "delay TARGET SECONDS, or heal without a target"
+            )
+
+    # State
+
+    def is_up(self, machine: str) -> bool:
+        """Test whether ``master/NUMBER`` or ``node/NAME`` exists and runs."""
+        found = self.machines.get(machine)
+        return found is not None and found.supervisor is not None
+
+    @property
+    def troubles(self) -> list[str]:
+        """Why store members cannot use their disks, according to each one's last attempt."""
+        return [machine.trouble for machine in self.machines.values() if machine.trouble]
+
+    @property
+    def partitions(self) -> tuple[tuple[tuple[str, ...], ...], ...]:
+        """The groups of each active partition."""
+        return tuple(h.groups for h in self.active if isinstance(h.fault, kinds.Partition))
+
+    def between(self, one: str, other: str) -> tuple[float, float]:
+        """Return the loss and the mean delay in seconds from one machine or actor to another."""
+        cut, quality = link_state(self._of_group("network"), one, other)
+        lost = quality.drop + quality.corrupt - quality.drop * quality.corrupt
+        return (1.0, 0.0) if cut else (lost, sum(quality.delay_s) / 2)
+
+    def crash_loops(self, count: int) -> dict[str, str]:
+        """Return the last error of each part that has crashed by itself ``count`` times or more."""
+        found = self._root.crash_loops(count)
+        for machine in self.machines.values():
+            if machine.supervisor is not None:
+                found |= machine.supervisor.crash_loops(count)
+        return found
+
+    def disk_replaced(self, master: int) -> None:
+        """End what a rebuild repairs: a store member's kill, bit rot and disk loss."""
+        for handle in self.active:
+            if isinstance(handle.fault, ERASING):
+                handle.release(f"master/{master}", f"store/{master}")
+            elif isinstance(handle.fault, kinds.Kill):
+                handle.release(f"store/{master}")
+        self._derive("disk")
+        self._derive("process")

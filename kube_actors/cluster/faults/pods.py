@@ -1,0 +1,152 @@
+"""Pod faults: finds pods in the API servers' caches and injects through the nodes that run them."""
+
+from collections.abc import Iterable, Iterator, Mapping
+
+import anyio
+
+from kube_actors.actor import ActorError, Clock
+from kube_actors.api import Object, StatusError, containers_of
+from kube_actors.apiserver.cache import Entry
+from kube_actors.client import Client
+from kube_actors.cluster.faults.handle import FaultHandle
+from kube_actors.cluster.faults.machines import Machine
+from kube_actors.faults import (
+    ContainerExit,
+    ContainerFault,
+    Fault,
+    OomKill,
+    PodKill,
+    PullFailure,
+    SlowStart,
+    Target,
+    TargetedFault,
+    Unready,
+    parse_selectors,
+)
+from kube_actors.node import PodCondition, ProcessRuntime, SimulatedRuntime
+from kube_actors.node.runtimes import ContainerState
+
+_RETRY_S = 1.0
+_OOM_EXIT_CODE = 137
+
+
+def cached(machines: Mapping[str, Machine], plural: str) -> Iterator[Entry]:
+    """Yield the objects of a core resource from the most current watch cache, without waiting."""
+    caches = [machine.cache for machine in machines.values() if machine.cache is not None]
+    if caches:
+        yield from max(caches, key=lambda cache: cache.revision).resource("", plural).entries()
+
+
+class Pods:
+    """The pods of one cluster."""
+
+    def __init__(self, machines: Mapping[str, Machine]) -> None:
+        self._machines = machines
+        self._active: list[FaultHandle] = []
+        self.known: dict[str, Object] = {}
+        """The pods by target name, as ``targets`` found them for the injection in progress."""
+
+    def targets(self) -> list[Target]:
+        """Return the pods that have neither ended nor been deleted."""
+        found = []
+        for entry in cached(self._machines, "pods"):
+            pod, name = entry.decode(), f"pod/{entry.namespace}/{entry.name}"
+            ended = entry.phase in ("Succeeded", "Failed")
+            if not ended and not pod["metadata"].get("deletionTimestamp"):
+                self.known[name] = pod
+                found.append(Target(name, entry.labels))
+        return found
+
+    def obstacle(self, fault: Fault, name: str) -> str:
+        """Return why a pod cannot have a fault; empty if it can."""
+        pod = self.known[name]
+        node = pod["spec"].get("nodeName")
+        if isinstance(fault, PodKill):
+            return ""
+        if node and f"node/{node}" not in self._machines:
+            return f"its node {node} has no kubelet in this cluster"
+        names = [container["name"] for container in containers_of(pod["spec"])]
+        if isinstance(fault, ContainerFault) and fault.container not in ("", *names):
+            return f"it has no container {fault.container!r}, only {', '.join(names)}"
+        if isinstance(fault, ContainerExit | OomKill):
+            machine = self._machines.get(f"node/{node}")
+            runtime = machine and machine.runtime
+            if runtime and not isinstance(runtime, ProcessRuntime | SimulatedRuntime):
+                return "its node uses a CRI runtime, which cannot fake an exit"
+            if not self._running(fault, pod):
+                return "no such container is running"
+        return ""
+
+    def _running(self, fault: ContainerFault, pod: Object) -> list[str]:
+        machine = self._machines.get(f"node/{pod['spec'].get('nodeName')}")
+        runs = (
+            machine.runtime.containers(pod["metadata"]["uid"])
+            if machine and machine.runtime
+            else ()
+        )
+        return [
+            run.id
+            for run in runs
+            if run.state is ContainerState.RUNNING and fault.container in ("", run.name)
+        ]
+
+    def end_containers(self, fault: ContainerExit | OomKill, name: str, clock: Clock) -> None:
+        """End the running containers of a pod that has no ``obstacle``."""
+        pod = self.known[name]
+        runtime = self._machines[f"node/{pod['spec']['nodeName']}"].runtime
+        assert isinstance(runtime, ProcessRuntime | SimulatedRuntime)
+        is_oom = isinstance(fault, OomKill)
+        code = fault.exit_code if isinstance(fault, ContainerExit) else _OOM_EXIT_CODE
+        for run in self._running(fault, pod):
+            runtime.crash_container(run, clock.now(), code, "OOMKilled" if is_oom else "")
+
+    def apply(self, active: Iterable[FaultHandle]) -> None:
+        """Give every node the lasting pod faults."""
+        before, self._active = self._active, [h for h in active if h.fault.spec.lasting]
+        if self._active != before:
+            for machine in self._machines.values():
+                machine.pods.change(self._condition if self._active else None)
+
+    def _condition(self, namespace: str, name: str, labels: Mapping[str, str]) -> PodCondition:
+        pod = Target(f"pod/{namespace}/{name}", labels)
+        faults = [handle.fault for handle in self._active if _follow(handle, pod)]
+        return PodCondition(
+            unready=tuple(each.container for each in faults if isinstance(each, Unready)),
+            start_delay_s=sum(each.delay_s for each in faults if isinstance(each, SlowStart)),
+            pull_fails=any(isinstance(each, PullFailure) for each in faults),
+        )
+
+
+def _follow(handle: FaultHandle, pod: Target) -> bool:
+    """Test whether a lasting fault applies to a pod; a new match is added to its targets."""
+    if pod.name in handle.remaining:
+        return True
+    assert isinstance(handle.fault, TargetedFault)
+    selectors = (each for text in handle.fault.targets for each in parse_selectors(text))
+    if not any(not each.count and each.matches(pod) for each in selectors):
+        return False
+    handle.targets = handle.remaining = (*handle.targets, pod.name)
+    return True
+
+
+async def delete_pod(client: Client, handle: FaultHandle, name: str, uid: str) -> None:
+    """Delete one pod of a ``pod-kill``; retry while the API is unavailable and it is not healed."""
+    assert isinstance(handle.fault, PodKill)
+    _, namespace, pod = name.split("/")
+    while True:
+        try:
+            await client.delete(
+                "pods", pod, namespace, grace_period_s=handle.fault.grace_s, uid=uid
+            )
+            break
+        except StatusError as error:
+            if error.code < 500 and error.code != 429:
+                if error.code not in (404, 409):
+                    handle.error = f"{name} was not deleted: {error}"
+                break
+        except ActorError:
+            pass
+        await anyio.sleep(_RETRY_S)
+        if not handle.active:
+            break
+    handle.release(name)

@@ -1,0 +1,118 @@
+"""Keeps actors and machines killed, paused or shut down as the active faults say."""
+
+from collections.abc import Iterable, Iterator, Mapping
+from functools import partial
+from typing import cast
+
+from kube_actors.actor import ActorSystem, Supervisor
+from kube_actors.cluster.faults.handle import FaultHandle
+from kube_actors.cluster.faults.machines import Machine, machine_of, owners
+from kube_actors.faults import Fault, Kill, Pause, Shutdown
+from kube_actors.node import ProcessRuntime
+
+
+class Processes:
+    """The supervised actors of one actor system."""
+
+    def __init__(
+        self, system: ActorSystem, root: Supervisor, machines: Mapping[str, Machine]
+    ) -> None:
+        self._system = system
+        self._root = root
+        self._machines = machines
+        # Dicts are ordered sets here: the order of kills and restarts must repeat with the seed.
+        self._killed: dict[str, None] = {}
+        self._paused: dict[str, None] = {}
+        self._shut_down: dict[str, None] = {}
+        self._draining: dict[str, None] = {}
+        self._down: dict[str, None] = {}
+
+    def supervisors(self) -> Iterator[Supervisor]:
+        """Yield every open supervisor, including the user's own."""
+        yield from cast("list[Supervisor]", list(self._system.open_supervisors))
+
+    def supervisor_of(self, address: str) -> Supervisor | None:
+        """Return the supervisor that has this child, if any."""
+        if address in self._root:
+            return self._root
+        machine = self._machines.get(machine_of(address))
+        if machine and machine.supervisor is not None and address in machine.supervisor:
+            return machine.supervisor
+        return next((each for each in self.supervisors() if address in each), None)
+
+    def is_running(self, address: str) -> bool:
+        """Test whether an actor has a live incarnation that no fault is about to end."""
+        return address in self._system.ports and owners(address).isdisjoint(self._down)
+
+    def restart(self, address: str) -> None:
+        """Replace a running or paused actor with a new incarnation."""
+        supervisor = self.supervisor_of(address)
+        if supervisor is not None and self.is_running(address):
+            supervisor.kill(address)
+            supervisor.revive(address)
+
+    def apply(self, active: Iterable[FaultHandle]) -> None:
+        """Bring every process to the state that the active process faults give it."""
+        handles = list(active)
+        paused_before, shut_before = self._paused, self._shut_down
+        self._killed, self._paused = _targets(handles, Kill), _targets(handles, Pause)
+        self._shut_down = _targets(handles, Shutdown)
+        for name in self._shut_down:
+            shut_down = self._machines[name].shut_down
+            if name not in shut_before and shut_down and self.is_running(name):
+                self._draining[name] = None
+                shut_down(partial(self._drained, name))
+        self._apply_down()
+        if self._paused != paused_before:
+            self._apply_pauses(paused_before)
+        self._system.on_launch = self._launched if handles or self._draining else None
+
+    def _apply_down(self) -> None:
+        before = self._down
+        self._down = self._killed | {n: None for n in self._shut_down if n not in self._draining}
+        for name in self._down:
+            if name not in before and (supervisor := self.supervisor_of(name)):
+                supervisor.kill(name)
+        for name in before:
+            if name not in self._down and (supervisor := self.supervisor_of(name)):
+                supervisor.revive(name)
+
+    def _apply_pauses(self, before: Mapping[str, None]) -> None:
+        for name in (*before, *self._paused):
+            if (name in before) != (name in self._paused) and name in self._machines:
+                self._pause_pods(self._machines[name])
+        for address in list(self._system.ports):
+            names = owners(address)
+            paused = not names.isdisjoint(self._paused)
+            if paused == names.isdisjoint(before) and (supervisor := self.supervisor_of(address)):
+                (supervisor.pause if paused else supervisor.resume)(address)
+
+    def _pause_pods(self, machine: Machine) -> None:
+        paused = machine.name in self._paused
+        if isinstance(machine.runtime, ProcessRuntime):
+            machine.runtime.pause(paused)
+        machine.pods.pause(paused)
+
+    def _drained(self, name: str) -> None:
+        """Power a node off after its pods have ended; it boots again if it was healed since."""
+        self._draining.pop(name, None)
+        self._apply_down()
+        self.restart(name)
+
+    def _launched(self, address: str) -> None:
+        if address in self._draining:
+            # The node lost power while it was ending its pods.
+            del self._draining[address]
+            self._apply_down()
+        supervisor = self.supervisor_of(address)
+        if supervisor is None:
+            return
+        if address in self._down:
+            supervisor.kill(address)
+        elif not owners(address).isdisjoint(self._paused):
+            supervisor.pause(address)
+
+
+def _targets(handles: Iterable[FaultHandle], kind: type[Fault]) -> dict[str, None]:
+    chosen = (handle for handle in handles if isinstance(handle.fault, kind))
+    return dict.fromkeys(name for handle in chosen for name in handle.remaining)

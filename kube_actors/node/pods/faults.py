@@ -1,0 +1,99 @@
+"""Injection points for faults in a node's pods, which work with any container runtime.
+
+The kubelet's view of a pod is changed before it decides, so statuses, events and backoff are those
+of the real failure.
+"""
+
+from collections.abc import Callable, Mapping
+
+from attrs import evolve, frozen
+
+from kube_actors.node.lifecycle import Action, Observed, Problem, Pull, Start
+from kube_actors.node.pods.entry import PodEntry
+from kube_actors.node.pods.queue import PodQueue
+from kube_actors.node.runtimes import ImageState, ImageStatus
+
+
+@frozen
+class PodCondition:
+    """The combined effect of the active faults on one pod. In ``unready``, "" is all containers."""
+
+    unready: tuple[str, ...] = ()
+    start_delay_s: float = 0.0
+    pull_fails: bool = False
+
+
+ConditionOf = Callable[[str, str, Mapping[str, str]], PodCondition]
+"""Returns the condition of the pod with this namespace, name and labels."""
+
+
+class PodFaults:
+    """The pod faults of one node; it outlives the node's kubelets.
+
+    ``condition_of`` is None while no fault is active, and nothing else here is called then.
+    """
+
+    __slots__ = ("_paused", "_pulled_at", "_queue", "_waiting_since", "condition_of")
+
+    def __init__(self) -> None:
+        self.condition_of: ConditionOf | None = None
+        self._queue: PodQueue | None = None
+        self._paused = False
+        self._pulled_at: dict[tuple[str, str], float] = {}
+        self._waiting_since: dict[tuple[str, str], float] = {}
+
+    def attach(self, queue: PodQueue | None) -> None:
+        """Connect the queue of the kubelet that runs now."""
+        self._queue = queue
+        self.pause(self._paused)
+
+    def change(self, condition_of: ConditionOf | None) -> None:
+        """Replace the active faults and sync every pod."""
+        self.condition_of = condition_of
+        if condition_of is None:
+            self._pulled_at.clear()
+            self._waiting_since.clear()
+        if self._queue is not None:
+            self._queue.look_at_all()
+
+    def pause(self, paused: bool) -> None:
+        """Stop or continue the kubelet's timers and pod syncs, and with them its probes."""
+        self._paused = paused
+        if self._queue is not None:
+            self._queue.pause(paused)
+
+    def overlay(self, entry: PodEntry, observed: Observed) -> Observed:
+        """Return the kubelet's observation of a pod as the faults change it."""
+        condition = self._condition(entry)
+        probes, images = dict(observed.probes), dict(observed.images)
+        problems = dict(observed.problems)
+        for name, view in observed.probes.items():
+            if "" in condition.unready or name in condition.unready:
+                probes[name] = evolve(view, ready=False)
+            since = self._waiting_since.get((entry.uid, name))
+            if since is not None and condition.start_delay_s:
+                problems[name] = Problem("ContainerCreating", "", since + condition.start_delay_s)
+        for name in observed.images if condition.pull_fails else ():
+            at = self._pulled_at.get((entry.uid, name))
+            images[name] = (
+                ImageStatus(ImageState.ABSENT)
+                if at is None
+                else ImageStatus(ImageState.FAILED, "", "ErrImagePull", "injected fault", at)
+            )
+        return evolve(observed, probes=probes, images=images, problems=problems)
+
+    def defers(self, entry: PodEntry, action: Action, now: float) -> bool:
+        """Record an action that the kubelet is about to take; True if it must not take it yet."""
+        if isinstance(action, Pull):
+            self._pulled_at[entry.uid, action.image.volume or action.name] = now
+        elif isinstance(action, Start):
+            key = (entry.uid, action.name)
+            if self._waiting_since.pop(key, None) is None and self._condition(entry).start_delay_s:
+                self._waiting_since[key] = now
+                return True
+        return False
+
+    def _condition(self, entry: PodEntry) -> PodCondition:
+        if self.condition_of is None:
+            return PodCondition()
+        return self.condition_of(entry.namespace, entry.name, entry.record.labels)

@@ -1,0 +1,101 @@
+"""Disk faults in memory and in a directory, and clock faults."""
+
+from datetime import datetime
+from pathlib import Path
+
+import anyio
+import pytest
+
+from kube_actors import Cluster
+from kube_actors.cluster import Timings
+from kube_actors.faults import UnsupportedFault
+from tests.cluster.test_faults import simulated, works
+
+pytestmark = pytest.mark.anyio
+
+
+async def until_voter(cluster: Cluster, master: int) -> None:
+    with anyio.fail_after(60):
+        while True:
+            await cluster.health.refresh()
+            status = cluster.health.members[master]
+            if status and not status.read_only and cluster.faults.disks.states[master].is_intact:
+                return
+            await anyio.sleep(0.01)
+
+
+async def break_and_heal(cluster: Cluster, name: str, caplog: pytest.LogCaptureFixture) -> None:
+    with getattr(cluster.faults, name.replace("-", "_"))("store/2") as handle:
+        await works(cluster, f"during-{name}")
+        with anyio.fail_after(60):
+            while f"injected fault {name}" not in caplog.text:  # noqa: ASYNC110
+                await anyio.sleep(0.01)
+        assert handle.active == (name != "torn-write")
+    await until_voter(cluster, 2)
+    with cluster.faults.kill("master/1"):
+        await works(cluster, f"after-{name}")
+        await cluster.client.get("configmaps", f"during-{name}", "default")
+
+
+@pytest.mark.parametrize(
+    "name", ["disk-full", "disk-failure", "torn-write", "bit-rot", "disk-loss"]
+)
+async def test_a_disk_fault_stops_its_member_until_it_is_healed(
+    name: str, caplog: pytest.LogCaptureFixture
+) -> None:
+    async with simulated(0) as cluster:
+        await break_and_heal(cluster, name, caplog)
+
+
+@pytest.mark.real_time
+@pytest.mark.parametrize("name", ["torn-write", "bit-rot"])
+async def test_disk_faults_work_on_a_data_directory(
+    name: str, tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    options = {"data_dir": tmp_path, "listen": None, "dns": False, "timings": Timings.quick()}
+    async with Cluster(3, 0, **options) as cluster:
+        await break_and_heal(cluster, name, caplog)
+    assert (tmp_path / "store/2/damaged-1").exists() == (name == "bit-rot")
+
+
+async def test_a_slow_disk_delays_writes_until_it_is_healed() -> None:
+    async with simulated(0) as cluster:
+        with cluster.faults.disk_slow("master/*", 0.05):
+            began_s = anyio.current_time()
+            await works(cluster, "a")
+            assert anyio.current_time() - began_s > 0.049
+        with cluster.faults.disk_slow("master/*", 1e6), pytest.raises(TimeoutError):
+            await works(cluster, "b", timeout_s=2)
+        await works(cluster, "b")
+
+
+async def test_no_fault_erases_the_logs_of_a_majority() -> None:
+    async with simulated(0) as cluster:
+        with pytest.raises(UnsupportedFault, match="majority"):
+            cluster.faults.disk_loss("master/1,master/2")
+        cluster.faults.bit_rot("master/1")
+        with pytest.raises(UnsupportedFault, match="majority"):
+            cluster.faults.disk_loss("master/2")
+        await cluster.rebuild_store(1)
+        assert not cluster.faults.active
+        with pytest.raises(UnsupportedFault, match="majority"):
+            cluster.faults.disk_loss("master/2")
+        await until_voter(cluster, 1)
+        cluster.faults.disk_loss("master/2")
+
+
+async def test_a_nodes_heartbeats_carry_the_time_of_its_own_clock() -> None:
+    async def offset_s() -> float:
+        await anyio.sleep(3)
+        lease = await cluster.client.get("leases", "node-1", "kube-node-lease")
+        renewed = datetime.fromisoformat(lease["spec"]["renewTime"])
+        return renewed.timestamp() - cluster.system.clock.now()
+
+    async with simulated() as cluster:
+        with cluster.faults.clock_skew("node/node-1", 3600):
+            assert await offset_s() == pytest.approx(3600, abs=3)
+        assert await offset_s() == pytest.approx(0, abs=3)
+        with cluster.faults.clock_drift("node/node-1", 10):
+            assert await offset_s() == pytest.approx(27, abs=5)
+        assert await offset_s() == pytest.approx(0, abs=3)
+        assert (await cluster.status())["nodes"]["node-1"]["ready"]
