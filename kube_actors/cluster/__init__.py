@@ -12,6 +12,7 @@ from kube_actors.cluster.host_loop import FORKED
 from kube_actors.cluster.keys import ADMIN_GROUP, ADMIN_USER, cluster_number, write_kubeconfig
 from kube_actors.cluster.life import NotRunning, RunsAlready
 from kube_actors.cluster.master import Engine
+from kube_actors.cluster.mirror import Mirror
 from kube_actors.cluster.readiness import NotReady
 from kube_actors.cluster.simulated import simulating
 from kube_actors.debug import FaultRule
@@ -30,6 +31,7 @@ __all__ = [
     "Faults",
     "Image",
     "InvalidConfig",
+    "Mirror",
     "NoFreeBlock",
     "NodeSpec",
     "NotReady",

@@ -26,6 +26,7 @@ from kube_actors.apiserver.who import kubeconfig, server_context
 from kube_actors.client import Client, wait_for
 from kube_actors.cluster.addresses import Wiring, dns_place, wired
 from kube_actors.cluster.answers import ChaosDone, plain
+from kube_actors.cluster.checks import Checks
 from kube_actors.cluster.config import (
     QUOTA_BYTES,
     ClusterConfig,
@@ -68,7 +69,7 @@ RESTARTS_MAX = 1000
 """Machines fail alone: one that cannot live is tried for ever, and never ends the others."""
 
 
-class Cluster(Life, Talking):
+class Cluster(Life, Talking, Checks):
     """Masters, nodes and everything between them: ``async with`` it, or ``start`` and ``stop`` it.
 
     ``masters`` is 1, 3 or 5. ``nodes`` is a count or ``NodeSpec``s; ``runtime`` ("process": real
@@ -255,6 +256,7 @@ class Cluster(Life, Talking):
 
     @asynccontextmanager
     async def _serving(self, listener: Any, host: str, port: int) -> AsyncIterator[None]:
+        self.started_s = anyio.current_time()
         clock = self._clock or HostClock()
         network = self._network or MemoryNetwork(self._seed)
         self.url = f"https://{with_port(host, port)}" if listener is not None else ""
