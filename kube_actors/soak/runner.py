@@ -1,0 +1,285 @@
+"""One soak run: apply the manifests, inject the faults, heal them, and wait for recovery."""
+
+import re
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from functools import partial
+from random import Random
+from typing import Any, Final
+
+import anyio
+from attrs import Factory, define, evolve, frozen
+
+from kube_actors.actor import ActorError
+from kube_actors.api import StatusError
+from kube_actors.cluster import Cluster
+from kube_actors.faults import (
+    Entry,
+    Fault,
+    Schedule,
+    Target,
+    Topology,
+    UnknownTarget,
+    UnsupportedFault,
+    generate,
+    select,
+)
+from kube_actors.invariants import Violation
+from kube_actors.network import connect_tcp
+from kube_actors.simulation import minimize, run
+from kube_actors.soak.workloads import pod_selectors, replicas
+from kube_actors.trials import Check, check_failure
+
+_PERIOD_S: Final = 1.0
+_REQUEST_S: Final = 2.0
+_STABLE_S: Final = 10.0
+_SHRINK_RUNS_MAX: Final = 20
+_CANARY: Final = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "chaos-run"}}
+
+
+@frozen
+class Probe:
+    """An HTTP GET through a Service, which must respond with a status of 2xx or 3xx."""
+
+    namespace: str
+    service: str
+    port: int
+    path: str
+
+    @classmethod
+    def parse(cls, text: str) -> "Probe":
+        """Parse ``[NAMESPACE/]SERVICE:PORT[/PATH]``. Raises ValueError."""
+        found = re.fullmatch(r"(?:([a-z0-9-]+)/)?([a-z0-9-]+):([0-9]{1,5})(/[!-~]*)?", text)
+        if found is None:
+            raise ValueError(f"{text!r} is not a probe: write [NAMESPACE/]SERVICE:PORT[/PATH]")
+        return cls(found[1] or "default", found[2], int(found[3]), found[4] or "/")
+
+    def __str__(self) -> str:
+        return f"{self.namespace}/{self.service}:{self.port}{self.path}"
+
+
+@frozen
+class Plan:
+    """The arguments of ``kube-actors chaos run``. Without a ``schedule``, faults are generated."""
+
+    manifests: Sequence[Any]
+    always: Sequence[Check] = ()
+    expect: Sequence[Check] = ()
+    schedule: Schedule | None = None
+    faults: Sequence[str] = ()
+    probes: Sequence[Probe] = ()
+    masters: int = 3
+    nodes: int = 3
+    duration_s: float = 120.0
+    recover_s: float = 600.0
+    real_time: bool = False
+    backend: str = "asyncio"
+
+
+@define
+class Result:
+    """The record of one run. Times are seconds since the workloads were first ready.
+
+    Attributes:
+        injected: The begin, end and description of each fault.
+        skipped: The faults that had no target when they were due, with the reason.
+        ready: Each workload's ready replicas, as (time, count) at each change.
+        requests: The API's and each probe's requests, as (time, latency, succeeded).
+    """
+
+    seed: int
+    schedule: Schedule = Factory(Schedule)
+    violation: Violation | None = None
+    injected: list[tuple[float, float, str]] = Factory(list)
+    skipped: list[str] = Factory(list)
+    ready: dict[str, list[tuple[float, int]]] = Factory(dict)
+    requests: dict[str, list[tuple[float, float, bool]]] = Factory(dict)
+    end_s: float = 0.0
+
+
+def run_once(plan: Plan, seed: int) -> Result:
+    """Run the plan with one seed. Raises ValueError or StatusError if the plan is wrong."""
+
+    async def main() -> Result | Exception:
+        runtime = "process" if plan.real_time else "simulated"
+        async with Cluster(plan.masters, plan.nodes, runtime=runtime) as cluster:
+            try:
+                return await _Run(plan, seed, cluster).run()
+            except Exception as error:  # Raised outside, where no task group wraps it.
+                return error
+
+    virtual = not plan.real_time
+    result = run(main, virtual_time=virtual, seed=seed if virtual else None, backend=plan.backend)
+    if isinstance(result, Exception):
+        raise result
+    return result
+
+
+def run_seed(plan: Plan, seed: int, *, shrink: bool = True) -> Result:
+    """Run the plan; on virtual time, return the smallest failing run that is found."""
+    result = run_once(plan, seed)
+    if (found := result.violation) is None or plan.real_time or not shrink:
+        return result
+
+    def reproduce(entries: tuple[Entry, ...]) -> Result | None:
+        try:
+            again = run_once(evolve(plan, schedule=Schedule(entries)), seed)
+        except ValueError:
+            return None
+        return again if again.violation and again.violation.invariant == found.invariant else None
+
+    def shorter(entry: Entry) -> Entry | None:
+        for_s = entry.for_s or 0
+        return evolve(entry, for_s=round(for_s / 2, 2)) if for_s > 2 else None
+
+    entries = result.schedule.entries
+    return minimize(entries, result, reproduce, weaken=[shorter], runs_max=_SHRINK_RUNS_MAX).failure
+
+
+class _Run:
+    def __init__(self, plan: Plan, seed: int, cluster: Cluster) -> None:
+        self._plan, self._cluster, self._result = plan, cluster, Result(seed)
+        self._mirror = cluster.mirror()
+        self._began_s = anyio.current_time()
+        self._random = Random(f"{seed}/hosts")
+        self._failing: dict[str, bool] = {}
+        self._scope = anyio.CancelScope()
+
+    @property
+    def _now_s(self) -> float:
+        return anyio.current_time() - self._began_s
+
+    async def run(self) -> Result:
+        plan, result = self._plan, self._result
+        await self._cluster.client.apply(plan.manifests)
+        requests = {"API": self._write} | {str(p): await self._http(p) for p in plan.probes}
+        async with self._mirror.following() as self._scope, anyio.create_task_group() as tasks:
+            await self._mirror.catch_up()
+            await self._settle("start", plan.always)
+            self._began_s = anyio.current_time()
+            names = tuple(node.name for node in self._cluster.config.nodes)
+            topology = Topology(plan.masters, names, pod_selectors(self._mirror.objects()))
+            result.schedule = plan.schedule or generate(
+                result.seed, topology, plan.duration_s, plan.faults
+            )
+            self._mirror.on_change = self._changed
+            self._changed(set())
+            for name, request in requests.items():
+                tasks.start_soon(self._measure, name, request)
+            await self._inject_all()
+            await self._settle("recovery", plan.expect)
+            tasks.cancel_scope.cancel()
+        result.end_s = self._now_s
+        result.injected = [(a, min(b, result.end_s), text) for a, b, text in result.injected]
+        if result.skipped and not result.injected and result.violation is None:
+            raise ValueError(f"no fault could be injected: {result.skipped[0]}")
+        return result
+
+    def _violate(self, invariant: str, text: str, obj: str = "") -> None:
+        if self._result.violation is None:
+            faults = tuple(map(str, self._cluster.faults.active))
+            revision = self._mirror.revision
+            self._result.violation = Violation(invariant, text, self._now_s, revision, obj, faults)
+        self._scope.cancel()
+
+    def _changed(self, plurals: set[str]) -> None:
+        objects = self._mirror.objects()
+        for name, (ready, _) in replicas(objects).items():
+            series = self._result.ready.setdefault(name, [])
+            if not series or series[-1][1] != ready:
+                series.append((self._now_s, ready))
+        if text := check_failure(self._plan.always, objects):
+            self._violate("always", text)
+
+    def _problem(self, checks: Sequence[Check]) -> tuple[str, str]:
+        objects = self._mirror.objects()
+        counts = replicas(objects)
+        for name in {**self._result.ready, **counts}:
+            ready, desired = counts.get(name, (0, 1))
+            if ready < desired:
+                return f"{ready} of {desired} replicas are ready", name
+        for name in (name for name, failing in self._failing.items() if failing):
+            return "requests fail", name
+        return check_failure(checks, objects), ""
+
+    async def _settle(self, invariant: str, checks: Sequence[Check]) -> None:
+        """Wait until all has been well for ``_STABLE_S``: a status lags behind the last fault."""
+        deadline_s, bad_s = self._now_s + self._plan.recover_s, self._now_s
+        while self._now_s - bad_s < _STABLE_S:
+            await anyio.sleep(_PERIOD_S)
+            text, obj = self._problem(checks)
+            bad_s = self._now_s if text else bad_s
+            if text and bad_s >= deadline_s:
+                self._violate(invariant, f"{text} after {self._plan.recover_s:g} s", obj)
+
+    async def _inject_all(self) -> None:
+        schedule = self._result.schedule
+        endless = any(each.for_s is None and each.fault.spec.lasting for each in schedule.entries)
+        end_s = schedule.end_s + (self._plan.duration_s if endless else _PERIOD_S)
+        for entry in schedule.entries:
+            await anyio.sleep_until(self._began_s + entry.at_s)
+            try:
+                handle = self._cluster.faults.inject(self._on_hosts(entry.fault), entry.for_s)
+            except (UnknownTarget, UnsupportedFault) as error:
+                self._result.skipped.append(f"{entry}: {error}")
+            else:
+                self._result.injected.append((entry.at_s, min(entry.end_s, end_s), str(handle)))
+        await anyio.sleep_until(self._began_s + end_s)
+        self._cluster.faults.heal()
+
+    def _on_hosts(self, fault: Any) -> Fault:
+        """Replace the pods that a network or clock fault selects with the nodes that run them."""
+        if fault.spec.group not in ("network", "clock"):
+            return fault  # type: ignore[no-any-return]
+        hosts: Mapping[Target, str] = {
+            Target(f"pod/{namespace}/{name}", pod["metadata"].get("labels", {})): f"node/{node}"
+            for (namespace, name), pod in self._mirror.resources.get(("", "pods"), {}).items()
+            if (node := pod["spec"].get("nodeName"))
+        }
+
+        def nodes(text: str) -> str:
+            if not re.search(r"(^| )pod[/\[]", text):
+                return text
+            names = select(text, list(hosts), self._random)
+            return ",".join(sorted({node for pod, node in hosts.items() if pod.name in names}))
+
+        fields = (name for name in ("targets", "peers") if hasattr(fault, name))
+        changes = {name: tuple(map(nodes, getattr(fault, name))) for name in fields}
+        return evolve(fault, **changes)  # type: ignore[no-any-return]
+
+    async def _measure(self, name: str, request: Callable[[], Awaitable[bool]]) -> None:
+        series = self._result.requests[name] = []
+        while True:
+            began_s, succeeded = self._now_s, False
+            with anyio.move_on_after(_REQUEST_S):
+                succeeded = await request()
+            series.append((began_s, self._now_s - began_s, succeeded))
+            self._failing[name] = not succeeded
+            await anyio.sleep(_PERIOD_S)
+
+    async def _write(self) -> bool:
+        canary = {**_CANARY, "data": {"time": f"{self._now_s:.3f}"}}
+        try:
+            await self._cluster.client.apply(canary, namespace="kube-system")
+        except (StatusError, ActorError):
+            return False
+        return True
+
+    async def _http(self, probe: Probe) -> Callable[[], Awaitable[bool]]:
+        spec = (await self._cluster.client.get("services", probe.service, probe.namespace))["spec"]
+        address, ports = spec.get("clusterIP", "None"), spec.get("ports", ())
+        if address == "None" or probe.port not in [each["port"] for each in ports]:
+            raise ValueError(f"probe {probe}: the Service has no cluster IP, or not that port")
+        return partial(_get, address, probe)
+
+
+async def _get(address: str, probe: Probe) -> bool:
+    request = f"GET {probe.path} HTTP/1.1\r\nHost: {probe.service}\r\nConnection: close\r\n\r\n"
+    try:
+        async with await connect_tcp(address, probe.port) as stream:
+            await stream.send(request.encode())
+            head = b""
+            while len(head) < len(b"HTTP/1.1 200"):
+                head += await stream.receive()
+    except (OSError, anyio.BrokenResourceError, anyio.EndOfStream):
+        return False
+    return re.match(rb"HTTP/1\.[01] [23]", head) is not None

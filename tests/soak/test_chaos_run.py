@@ -1,0 +1,78 @@
+"""``chaos run`` passes a workload that recovers; it shrinks and replays one that fails."""
+
+import shlex
+from pathlib import Path
+from xml.etree import ElementTree
+
+import pytest
+from click.testing import CliRunner
+
+from kube_actors import faults
+from kube_actors.cli import main
+from kube_actors.soak import read_faults
+
+APP = """
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web}
+spec:
+  replicas: 2
+  selector: {matchLabels: {app: web}}
+  template: {metadata: {labels: {app: web}}, spec: {containers: [{name: web, image: web}]}}
+"""
+SCHEDULE = """
+format: 1
+faults:
+- {at_s: 1, for_s: 2, fault: delay, targets: ["pod[app=web]"], delay_s: 0.01}
+- {at_s: 4, fault: pod-kill, targets: ["1 of pod[app=web]"]}
+"""
+MESH = """apiVersion: chaos-mesh.org/v1alpha1
+kind: {}
+spec:
+  mode: one
+  duration: 1m30s
+  selector: {{labelSelectors: {{app: web}}}}
+  {}
+"""
+POD = "1 of pod/default/*[app=web]"
+
+
+def test_a_failure_is_shrunk_and_its_command_replays_it(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    Path("app.yaml").write_text(APP)
+    Path("faults.yaml").write_text(SCHEDULE)
+    Path("always.yaml").write_text("{kind: Deployment, status: {readyReplicas: 2}}")
+    words = shlex.split("chaos run -f app.yaml --masters 1 --nodes 1 --report out")
+    words += ["--schedule", "faults.yaml"]
+    passed = CliRunner().invoke(main, words)
+    assert (passed.exit_code, "faults: 2" in passed.output) == (0, True), passed.output
+    assert "Ready replicas of deployment/default/web" in Path("out/report.html").read_text("utf-8")
+    failed = CliRunner().invoke(main, [*words, "--always", "always.yaml"])
+    assert failed.exit_code == 1
+    assert [e.fault.name for e in faults.Schedule.read("out/seed-0.json").entries] == ["pod-kill"]
+    assert ElementTree.parse("out/junit.xml").getroot().get("failures") == "1"
+    account, _, rest = failed.output.partition("replay: kube-actors ")
+    again = CliRunner().invoke(main, shlex.split(rest.splitlines()[0]))
+    assert again.output.startswith(account)
+
+
+@pytest.mark.parametrize(
+    ("kind", "fields", "fault"),
+    [
+        ("PodChaos", "action: pod-failure", faults.Unready(POD)),
+        ("TimeChaos", "timeOffset: -10m", faults.ClockSkew(POD, -600)),
+        ("NetworkChaos", "action: partition", faults.Partition(POD, one_way=True)),
+        ("NetworkChaos", "action: loss\n  loss: {loss: '25'}", faults.Loss(POD, 0.25, direction="out")),
+    ],
+)
+def test_chaos_mesh_files_become_faults_and_other_fields_are_rejected(
+    tmp_path: Path, kind: str, fields: str, fault: faults.Fault
+) -> None:
+    path = tmp_path / "mesh.yaml"
+    path.write_text(MESH.format(kind, fields))
+    assert read_faults([path]).entries == (faults.Entry(0, fault, 90),)
+    path.write_text(MESH.format(kind, f"device: eth0\n  {fields}"))
+    with pytest.raises(ValueError, match=r"7.*spec\.device: this field is not supported"):
+        read_faults([path])
