@@ -438,6 +438,7 @@ def status(kubeconfig: Kubeconfig, output: str, watch: bool) -> None:
 
 
 from kube_actors.cli.chaos import chaos  # noqa: E402  (their options need nothing heavy)
+from kube_actors.cli.chaos_run import chaos_run  # noqa: E402
 from kube_actors.cli.images import images  # noqa: E402
 from kube_actors.cli.looking import top  # noqa: E402
 from kube_actors.cli.operators import test, trace  # noqa: E402
@@ -445,5 +446,6 @@ from kube_actors.cli.sim import sim  # noqa: E402
 from kube_actors.cli.store import store  # noqa: E402
 
 store.add_command(serve)
+chaos.add_command(chaos_run)
 for _command in (chaos, images, sim, store, test, top, trace):
     main.add_command(_command)

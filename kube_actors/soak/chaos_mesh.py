@@ -65,7 +65,9 @@ class _Fields:
         return -total if text.startswith("-") else total
 
     def number(self, name: str) -> float:
-        if not re.fullmatch(r"[0-9]{1,9}(\.[0-9]+)?", text := str(self.take(name, str | int | float))):
+        if not re.fullmatch(
+            r"[0-9]{1,9}(\.[0-9]+)?", text := str(self.take(name, str | int | float))
+        ):
             raise self.error(name, f"expected a number, got {shown(text)}")
         return float(text)
 
@@ -135,5 +137,7 @@ def _network_fault(spec: _Fields, pods: str, namespace: str) -> faults.Fault:
     link: dict[str, Any] = {"peers": peers, "direction": way}
     details = spec.child(action)
     if action == "delay":
-        return faults.Delay(pods, details.seconds("latency"), details.seconds("jitter", "0"), **link)
+        return faults.Delay(
+            pods, details.seconds("latency"), details.seconds("jitter", "0"), **link
+        )
     return _RANDOM[action](pods, details.number(action) / 100, **link)

@@ -80,7 +80,9 @@ def _plot(
     top, base = max([1.0, *(value for _, value in points)]), 24 + _HEIGHT
     steps = "".join(f"H{_x(result, t)}V{base - _HEIGHT * v / top:.1f}" for t, v in points)
     parts = [f'<svg viewBox="0 0 1000 {base + 20}"><text x="{_LEFT}" y="16">{escape(title)}</text>']
-    parts += (f'<rect {_band(result, a, b)} y="24" height="{_HEIGHT}"/>' for a, b, _ in result.injected)
+    parts += (
+        f'<rect {_band(result, a, b)} y="24" height="{_HEIGHT}"/>' for a, b, _ in result.injected
+    )
     parts += (f'<path class="bad" d="M{_x(result, t)} {base}v-{_HEIGHT // 3}"/>' for t in errors)
     for time_s in (result.end_s * quarter / 4 for quarter in range(5)):
         parts.append(f'<text x="{_x(result, time_s)}" y="{base + 14}">{time_s:.0f} s</text>')

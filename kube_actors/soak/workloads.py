@@ -24,7 +24,9 @@ def replicas(objects: Objects) -> dict[str, tuple[int, int]]:
         if obj["kind"] == "DaemonSet":
             counts = status.get("numberReady", 0), status.get("desiredNumberScheduled", 0)
         if obj["kind"] == "Pod":
-            true = {each["type"] for each in status.get("conditions", ()) if each["status"] == "True"}
+            true = {
+                each["type"] for each in status.get("conditions", ()) if each["status"] == "True"
+            }
             counts = int("Ready" in true or status.get("phase") == "Succeeded"), 1
         found[f"{obj['kind'].lower()}/{meta['namespace']}/{meta['name']}"] = counts
     return found

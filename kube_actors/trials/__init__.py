@@ -6,6 +6,7 @@ The operator is a ``Command`` in any language, in real time, or a Python ``Progr
 virtual time. Nothing happens to it that Kubernetes does not allow.
 """
 
+from kube_actors.trials.checks import Check, check_failure, read_checks
 from kube_actors.trials.comparison import Mask
 from kube_actors.trials.mishaps import MISHAPS, Mishap
 from kube_actors.trials.operators import Command, Program
@@ -17,6 +18,9 @@ from kube_actors.trials.trial import BadTrial, Trial
 from kube_actors.trials.verdict import Finding, OperatorBroken, Verdict
 
 __all__ = [
+    "Check",
+    "check_failure",
+    "read_checks",
     "NOISE",
     "Change",
     "Key",

@@ -77,7 +77,12 @@ def failure(checks: Sequence[Check], state: State, *, skip_unknown: bool = False
 
     ``skip_unknown`` is for the time in which an operator may still install its definitions.
     """
-    objects = _by_resource(state if checks else {})
+    return check_failure(checks, _by_resource(state if checks else {}), skip_unknown=skip_unknown)
+
+
+def check_failure(checks: Sequence[Check], found: Objects, *, skip_unknown: bool = False) -> str:
+    """Do as ``failure``, for objects that are grouped by resource."""
+    objects = _Objects(found)
     for check in checks:
         name = getattr(check, "__name__", "a check")
         try:

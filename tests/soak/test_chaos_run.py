@@ -64,7 +64,11 @@ def test_a_failure_is_shrunk_and_its_command_replays_it(
         ("PodChaos", "action: pod-failure", faults.Unready(POD)),
         ("TimeChaos", "timeOffset: -10m", faults.ClockSkew(POD, -600)),
         ("NetworkChaos", "action: partition", faults.Partition(POD, one_way=True)),
-        ("NetworkChaos", "action: loss\n  loss: {loss: '25'}", faults.Loss(POD, 0.25, direction="out")),
+        (
+            "NetworkChaos",
+            "action: loss\n  loss: {loss: '25'}",
+            faults.Loss(POD, 0.25, direction="out"),
+        ),
     ],
 )
 def test_chaos_mesh_files_become_faults_and_other_fields_are_rejected(
