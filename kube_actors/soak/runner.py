@@ -170,8 +170,9 @@ class _Run:
             tasks.cancel_scope.cancel()
         result.end_s = self._now_s
         result.injected = [(a, min(b, result.end_s), text) for a, b, text in result.injected]
-        if result.skipped and not result.injected and result.violation is None:
-            raise ValueError(f"no fault could be injected: {result.skipped[0]}")
+        # A generated fault may find its target down; a written one must not be left out.
+        if result.skipped and (plan.schedule or not result.injected) and not result.violation:
+            raise ValueError(f"a fault could not be injected: {result.skipped[0]}")
         return result
 
     def _violate(self, invariant: str, text: str, obj: str = "") -> None:

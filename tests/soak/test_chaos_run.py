@@ -56,6 +56,9 @@ def test_a_failure_is_shrunk_and_its_command_replays_it(
     account, _, rest = failed.output.partition("replay: kube-actors ")
     again = CliRunner().invoke(main, shlex.split(rest.splitlines()[0]))
     assert again.output.startswith(account)
+    Path("faults.yaml").write_text(SCHEDULE.replace("1 of pod[app=web]", "pod[app=wbe]"))
+    misspelt = CliRunner().invoke(main, words)
+    assert (misspelt.exit_code, "could not be injected" in misspelt.output) == (2, True)
 
 
 @pytest.mark.parametrize(
