@@ -93,7 +93,7 @@ def _entries(data: object) -> Iterable[faults.Entry]:
     if kind == "PodChaos":
         found = _pod_faults(spec, pods)
     elif kind == "NetworkChaos":
-        found = [_network_fault(spec, pods, namespace)]
+        found = [_network_fault(spec, pods)]
     else:
         found = [faults.ClockSkew(pods, spec.seconds("timeOffset"))]
     root.finish()
@@ -124,17 +124,13 @@ def _pod_faults(spec: _Fields, pods: str) -> list[faults.Fault]:
     return [faults.ContainerExit(pods, container=names[0])]
 
 
-def _network_fault(spec: _Fields, pods: str, namespace: str) -> faults.Fault:
+def _network_fault(spec: _Fields, pods: str) -> faults.Fault:
     action = spec.choice("action", ("partition", "delay", *_RANDOM))
-    direction = spec.choice("direction", ("to", "from", "both"), "to")
-    peers = [_pods(spec.child("target"), namespace)] if "target" in spec.left else []
+    # No ``target``: it would select links between nodes, which carry nothing in a soak run.
+    both = spec.choice("direction", ("to", "both"), "to") == "both"
     if action == "partition":
-        if direction == "from" and not peers:
-            raise spec.error("direction", "from needs a target")
-        groups = [*peers, pods] if direction == "from" else [pods, *peers]
-        return faults.Partition(groups, one_way=direction != "both")
-    way = {"to": "out", "from": "in", "both": "both"}[direction]
-    link: dict[str, Any] = {"peers": peers, "direction": way}
+        return faults.Partition(pods, one_way=not both)
+    link: dict[str, Any] = {"direction": "both" if both else "out"}
     details = spec.child(action)
     if action == "delay":
         return faults.Delay(
