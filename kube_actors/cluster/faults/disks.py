@@ -19,6 +19,7 @@ from kube_actors.store.disk import (
     DiskFull,
     ForgetfulKeeper,
     Identity,
+    IdentityKeeper,
     KeepsIdentity,
     Recovered,
     SavesAtOnce,
@@ -40,7 +41,7 @@ class DiskState:
     def __init__(self, master: int, seed: int) -> None:
         self.master = master
         self.names = (f"master/{master}", f"store/{master}")
-        self.disk: Disk | None = None
+        self.keeper: IdentityKeeper | None = None
         self.handles: list[FaultHandle] = []
         self.needs_rebuild = False
         self.random = Random(f"{seed}/disk/{master}")
@@ -53,9 +54,9 @@ class DiskState:
     @property
     def is_intact(self) -> bool:
         """True unless the member's log is erased or still being rebuilt."""
-        if self.needs_rebuild or not isinstance(self.disk, KeepsIdentity):
+        if self.needs_rebuild or self.keeper is None:
             return False
-        identity = self.disk.identity.load()
+        identity = self.keeper.load()
         return not (identity.replacing or identity.rebuild or identity.promote)
 
     def check(self) -> None:
@@ -150,7 +151,8 @@ class Disks:
     def wrap(self, master: int, disk: Disk) -> Disk:
         """Return the disk for a member that is starting."""
         state = self.states.get(master) or DiskState(master, self._seed)
-        self.states[master], state.disk = state, disk
+        self.states[master] = state
+        state.keeper = disk.identity if isinstance(disk, KeepsIdentity) else None
         wrapped = FaultyDisk(disk, state)
         if state.needs_rebuild and not state.having(ERASING):
             old = wrapped.identity.load()

@@ -197,7 +197,7 @@ class Injector:
             names.update(part for machine in self.machines.values() for part in machine.parts())
         labels = {name: machine.labels for name, machine in self.machines.items()}
         labels |= {f"node/{node.name}": node.labels for node in cached(self.machines, "nodes")}
-        roles = {}
+        roles: dict[str, str] = {}
         if leader := self.leader():
             for master, state in self.disks.states.items():
                 roles |= dict.fromkeys(state.names, "leader" if master == leader else "follower")
