@@ -10,26 +10,25 @@ from kube_actors import Cluster
 from kube_actors.cluster import Timings
 from kube_actors.faults import UnsupportedFault
 from tests.cluster.test_faults import simulated, works
+from tests.polling import NotYet, eventually, until
 
 pytestmark = pytest.mark.anyio
 
 
 async def until_voter(cluster: Cluster, master: int) -> None:
-    with anyio.fail_after(60):
-        while True:
-            await cluster.health.refresh()
-            status = cluster.health.members[master]
-            if status and not status.read_only and cluster.faults.disks.states[master].is_intact:
-                return
-            await anyio.sleep(0.01)
+    async def ask() -> None:
+        await cluster.health.refresh()
+        status = cluster.health.members[master]
+        if not status or status.read_only or not cluster.faults.disks.states[master].is_intact:
+            raise NotYet
+
+    await eventually(ask)
 
 
 async def break_and_heal(cluster: Cluster, name: str, caplog: pytest.LogCaptureFixture) -> None:
     with getattr(cluster.faults, name.replace("-", "_"))("store/2") as handle:
         await works(cluster, f"during-{name}")
-        with anyio.fail_after(60):
-            while f"injected fault {name}" not in caplog.text:  # noqa: ASYNC110
-                await anyio.sleep(0.01)
+        await until(lambda: f"injected fault {name}" in caplog.text)
         assert handle.active == (name != "torn-write")
     await until_voter(cluster, 2)
     with cluster.faults.kill("master/1"):

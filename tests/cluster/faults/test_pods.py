@@ -10,6 +10,7 @@ from kube_actors import Cluster
 from kube_actors.cluster import Timings, UnknownTarget
 from kube_actors.faults import UnsupportedFault
 from kube_actors.node import ProcessRuntime
+from tests import polling
 
 pytestmark = pytest.mark.anyio
 
@@ -108,9 +109,8 @@ async def test_a_paused_node_restarts_no_container() -> None:
 @pytest.mark.real_time
 async def test_pausing_a_node_stops_its_real_processes() -> None:
     async def until_state(wanted: str) -> None:
-        with anyio.fail_after(20):
-            while Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2][0] != wanted:  # noqa: ASYNC110, ASYNC240
-                await anyio.sleep(0.01)
+        stat = Path(f"/proc/{pid}/stat")
+        await polling.until(lambda: stat.read_text().rpartition(") ")[2][0] == wanted)
 
     async with one_node("process") as cluster:
         await create(cluster)
