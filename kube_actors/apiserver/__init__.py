@@ -1,7 +1,8 @@
-"""The front end of the cluster: what kubectl, controllers and kubelets talk to.
+"""The Kubernetes API server, which serves kubectl, controllers and kubelets.
 
-``run_apiserver`` is the actor; ``create_app`` is the HTTP door as an ASGI application, served by
-``http``; both enter one pipeline. Objects live in the store and are read from the watch cache.
+``run_apiserver`` is the actor; ``create_app`` is the HTTP endpoint as an ASGI application, served
+by ``http``. Both feed one request pipeline. Objects are kept in the store and read from the watch
+cache.
 """
 
 from kube_actors.apiserver.actor import run_apiserver

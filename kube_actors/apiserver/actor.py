@@ -1,8 +1,8 @@
-"""The apiserver as an actor: ``apiserver/N`` answers ``ApiRequest`` calls and watch streams.
+"""The apiserver actor: ``apiserver/N`` serves ``ApiRequest`` calls and watch streams.
 
-Requests run as children of the actor, at most ``in_flight_max`` at once; more are told to come
-back later. The channel vouches for who asks. The same ``Server`` is what an HTTP door is made
-of; a caller that wants one waits for it through ``serving``.
+Requests run as child tasks, at most ``in_flight_max`` at once; further ones get a 429. The actor
+channel vouches for the caller's identity. The HTTP endpoint is built on the same ``Server``, which
+a caller obtains through ``serving``.
 """
 
 import ssl
@@ -87,7 +87,7 @@ async def run_apiserver(
 
 
 def _introduce(config: ApiServerConfig, clock: Clock, context: ssl.SSLContext) -> None:
-    """Let a TLS context show that it is the front proxy who asks."""
+    """Load the front-proxy client certificate into a TLS context."""
     pair = front_proxy_client(config, clock.certificate_time())
     if pair is not None:
         load_chain(context, pair)

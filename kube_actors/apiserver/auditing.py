@@ -1,7 +1,7 @@
-"""What the pipeline tells the audit log of one request: who, what, whether it may, what came of it.
+"""Audit filter: records a request's user, authorization decision and response.
 
-One ``Audit`` goes with a request when auditing is on; otherwise nothing here is made. What ends
-without an answer, because its client left or its master died, ends on record as well.
+Each request gets one ``Audit`` if auditing is on; otherwise nothing is allocated. A request that
+ends without a response, because its client left or its master died, is logged too.
 """
 
 import re
@@ -59,15 +59,15 @@ _CLOSED_EARLY = {"kind": "Status", "status": "Success", "message": "Connection c
 
 
 def is_secret(target: Target) -> bool:
-    """Say whether what is asked for, or the body of the request, may be secret."""
+    """Check whether the request or response body may contain secrets."""
     return holds_secrets(target.group, target.resource, target.subresource)
 
 
 class Audit:
-    """A request's way into the log; entered around its handling, it notices when that breaks off.
+    """The audit context of one request; as a context manager it also logs aborted requests.
 
-    ``answered`` must be given what is answered: it returns the answer that tells the log how it
-    ends, with the request's ``Audit-ID``.
+    Pass the response to ``answered``, which returns it with the ``Audit-ID`` header and wrapped to
+    log its completion.
     """
 
     def __init__(
@@ -92,18 +92,18 @@ class Audit:
             self._finish()
 
     async def received(self, user: User) -> None:
-        """Note who asks, as the policy sees it, before anything is done."""
+        """Record the authenticated user and log the RequestReceived stage."""
         self._user = user
         self._trail = self._begin(user)
         await self._log("RequestReceived", self._received_at)
 
     def acts_as(self, user: User) -> None:
-        """Note as whom the user acts."""
+        """Record the impersonated user."""
         if self._trail is not None:
             self._trail.impersonates(_info(user))
 
     def authorized(self, user: User, asked: Attributes, *, allowed: bool) -> None:
-        """Note whether it may, and by which binding."""
+        """Record the authorization decision and the binding that allowed it."""
         if self._trail is not None:
             reason = self._server.authorizer.reason(user, asked) if allowed else ""
             self._trail.annotate(_DECISION, "allow" if allowed else "forbid")
@@ -114,7 +114,7 @@ class Audit:
         self._request = request
 
     def annotate(self, name: str, value: str) -> None:
-        """Note what admission says for the log; a patch is logged where bodies are."""
+        """Add an admission annotation; a webhook's patch is logged only if bodies are."""
         if self._trail is None or (name.startswith(_PATCH) and not self._trail.wants_request):
             return
         self._trail.annotate(name, value)
@@ -124,7 +124,7 @@ class Audit:
         self._panicked = True
 
     async def answered(self, answer: AnyAnswer) -> AnyAnswer:
-        """Log the answer, or let what is streamed log its own end."""
+        """Log the response, or wrap a streamed response so that it logs its own end."""
         header = (("audit-id", self._id),)
         answer = attrs.evolve(answer, headers=(*answer.headers, *header))
         if self._user is None:
@@ -230,7 +230,7 @@ class Audit:
         return event
 
     async def _read(self, decode: Callable[[], Any], *, heavy: bool) -> Any:
-        """Read a body once more, a large one beside the loop again; None if it cannot be read."""
+        """Decode a body again, off the event loop if ``heavy``; None if it is malformed."""
         try:
             return await self._server.side_thread.run(decode) if heavy else decode()
         except (ValueError, MemoryError, errors.StatusError):
@@ -291,7 +291,7 @@ class Audit:
 
 
 def begin_audit(server: Server, request: Request, target: Target) -> Audit | None:
-    """Return the request's way into the log, None when auditing is off."""
+    """Return the request's audit context, or None if auditing is off."""
     return None if server.audit is None else Audit(server, server.audit, request, target)
 
 
@@ -310,7 +310,7 @@ def _is_long_list(target: Target, answer: AnyAnswer) -> bool:
 
 
 def _is_astray(body: Any) -> bool:
-    """Say whether what may be secret was sent to another resource's path."""
+    """Check whether a body of a secret kind was sent to another resource's path."""
     return isinstance(body, dict) and body.get("kind") in _ASTRAY
 
 

@@ -1,4 +1,4 @@
-"""One request on its way through the pipeline: who asks for what, of which kind."""
+"""The context of one resource request in the pipeline: user, target, kind and output format."""
 
 from collections.abc import Callable, Mapping
 from typing import Any, TypeVar
@@ -22,7 +22,7 @@ from kube_actors.store.messages import Compare
 T = TypeVar("T")
 
 PIECE_COST_MAX = 400_000
-"""What expressions may cost in the loop: about 20 ms, or one question about somebody's rights."""
+"""The CEL cost allowed on the event loop: about 20 ms, or one authorizer check."""
 
 
 def unheard(key: str, value: str) -> None:
@@ -31,14 +31,13 @@ def unheard(key: str, value: str) -> None:
 
 @attrs.define(kw_only=True, eq=False)
 class Call:
-    """``kind`` is what the path names, ``storage`` what its objects are stored as.
+    """A resource request. ``kind`` is the kind in the path, ``storage`` its storage version.
 
-    Objects of a custom kind go through ``conversion``, and are written only while its definition is
-    as it was: ``pins`` guard that.
-    ``heavy`` says that the body makes much work. ``annotate`` adds to the audit log.
-    ``shown`` says how admission sees the objects of a subresource that takes others, as a Scale,
-    and ``taken`` of which kind these are, where they can be changed.
-    ``waited`` counts the time that others take. ``options`` are those of a deletion.
+    Custom resources go through ``conversion``, and ``pins`` guard writes against a concurrent
+    change of their CRD. ``heavy`` marks a body that is expensive to process. ``annotate`` adds an
+    audit annotation. For a subresource with its own kind, such as Scale, ``shown`` converts objects
+    for admission, and ``taken`` is that kind if they can be mutated. ``waited`` accumulates the
+    time spent waiting for others. ``options`` are the DeleteOptions.
     """
 
     server: Server
@@ -70,7 +69,7 @@ class Call:
         return self.target.name
 
     def readable(self) -> tuple[ResourceCache, int]:
-        """Return what a read that has caught up finds, and the revision that it is of."""
+        """Return the cache to read from, once it is current, and its revision."""
         server, revision = self.server, self.request.as_of
         cache = server.cached(self.kind)
         return (as_of(cache, revision), revision) if revision else (cache, server.cache.revision)
@@ -93,18 +92,18 @@ class Call:
             raise KindChanged(self.server.cache.revision)
 
     async def caught_up(self, judged_at: int) -> bool:
-        """Let the cache hold all that was acknowledged; say whether it is past ``judged_at``.
+        """Wait until the cache has all acknowledged writes; return whether it passed ``judged_at``.
 
-        What it lacks may have been written a moment ago, through another master or before it
-        heard: nobody is refused by the cache before this.
+        The cache may lack a recent write, for example one through another master, so no request is
+        rejected on cached state before this.
         """
         await self.server.read_index.wait()
         return self.server.cache.revision > judged_at
 
     async def confirmed(self, decide: Callable[[], T]) -> T:
-        """Return what is decided by the cache; a refusal is believed once it has ``caught_up``.
+        """Run ``decide`` on the cache; if it rejects, retry once the cache has ``caught_up``.
 
-        ``decide`` leaves no trace when it raises ``StatusError``.
+        ``decide`` must have no side effects when it raises ``StatusError``.
         """
         try:
             return decide()
@@ -152,10 +151,10 @@ class Call:
         return Answer(status, body, warnings=recorded(self.warnings))
 
     async def aside(self, work: Callable[[], T], stored: bytes = b"") -> T:
-        """Do pure ``work`` on the body and on what is ``stored``, in a thread if there is much.
+        """Run pure ``work``, in the worker thread if the body or ``stored`` is large.
 
-        Whether expressions take long shows as they run: then it is done anew there, so it leaves no
-        trace before them. Raises what it raises.
+        If CEL expressions exceed the inline budget, ``work`` is rerun in the thread, so it must
+        have no side effects before them. Its exceptions propagate.
         """
         if self.heavy or (stored and is_heavy(stored)):
             return await self.server.side_thread.run(work)

@@ -1,4 +1,4 @@
-"""What one apiserver is told: names, networks, keys and times, validated on construction."""
+"""Apiserver configuration: names, networks, keys, limits and timeouts, validated when built."""
 
 import ipaddress
 from collections.abc import Callable, Mapping
@@ -14,7 +14,7 @@ from kube_actors.apiserver.oidc import TokenIssuer
 
 @attrs.frozen
 class StaticToken:
-    """Who a bearer token stands for."""
+    """The user and groups that a static bearer token authenticates as."""
 
     user: str
     groups: tuple[str, ...] = ()
@@ -22,31 +22,30 @@ class StaticToken:
 
 @attrs.frozen(kw_only=True)
 class ApiServerConfig:
-    """Times in seconds, sizes in bytes. All masters of a cluster share the same values.
+    """The apiserver's settings, the same on all masters. Times are seconds, sizes are bytes.
 
-    ``service_account_key_pem`` is a P-256 private key shared by all masters; without it no
-    service-account token is issued or accepted. ``advertise_address`` is what the ``kubernetes``
-    Service leads to; "" leaves that Service out. ``node_of`` names the node in whose process an
-    address lives, "" for a master's: what comes from there may act for that node only. Without it
-    every actor is trusted, as in a cluster of one process. Without ``audit`` nothing is audited.
-    ``token_issuers`` are OpenID Connect providers whose users are known here.
-    ``admission_plugins`` are asked besides those that kube-apiserver enables by default.
-    With ``dual_stack`` Services may have IPv6 addresses, from the twin of ``service_cidr``.
+    ``service_account_key_pem`` is a P-256 private key; without it no service account token is
+    issued or accepted. ``advertise_address`` is the endpoint of the ``kubernetes`` Service; ""
+    omits that Service. ``node_of`` maps an actor address to the node whose process hosts it ("" for
+    a master); such an actor may act only for that node. Without it every actor is trusted, as in a
+    single-process cluster. Without ``audit`` nothing is audited. ``token_issuers`` are trusted
+    OpenID Connect providers. ``admission_plugins`` are enabled in addition to kube-apiserver's
+    defaults. With ``dual_stack`` Services may have IPv6 addresses, from the IPv6 counterpart of
+    ``service_cidr``.
 
-    Of the channel door: ``in_flight_max`` calls are answered at once, and one node's process has
-    ``node_streams_max`` streams, a watch for each Secret and ConfigMap of its pods among them.
+    Actor channel limits: ``in_flight_max`` concurrent calls, and ``node_streams_max`` streams per
+    node process, which include a watch for each Secret and ConfigMap of its pods.
 
-    Of the HTTP door: ``seats`` requests are worked on at once, those of exempt levels aside, and
-    priority levels share them (kube-apiserver's ``max-requests-inflight`` and
-    ``max-mutating-requests-inflight`` in one); ``bodies_bytes_max`` is held of all their bodies,
-    ``answers_bytes_max`` of all answers that are being sent, and ``long_running_max`` watches,
-    logs, sessions and proxied requests are open (fewer than there is room for connections; exempt
-    levels get more), each shared fairly among users. What is too much is a 429. A body is at most
-    ``body_bytes_max``, at most ``anonymous_body_bytes_max`` of who is nobody. Bounds of one
-    connection: ``http.Limits``.
+    HTTP limits: priority levels share ``seats`` concurrent requests, exempt levels aside
+    (kube-apiserver's ``max-requests-inflight`` and ``max-mutating-requests-inflight`` combined).
+    ``bodies_bytes_max`` bounds all request bodies, ``answers_bytes_max`` all responses being sent,
+    and ``long_running_max`` the open watches, logs, sessions and proxied requests (it is below the
+    connection limit; exempt levels get more). Each is shared fairly among users, and the excess
+    gets a 429. One body is at most ``body_bytes_max``, or ``anonymous_body_bytes_max`` for
+    anonymous users. For per-connection limits see ``http.Limits``.
 
-    Of each resource the last ``watch_ring_max`` changes are kept for watches that come back, and a
-    watch may fall ``watch_buffer_max`` changes behind; neither holds more than ``watch_bytes_max``.
+    Each resource keeps its last ``watch_ring_max`` changes for resuming watches, and a watch may
+    lag by ``watch_buffer_max`` changes; neither holds more than ``watch_bytes_max``.
     """
 
     stores: tuple[Address, ...]
@@ -65,9 +64,9 @@ class ApiServerConfig:
     dual_stack: bool = False
     anonymous: bool = True
     unenforced: Mapping[str, str] = attrs.field(factory=dict)
-    """Warnings for who creates objects of these built-in resources: nothing here follows them."""
+    """Warnings returned on creating these built-in resources, which nothing here enforces."""
     scheduler_lease: str = "kube-scheduler"
-    """Whose holder ``componentstatuses`` takes for the scheduler; "" where none is elected."""
+    """The Lease that ``componentstatuses`` checks for the scheduler; "" without an election."""
     toleration_s: int = attrs.field(default=300, validator=ge(0))
     body_bytes_max: int = attrs.field(default=3 * 1024 * 1024, validator=gt(0))
     anonymous_body_bytes_max: int = attrs.field(default=64 * 1024, validator=gt(0))

@@ -1,7 +1,7 @@
-"""Request bodies into objects of their kind: media type, size, syntax, structure.
+"""Decode request bodies into objects, checking media type, size, syntax and structure.
 
-Field validation is the request's: Strict refuses unknown and duplicate fields, Warn tells of
-them, Ignore drops them silently. Wrong types are always refused. Nothing here waits.
+The request's ``fieldValidation`` handles unknown and duplicate fields: Strict rejects them, Warn
+reports them, Ignore drops them silently. Wrong types are always rejected. Nothing here waits.
 """
 
 from collections import Counter
@@ -47,10 +47,10 @@ def check_small(request: Request, name: str) -> None:
 
 
 def is_heavy_body(request: Request) -> bool:
-    """Whether the body makes so much work that it is done beside the loop.
+    """Check whether the body is expensive enough to decode off the event loop.
 
-    Only JSON shows it by its bytes: a short text may unfold to many values in YAML, and two bytes
-    are an object in protobuf.
+    Size predicts the cost only for JSON: short YAML can expand to many values, and in protobuf two
+    bytes make an object.
     """
     body = request.body
     if media_type(request.content_type) in _OPAQUE:

@@ -1,7 +1,7 @@
-"""What the cluster adds to or refuses of an object, one file per rule, from the watch cache.
+"""Admission control: plugins that mutate or reject objects, one file per plugin.
 
-Rules are plain functions over the object and what the cache holds now. They run in a fixed
-order; a rule that refuses raises the ``StatusError`` Kubernetes gives.
+Plugins are plain functions of the object and the current watch cache. They run in a fixed order,
+and reject by raising the same ``StatusError`` as Kubernetes.
 """
 
 from kube_actors.apiserver.admission.certificates import restrict_attesting, restrict_signing

@@ -1,4 +1,4 @@
-"""Devices that others use are claimed only in namespaces that an administrator labelled for it."""
+"""DRA admin access check: ``adminAccess`` is allowed only in namespaces labelled for it."""
 
 from kube_actors.api import Cause, Kind, Object, errors
 from kube_actors.apiserver.cache import WatchCache
@@ -8,7 +8,7 @@ _WHY = f"admin access to devices requires the `{_LABEL}: true` label on the cont
 
 
 def admit(cache: WatchCache, kind: Kind, namespace: str, obj: Object, old: Object | None) -> None:
-    """Judge a new claim or template, or a claim's new allocation; raises ``StatusError`` 422."""
+    """Check a new claim or template, or a claim's new allocation; raises ``StatusError`` 422."""
     if old is None:
         spec, path = obj["spec"].get("spec", obj["spec"]), "spec.devices.requests"
         asking = [each.get("exactly") or {} for each in spec["devices"].get("requests") or ()]

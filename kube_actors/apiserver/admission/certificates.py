@@ -1,8 +1,8 @@
-"""Who asks for a certificate, and who may approve and sign it.
+"""Certificate admission: records the requester of a CSR, and checks approval and signing.
 
-The right to write a request is not the right to a signer: that is ``approve``, ``sign`` or
-``attest`` on the resource ``signers``, by its name or for all of a domain. Source: the reference
-page "Certificates and Certificate Signing Requests".
+Write access to a CSR grants no rights over its signer. Those need ``approve``, ``sign`` or
+``attest`` on the resource ``signers``, by name or for a whole domain. Source: the reference page
+"Certificates and Certificate Signing Requests".
 """
 
 import base64
@@ -23,9 +23,9 @@ _SIGNED = ("certificate", "conditions")
 
 
 def admit(user: User, kind: Kind, obj: Object) -> None:
-    """Put the user in ``obj``, instead of whom it names.
+    """Overwrite the requester fields of the CSR ``obj`` with the authenticated user.
 
-    Raises ``StatusError`` 403 for a client certificate that would make its owner almighty.
+    Raises ``StatusError`` 403 for a client certificate in the group ``system:masters``.
     """
     spec = obj.get("spec")
     if not isinstance(spec, dict):
@@ -63,9 +63,9 @@ def subject_asked(obj: Object) -> x509.Name:
 def restrict_signing(
     allows: Callable[[str, str], bool], kind: Kind, subresource: str, new: Object, old: Object
 ) -> None:
-    """Raise ``StatusError`` 403 for an approval or a certificate beyond the caller's signers.
+    """Raise ``StatusError`` 403 if the caller may not approve or sign for the CSR's signer.
 
-    ``allows`` says whether the caller may ``approve`` or ``sign`` for the signer of a name.
+    ``allows`` checks whether the caller may ``approve`` or ``sign`` for a signer name.
     """
     verb = _VERBS.get(subresource)
     if verb is None or (kind.group, kind.plural) != _REQUESTS:
@@ -82,7 +82,7 @@ def restrict_signing(
 def restrict_attesting(
     allows: Callable[[str, str], bool], kind: Kind, new: Object, old: Object | None
 ) -> None:
-    """Raise ``StatusError`` 403 for a trust bundle of a signer that is not the caller's."""
+    """Raise ``StatusError`` 403 if the caller may not attest for a trust bundle's signer."""
     signer = (new.get("spec") or {}).get("signerName")
     if not signer or (old is not None and _attested(old) == _attested(new)):
         return
@@ -92,7 +92,7 @@ def restrict_attesting(
 
 
 def _attested(bundle: Object) -> tuple[object, ...]:
-    """Owners and finalizers are not: the garbage collector has no signer."""
+    """Return the attested fields. Owners and finalizers are exempt, for the garbage collector."""
     metadata = bundle["metadata"]
     return bundle["spec"], metadata.get("labels"), metadata.get("annotations")
 

@@ -1,7 +1,7 @@
-"""The cluster's own rules, in the order in which kube-apiserver asks its plugins.
+"""Admission chain: the built-in plugins, in kube-apiserver's order.
 
-Each has its plugin's name. Upstream's list is ``AllOrderedPlugins`` in
-``pkg/kubeapiserver/options/plugins.go``; policies, webhooks and quotas come after all of these.
+Each has its upstream name. Upstream's list is ``AllOrderedPlugins`` in
+``pkg/kubeapiserver/options/plugins.go``; policies, webhooks and quotas run after all of these.
 """
 
 from collections.abc import Callable
@@ -35,9 +35,9 @@ from kube_actors.apiserver.request import User
 
 @readonly
 class Admission:
-    """What rules may look at: who writes an object of which kind, and what the cache holds now.
+    """The input of admission plugins: the user, the object's kind and the watch cache.
 
-    ``random`` makes names. ``old`` is what an update changes.
+    ``random`` generates names. ``old`` is the previous object in an update.
     """
 
     cache: WatchCache
@@ -52,10 +52,10 @@ class Admission:
 
 @attrs.frozen
 class Plugin:
-    """One rule: ``admit`` changes a new object as it demands, and raises ``StatusError``.
+    """An admission plugin: ``admit`` mutates the object or raises ``StatusError``.
 
-    It is asked about ``resource`` (a group resource, "" for every one), and about updates by the
-    subresources that it names ("": of the object itself).
+    It runs for creations of ``resource`` (a group resource, "" for all), and for updates of the
+    subresources in ``updates`` ("" is the object itself).
     """
 
     name: str
@@ -165,7 +165,7 @@ CHAIN: tuple[Plugin, ...] = (
 def _asked(
     resource: str, updated: str | None = None
 ) -> tuple[Callable[[Admission, Object], None], ...]:
-    """Return who is asked about a new object, or about one ``updated`` by a subresource."""
+    """Return the plugins for a creation, or for an update of the subresource ``updated``."""
     return tuple(
         plugin.admit
         for plugin in CHAIN
@@ -174,9 +174,9 @@ def _asked(
 
 
 def changeable(obj: Object) -> Object:
-    """Return a copy of an object that rules may change: its top level, metadata and spec.
+    """Copy the parts of an object that plugins may mutate: top level, metadata and spec.
 
-    What a connection is asked for has neither.
+    The options of a CONNECT request have neither metadata nor spec.
     """
     obj = dict(obj)
     if "metadata" not in obj:
@@ -190,12 +190,12 @@ def changeable(obj: Object) -> Object:
 
 
 def admit_create(admission: Admission, obj: Object) -> None:
-    """Change ``obj`` as the rules demand; raises ``StatusError`` 403 or 404."""
+    """Run the plugins on a new ``obj``, mutating it; raises ``StatusError`` 403 or 404."""
     for admit in _asked(admission.kind.group_resource):
         admit(admission, obj)
 
 
 def admit_update(admission: Admission, obj: Object) -> None:
-    """Change an updated ``obj`` as the rules demand."""
+    """Run the plugins on an updated ``obj``, mutating it."""
     for admit in _asked(admission.kind.group_resource, admission.subresource):
         admit(admission, obj)

@@ -1,6 +1,6 @@
-"""What the variables of policies and webhooks hold, and the conditions under which these are asked.
+"""CEL variables and ``matchConditions`` for admission policies and webhooks.
 
-The words of what fails are those of kube-apiserver's ``admission/plugin/cel``.
+Error messages are those of kube-apiserver's ``admission/plugin/cel``.
 """
 
 from collections.abc import Iterable, Mapping
@@ -22,10 +22,10 @@ OUT_OF_BUDGET = (
 def values_of(
     request: AdmissionRequest, matched: Kind, obj: Object | None, old: Object | None
 ) -> dict[str, Any]:
-    """Return the variables that every expression has, for a request that matched as ``matched``.
+    """Return the variables of every expression, for a request that matched as ``matched``.
 
-    ``obj`` and ``old`` are the objects at that version. ``authorizer``, ``params`` and
-    ``namespaceObject`` are whoever asks to add.
+    ``obj`` and ``old`` are the objects at that version. The caller adds ``authorizer``, ``params``
+    and ``namespaceObject``.
     """
     return {
         "object": obj,
@@ -73,12 +73,12 @@ def _resource(kind: Kind) -> Object:
 
 
 def failed(expression: str, error: CelError) -> str:
-    """Say that an expression failed while it ran."""
+    """Return the message for an expression that failed at run time."""
     return f"expression '{expression}' resulted in error: {error}"
 
 
 class Unmatched(Exception):
-    """Conditions that fail, and whose failure policy is ``Fail``; the text says why."""
+    """A match condition failed to evaluate and the failure policy is ``Fail``."""
 
 
 @frozen
@@ -95,7 +95,7 @@ class Conditions:
         environment: Environment,
         failure_policy: str,
     ) -> "Conditions":
-        """Compile them; what does not compile fails when it is asked, as upstream."""
+        """Compile the conditions. As upstream, a compilation error surfaces on evaluation."""
         return cls(
             tuple(
                 Expression.of(each["expression"], environment, (BOOL,)) for each in conditions or ()
@@ -104,7 +104,7 @@ class Conditions:
         )
 
     def match(self, values: Mapping[str, Any]) -> bool:
-        """Say whether all are true; raises ``Unmatched`` if some fail and none is false."""
+        """Check whether all are true; raises ``Unmatched`` if some fail and none is false."""
         left, failures = CONDITIONS_COST_MAX, []
         for each in self.conditions:
             if each.program is None:

@@ -1,8 +1,8 @@
-"""LimitRange: what containers ask for if they do not say, and between which bounds it must lie.
+"""LimitRanger admission plugin: default resource requests and limits, and their bounds.
 
-Defaults are given before an object is judged, bounds are checked after. An update of a pod is left
-alone, for its containers cannot change; a resize of it and an update of a claim are judged.
-Source: ``plugin/pkg/admission/limitranger``.
+Defaults are applied before validation, bounds are checked after. Pod updates are skipped, because
+their containers cannot change; pod resizes and claim updates are checked. Source:
+``plugin/pkg/admission/limitranger``.
 """
 
 from collections.abc import Iterator

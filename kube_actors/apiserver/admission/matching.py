@@ -1,9 +1,9 @@
-"""Which requests a policy, a binding or a webhook is about.
+"""Match admission requests against the rules and selectors of policies, bindings and webhooks.
 
-A request matches by its resource and operation, and by the labels of its object and namespace. With
-``matchPolicy: Equivalent`` it also matches as another version of its resource, and the version is
-told that it matched as. Rules and errors are those of kube-apiserver (``admission/plugin/webhook``
-and ``policy/matching``).
+A request matches by resource, operation, and the labels of its object and namespace. With
+``matchPolicy: Equivalent`` it also matches as another version of its resource; the matched version
+is returned. Rules and errors are those of kube-apiserver (``admission/plugin/webhook`` and
+``policy/matching``).
 """
 
 from collections.abc import Iterable, Mapping
@@ -25,12 +25,12 @@ _ANY = "*"
 
 @frozen(kw_only=True)
 class AdmissionRequest:
-    """What is about to happen: the ``AdmissionRequest`` of ``admission.k8s.io/v1``.
+    """The attributes of a request under admission (``admission.k8s.io/v1`` ``AdmissionRequest``).
 
-    ``kind`` is the resource in the path, ``name`` "" while it is yet to be generated, and
-    ``namespace`` a Namespace's own name. ``obj`` is None for a deletion, ``old`` for a creation;
-    both are at the version of ``kind``, or what the subresource takes, and must not be changed.
-    ``options`` are those of the operation, with apiVersion and kind.
+    ``kind`` is the resource in the path, ``name`` is "" until it is generated, and ``namespace`` is
+    a Namespace's own name. ``obj`` is None for a deletion, ``old`` for a creation; both are at the
+    version of ``kind``, or of the subresource's kind, and must not be changed. ``options`` are the
+    operation's options, with apiVersion and kind.
     """
 
     operation: str
@@ -46,12 +46,12 @@ class AdmissionRequest:
 
     @property
     def is_exempt(self) -> bool:
-        """Whether nobody may intervene: who registers hooks must be able to remove them."""
+        """True for webhook and policy configurations, which must always stay removable."""
         return self.kind.group == _GROUP
 
     @property
     def is_exempt_from_policies(self) -> bool:
-        """Those are not asked about reviews either, of which nothing is stored."""
+        """True also for authentication and authorization reviews, which are never stored."""
         return self.is_exempt or self.kind.group in _OF_REVIEWS
 
 
@@ -79,7 +79,7 @@ class ResourceRule:
         )
 
     def matches(self, request: AdmissionRequest, kind: Kind) -> bool:
-        """Whether it is about ``request``, seen as one of ``kind``."""
+        """Check whether the rule matches ``request``, taken as a request for ``kind``."""
         return (
             _has(self.operations, request.operation)
             and _has(self.groups, kind.group)
@@ -104,7 +104,7 @@ def _has(names: frozenset[str], name: str) -> bool:
 
 @frozen
 class Criteria:
-    """What a request must be like; ``rules`` is None where every resource will do."""
+    """The rules and selectors that a request must match; ``rules`` None matches every resource."""
 
     rules: tuple[ResourceRule, ...] | None
     excluded: tuple[ResourceRule, ...]
@@ -126,9 +126,9 @@ class Criteria:
         return cls(_rules(webhook.get("rules")), (), *_others(webhook))
 
     def match(self, request: AdmissionRequest, kinds: Kinds, cache: WatchCache) -> Kind | None:
-        """Return the kind, at the version, as which ``request`` matches; None if it does not.
+        """Return the kind and version as which ``request`` matches, or None.
 
-        Raises ``StatusError`` 404 if labels of a namespace matter that is not there.
+        Raises ``StatusError`` 404 if the selector needs the labels of a missing namespace.
         """
         if not self._selects_object(request):
             return None

@@ -1,6 +1,6 @@
-"""Service accounts may demand that their pods use no other secrets than they name themselves.
+"""Mountable secrets: a service account can restrict its pods to the secrets that it lists.
 
-They say so by the annotation ``kubernetes.io/enforce-mountable-secrets``, which is deprecated.
+The deprecated annotation ``kubernetes.io/enforce-mountable-secrets`` turns this on.
 """
 
 from collections.abc import Iterator
@@ -13,7 +13,7 @@ _TRUE = ("1", "t", "T", "TRUE", "true", "True")
 
 
 def foreign_secrets(account: Object, spec: Object) -> Iterator[str]:
-    """Yield why a spec may not run as ``account``, for each secret that this does not name."""
+    """Yield an error message for each secret that ``spec`` uses and ``account`` does not list."""
     metadata = account.get("metadata") or {}
     if (metadata.get("annotations") or {}).get(_ENFORCED) not in _TRUE:
         return

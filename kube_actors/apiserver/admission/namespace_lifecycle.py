@@ -1,4 +1,4 @@
-"""Nothing is created in a namespace that is absent or going away."""
+"""NamespaceLifecycle admission plugin: no creations in a missing or terminating namespace."""
 
 from kube_actors.api import Kind, Object, errors
 from kube_actors.apiserver.cache import WatchCache

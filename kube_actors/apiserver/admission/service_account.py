@@ -1,8 +1,8 @@
-"""Every pod runs as a service account, ``default`` unless it says another, and has its token.
+"""ServiceAccount admission plugin: sets a pod's account (``default``) and mounts its token.
 
-The token, the cluster's certificate and the namespace are in a projected volume, where clients look
-for them; the kubelet fills it. A mirror pod runs as none. Rules and words are those of
-kube-apiserver's ServiceAccount plugin.
+The token, the cluster's CA certificate and the namespace go into a projected volume at the standard
+path; the kubelet fills it. A mirror pod has no account. Rules and messages are those of
+kube-apiserver's plugin.
 """
 
 from random import Random
@@ -36,9 +36,9 @@ _SOURCE = {
 
 
 def admit(cache: WatchCache, namespace: str, pod: Object, random: Random | None) -> None:
-    """Name the account and give the pod what it has; raises ``StatusError`` 403.
+    """Set the pod's account, token volume and pull secrets; raises ``StatusError`` 403.
 
-    Without ``random`` there are no tokens in this cluster, and none is mounted.
+    ``random`` is None if the cluster issues no tokens; then none is mounted.
     """
     spec = pod.setdefault("spec", {})
     if references.is_mirror(pod):
@@ -58,7 +58,7 @@ def admit(cache: WatchCache, namespace: str, pod: Object, random: Random | None)
 
 
 def lacks_default(cache: WatchCache, namespace: str) -> bool:
-    """Say whether a pod would be admitted without a look at its default account."""
+    """Check whether the cache lacks the namespace's ``default`` service account."""
     return cache.resource("", "serviceaccounts").get(namespace, DEFAULT) is None
 
 

@@ -1,4 +1,4 @@
-"""Claims and volumes: the default class, which may grow, and that none goes while it is used."""
+"""Storage admission plugins: default StorageClass, claim resize and in-use protection."""
 
 from kube_actors.api import Kind, Object, errors
 from kube_actors.api.storage import size_of
@@ -14,9 +14,7 @@ _DEFAULT = "storageclass.kubernetes.io/is-default-class"
 
 
 def default_class(cache: WatchCache, claim: Object) -> None:
-    """Name the class that is annotated as the default, the first by name; a claim that names one,
-    also "", keeps it.
-    """
+    """Set the default StorageClass (the first by name) unless the claim has one, even ""."""
     spec = claim.setdefault("spec", {})
     if "storageClassName" in spec:
         return

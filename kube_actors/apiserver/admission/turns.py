@@ -1,4 +1,4 @@
-"""Lets writers that would spoil each other's attempt go one after another."""
+"""Keyed lock that serializes writers whose optimistic updates would otherwise conflict."""
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -11,14 +11,14 @@ from kube_actors.apiserver.cache import Entry
 
 @attrs.define(eq=False)
 class Turn:
-    """``known`` has what those before found or wrote, by name: the cache may be behind."""
+    """One key's lock. ``known`` has the entries that earlier holders saw, as the cache may lag."""
 
     known: dict[str, Entry] = attrs.field(factory=dict)
     lock: anyio.Lock = attrs.field(factory=anyio.Lock)
 
 
 class Turns:
-    """A queue for each name that somebody waits for. It saves attempts and protects nothing."""
+    """One FIFO lock per name in use. It only saves retries; correctness does not depend on it."""
 
     def __init__(self) -> None:
         self._turns: dict[str, Turn] = {}
@@ -28,7 +28,7 @@ class Turns:
 
     @asynccontextmanager
     async def of(self, name: str) -> AsyncIterator[dict[str, Entry]]:
-        """Wait for one's turn, in the order of coming, and have it until the block is left."""
+        """Hold the lock for ``name`` for the duration of the block; waiters are served in order."""
         turn = self._turns.setdefault(name, Turn())
         try:
             async with turn.lock:

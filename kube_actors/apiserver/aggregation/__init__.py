@@ -1,11 +1,11 @@
-"""API groups that other servers serve: which there are, and how a request gets there and back.
+"""API aggregation layer: proxies API groups to extension API servers.
 
-An APIService with a Service sends its group version to one ready endpoint of that, over TLS, with
-the caller's name in headers that a front-proxy certificate vouches for. Answers are passed on as
-they are, watches, logs and WebSockets as they come. Nothing is asked of those servers but what a
-client asked, and their discovery now and then.
+Requests for an APIService with a Service go to one of its ready endpoints over TLS, with the
+caller's identity in headers that a front-proxy certificate vouches for. Responses pass through
+unchanged; watches, logs and WebSockets are streamed. Apart from client requests, those servers get
+only periodic discovery requests.
 
-``exchange`` and ``links`` serve the proxy to pods and Services as well.
+The pod and Service proxy also uses ``exchange`` and ``links``.
 """
 
 from kube_actors.apiserver.aggregation import links

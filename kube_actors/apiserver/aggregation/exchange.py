@@ -1,4 +1,4 @@
-"""One HTTP request to another API server, whose answer is read as it comes."""
+"""Send one HTTP request to a backend server and stream its response."""
 
 import ssl
 from collections.abc import AsyncGenerator, AsyncIterator
@@ -15,13 +15,13 @@ Headers = list[tuple[bytes, bytes]]
 
 
 class Away(Exception):
-    """The server cannot be reached, or does not speak HTTP; ``str()`` of it says why."""
+    """The server is unreachable or does not speak HTTP; the message gives the reason."""
 
 
 class Response:
-    """``status`` and ``headers`` (names in lower case) are there; ``pieces`` gives the body.
+    """A backend's response: ``status``, ``headers`` (lower-case names) and the body's ``pieces``.
 
-    ``fields`` are the headers as they came, repeated ones too.
+    ``fields`` are the raw headers, including repeated ones.
     """
 
     def __init__(self, connection: HttpConnection) -> None:
@@ -31,7 +31,7 @@ class Response:
         self.fields = connection.fields
 
     async def pieces(self) -> AsyncGenerator[bytes, None]:
-        """Give the body; raises EndOfStream where it breaks off, and ``Away``."""
+        """Yield the body in chunks; raises EndOfStream if it is truncated, and ``Away``."""
         try:
             while piece := await self._connection.read():
                 yield piece
@@ -40,7 +40,7 @@ class Response:
 
     @asynccontextmanager
     async def relayed(self, method: str) -> AsyncIterator[Relayed]:
-        """Give this answer to a request of that method as a door passes it on."""
+        """Yield this response to a ``method`` request in the form that is relayed to the client."""
         headers = [e for e in self.fields if e[0] not in OF_ONE_HOP or e[0] == b"content-length"]
         async with aclosing(self._body()) as pieces:
             body = None if method == "HEAD" else pieces
@@ -56,23 +56,24 @@ class Response:
 
 
 def is_websocket(request: Request) -> bool:
-    """Whether the client asks for its connection to become one.
+    """Check whether the request asks for a WebSocket upgrade.
 
-    Who sends a body does not: without its length it would be read as a request of its own.
+    A request with a body does not count: without its length, the body would be parsed as another
+    request.
     """
     asked = dict(request.headers).get(b"upgrade", b"").lower() == b"websocket"
     return asked and request.method == "GET" and not request.body
 
 
 def framing(request: Request) -> bytes:
-    """Return the header lines that say what becomes of the connection that carries it on."""
+    """Return the Connection header, with Upgrade or Content-Length, for the forwarded request."""
     if is_websocket(request):
         return b"Connection: Upgrade\r\nUpgrade: websocket\r\n"
     return b"Connection: close\r\nContent-Length: %d\r\n" % len(request.body)
 
 
 def passed_on(request: Request) -> Headers:
-    """Return the headers that are for who is behind this server."""
+    """Return the request headers that are forwarded to the backend."""
     return [each for each in request.headers if is_passed_on(*each)]
 
 
@@ -80,9 +81,9 @@ def passed_on(request: Request) -> Headers:
 async def exchange(
     host: str, port: int, name: str, context: ssl.SSLContext | None, request: bytes
 ) -> AsyncIterator[Response]:
-    """Send a whole request to who is ``name``, and give the answer; raises ``Away``.
+    """Send a complete request to the server ``name`` and yield the response; raises ``Away``.
 
-    Without a ``context`` nothing is encrypted.
+    Without a ``context`` the connection is not encrypted.
     """
     try:
         connection = HttpConnection(await connect_tcp(host, port))

@@ -1,7 +1,7 @@
-"""A request as another API server is asked it, on behalf of a user whom this one knows.
+"""Forward a request to an extension API server on behalf of an authenticated user.
 
 The headers are those of Kubernetes' authenticating proxy: ``X-Remote-User``, ``-Uid``, ``-Group``
-and ``-Extra-…``. What the client sent of them never gets there.
+and ``-Extra-…``. Any such headers from the client are dropped.
 """
 
 import ssl
@@ -32,14 +32,14 @@ from kube_actors.apiserver.webhooks import WebhookFailed, endpoint_of
 
 ANSWER_BYTES_MAX = 32 * 1024 * 1024
 ANSWER_S = 60.0
-"""How long an answer may take that is no watch, as a request has in kube-apiserver."""
+"""The timeout of a response other than a watch; kube-apiserver's request timeout."""
 _PATH_SAFE = "/:@!$&'()*+,;=~-._"
 _PASSED_BACK = (b"cache-control", b"content-disposition", b"location", b"retry-after", b"warning")
 _WRITTEN_HERE = (b"accept", b"accept-encoding", b"content-type", b"user-agent", b"x-forwarded-for")
 
 
 class Forwarder:
-    """``authenticate`` puts the front proxy's client certificate into a TLS context."""
+    """The aggregation proxy. ``authenticate`` loads its client certificate into a TLS context."""
 
     def __init__(
         self, cache: WatchCache, random: Random, authenticate: Callable[[ssl.SSLContext], None]
@@ -61,7 +61,7 @@ class Forwarder:
     async def forward(
         self, remote: Remote, request: Request, target: Target, user: User
     ) -> Answer | StreamAnswer | ProxyAnswer:
-        """Return what the server says; raises ``StatusError`` 503 while it is away."""
+        """Return the backend's response; raises ``StatusError`` 503 if it is unreachable."""
         if is_websocket(request) or (target.is_long_running and target.verb != "watch"):
             return ProxyAnswer(self._relayed(remote, request, user))
         if target.verb == "watch":
@@ -125,7 +125,7 @@ def _type(request: Request) -> str:
 
 
 def _refusal(answer: Answer) -> errors.StatusError:
-    """Return what another server refused with, as its Status says it."""
+    """Convert a backend's error response to a ``StatusError``."""
     try:
         said = orjson.loads(answer.body)
         reason, message = said.get("reason") or "", said["message"]
@@ -181,7 +181,7 @@ def _lines(host: str, request: Request, user: User) -> Iterator[bytes]:
 
 
 def _on_one_line(value: str) -> str:
-    """Return a value as it is; raises ``StatusError`` 400 for one that would be read as more."""
+    """Return a header value; raises ``StatusError`` 400 if it has control characters."""
     if any(char < " " or char == "\x7f" for char in value):
         raise errors.bad_request("a name or header with control characters is not passed on")
     return value

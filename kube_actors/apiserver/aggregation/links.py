@@ -1,7 +1,7 @@
-"""Links and redirects of what lies behind a proxy, made to lead through it. Pure.
+"""Rewrite a proxied server's links and redirects so that they go through the proxy. Pure.
 
-As in kube-apiserver (``pkg/util/proxy/transport.go``): what begins at the root of the server gets
-the proxy's path in front; what is relative, or of another host, stays. Work is linear in the page.
+As in kube-apiserver (``pkg/util/proxy/transport.go``), absolute paths get the proxy's path as a
+prefix; relative URLs and other hosts are unchanged. Time is linear in the page size.
 """
 
 import re
@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 from functools import partial
 
 PAGE_BYTES_MAX = 1 << 20
-"""A page that is larger, packed or not, is passed on as it is."""
+"""A larger page, compressed or not, is passed through unchanged."""
 ENCODINGS = ("", "gzip", "deflate")
 _TAGS_WITH = {
     b"action": b"form",
@@ -41,7 +41,7 @@ _ORIGIN = re.compile(rb"(?:https?:)?//([^/]*+)")
 
 
 def led_back(host: bytes, prefix: bytes, url: bytes) -> bytes:
-    """Return a URL that the server ``host`` gave, for who reaches that server at ``prefix``."""
+    """Rewrite a URL from the server ``host`` for a client that reaches it at ``prefix``."""
     origin = _ORIGIN.match(url)
     path = url[origin.end() :] if origin else url
     if not path.startswith(b"/") or (origin and origin[1] != host):
@@ -50,9 +50,9 @@ def led_back(host: bytes, prefix: bytes, url: bytes) -> bytes:
 
 
 def page_led_back(host: bytes, prefix: bytes, page: bytes, encoding: str) -> bytes | None:
-    """Return HTML, in one of ``ENCODINGS``, unpacked and with its links ``led_back``.
+    """Decompress HTML in one of ``ENCODINGS`` and rewrite its links with ``led_back``.
 
-    None if it cannot be unpacked, or is too large then.
+    Return None if it cannot be decompressed or the result is too large.
     """
     if encoding:
         unpacking = zlib.decompressobj(zlib.MAX_WBITS | 32)

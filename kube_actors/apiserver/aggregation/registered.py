@@ -1,4 +1,4 @@
-"""Which group versions are served elsewhere, as the stored APIServices say."""
+"""Registry of the group versions that extension API servers serve, from the APIServices."""
 
 import base64
 import math
@@ -19,10 +19,9 @@ SIMULATED = "Simulated"
 
 @attrs.frozen
 class Remote:
-    """A group version behind a Service; ``ca_bundle`` is PEM, empty for the machine's own.
+    """A group version behind a Service; ``ca_bundle`` is PEM, empty for the system's CAs.
 
-    ``available`` is what its condition says; it is the same server whatever that is.
-    ``simulated`` is its condition of that name.
+    ``available`` and ``simulated`` mirror the conditions of those names and do not affect equality.
     """
 
     group: str
@@ -35,7 +34,7 @@ class Remote:
 
     @property
     def path(self) -> str:
-        """Where its resources are."""
+        """The URL path of the group version."""
         return f"/apis/{self.group}/{self.version}"
 
     @classmethod
@@ -58,7 +57,7 @@ class Remote:
 
 @attrs.define
 class Heard:
-    """What the other servers add to OpenAPI v2, and when they said it; who asks has the lock."""
+    """Cached OpenAPI v2 parts of extension API servers, with fetch time and a fetch lock."""
 
     parts: tuple[bytes, ...] = attrs.field(default=(), repr=False)
     at_s: float = -math.inf
@@ -93,13 +92,14 @@ class ApiServices:
 
     @property
     def away(self) -> frozenset[tuple[str, str]]:
-        """Group and version of those that cannot be reached."""
+        """The group versions that are unavailable."""
         return frozenset((each.group, each.version) for each in self.remotes if not each.available)
 
     def find(self, path: str) -> Remote | None:
-        """Return who serves a path if it is not this server.
+        """Return the extension API server for a path, or None if it is served locally.
 
-        Nobody does if it has empty or dotted segments: it could mean there what was not authorized.
+        A path with empty or dot segments is never forwarded: the backend could resolve it to
+        something that was not authorized.
         """
         if not self._remotes or not path.startswith("/apis/"):
             return None
@@ -115,11 +115,11 @@ class ApiServices:
         return None if len(parts) == 4 or (built_in and remote.available) else remote
 
     def changed(self, change: Change) -> None:
-        """Take in one APIService."""
+        """Apply a change of one APIService."""
         self._take((change.after,) if change.after else (), gone=change.subject.name)
 
     def reset(self) -> None:
-        """Take in all of them anew."""
+        """Reload all APIServices."""
         self._remotes = {}
         self._take(self._entries.entries())
 
@@ -133,13 +133,13 @@ class ApiServices:
         self._known, self.openapi_v2 = None, Heard()
 
     def learn(self, remote: Remote, resources: list[dict[str, Any]]) -> None:
-        """Keep what a server says of its resources, for discovery."""
+        """Record the resources that a backend lists, for discovery."""
         self._listed = {each: kinds for each, kinds in self._listed.items() if each in self.remotes}
         self._listed[remote] = tuple(_kinds(remote, resources))
         self._known = None
 
     def discovered(self, local: Kinds) -> Kinds:
-        """Return what clients are told of: ``local`` kinds, and those of other servers."""
+        """Return the kinds for discovery: the ``local`` ones and those of extension API servers."""
         if not self._remotes:
             return local
         if self._known is None or self._known[0] is not local:

@@ -1,7 +1,7 @@
-"""What another API server's OpenAPI v2 adds to ours. Pure.
+"""Extract the part of an extension API server's OpenAPI v2 that is merged into ours. Pure.
 
-As kube-aggregator filters it (``FilterSpecByPaths``): the paths of its group version, and the
-definitions that they lead to.
+As in kube-aggregator (``FilterSpecByPaths``): the paths of its group version, and the definitions
+that they reference.
 """
 
 from collections.abc import Iterator

@@ -1,9 +1,9 @@
-"""The audit log: who asked what of the API and what came of it, one JSON line a stage.
+"""Audit logging: one JSON line per stage of each API request.
 
-What is logged is Kubernetes' own policy (``audit.k8s.io/v1``): reading it and deciding by it is
-pure, so is one request's trail through its stages; only the writer waits. Whatever a policy says,
-the bodies of Secrets, ConfigMaps and tokens are never logged: requests for them are cut down to
-``Metadata``. It knows neither requests nor answers: ``apiserver/auditing.py`` tells it of them.
+A Kubernetes audit policy (``audit.k8s.io/v1``) selects what is logged. Parsing and matching it, and
+building events, are pure; only the writer waits. Regardless of policy, the bodies of Secrets,
+ConfigMaps and tokens are never logged: those requests are capped at ``Metadata``. This package
+knows no request or response types; ``apiserver/auditing.py`` adapts them.
 """
 
 from kube_actors.apiserver.audit.flags import AuditFlags

@@ -1,4 +1,4 @@
-"""What people say about the audit log, in kube-apiserver's words: its ``--audit-…`` flags."""
+"""Audit log options, named after kube-apiserver's ``--audit-…`` flags."""
 
 from pathlib import Path
 from typing import Literal
@@ -14,7 +14,9 @@ from kube_actors.apiserver.audit.writer import AuditConfig
 
 @attrs.frozen(kw_only=True)
 class AuditFlags:
-    """``maxsize`` in megabytes, 0 being 100; ``maxage`` in days and ``maxbackup``: 0 keeps all."""
+    """Audit flags. ``maxsize`` is in MB (0 means 100); ``maxage`` (days) or ``maxbackup`` 0 keeps
+    all.
+    """
 
     policy_file: Path
     log_path: Path

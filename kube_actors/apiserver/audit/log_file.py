@@ -1,8 +1,8 @@
-"""The audit log as a file that its owner alone may read, turned over by size, age and number.
+"""Audit log file, readable only by its owner, with rotation by size, age and count.
 
-Kept as kube-apiserver's: a full ``audit.log`` is renamed after the time, as in
-``audit-2026-01-01T00-00-00.000.log``, and a new one begun. Lines are never cut, whoever of one
-process writes them.
+As in kube-apiserver, a full ``audit.log`` is renamed with a timestamp, such as
+``audit-2026-01-01T00-00-00.000.log``, and a new one is started. Lines are never split, even with
+several writers in one process.
 """
 
 import os
@@ -26,7 +26,7 @@ _DAY_S = 86_400.0
 
 @attrs.frozen(kw_only=True)
 class LogLimits:
-    """When a file is full, and which full ones are kept; 0 backups or days: all of them."""
+    """Rotation limits: the file size, and the backups to keep; 0 backups or days keeps all."""
 
     size_bytes: int = attrs.field(default=100 << 20, validator=ge(1))
     backups: int = attrs.field(default=0, validator=ge(0))
@@ -34,9 +34,9 @@ class LogLimits:
 
 
 class LogFile:
-    """A sink. The file is opened by the first line, its directory made then; both raise OSError.
+    """A file sink. The first write creates the directory and the file, and may raise OSError.
 
-    ``close`` lets go of the file; a later line opens it again.
+    A write after ``close`` reopens the file.
     """
 
     def __init__(self, path: Path, limits: LogLimits | None = None) -> None:
@@ -69,7 +69,7 @@ class LogFile:
             self._put(together)
 
     def close(self) -> None:
-        """Let go of the file."""
+        """Close the file."""
         with self._lock:
             if self._descriptor is not None:
                 os.close(self._descriptor)

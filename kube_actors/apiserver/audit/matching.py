@@ -1,4 +1,4 @@
-"""What a policy says about one request: pure, and as kube-apiserver decides it."""
+"""Match a request against an audit policy, as kube-apiserver does. Pure."""
 
 import attrs
 
@@ -16,7 +16,9 @@ _SECRETIVE = frozenset(
 
 @attrs.frozen(kw_only=True)
 class Asked:
-    """What a policy can tell requests apart by. ``user`` "" is nobody yet; no resource: a path."""
+    """The request attributes that a policy matches. ``user`` "" is unauthenticated; ``resource`` ""
+    is a non-resource URL.
+    """
 
     verb: str
     path: str
@@ -36,7 +38,7 @@ class Asked:
 
 @attrs.frozen
 class Decision:
-    """How much of a request is logged, and which of its stages are not."""
+    """The audit level of a request, and the stages to omit."""
 
     level: Level = "None"
     omit_stages: frozenset[Stage] = frozenset()
@@ -44,13 +46,13 @@ class Decision:
 
 
 def holds_secrets(group: str, resource: str, subresource: str = "") -> bool:
-    """Say whether bodies of these requests, or what is answered, may be secret."""
+    """Check whether request or response bodies of this resource may contain secrets."""
     qualified = f"{resource}/{subresource}" if subresource else resource
     return (group, resource) in _SECRETIVE or (group, qualified) in _SECRETIVE
 
 
 def decide(policy: Policy, asked: Asked) -> Decision:
-    """Return what the first rule that fits says; what holds secrets is ``Metadata`` at most."""
+    """Return the decision of the first matching rule, capped at ``Metadata`` for secrets."""
     for rule in policy.rules:
         if _fits(rule, asked):
             return _decision(policy, rule, asked)

@@ -1,7 +1,7 @@
-"""The policy file: ``audit.k8s.io/v1`` ``Policy``, read strictly, checked as kube-apiserver does.
+"""Parse an ``audit.k8s.io/v1`` ``Policy`` file strictly and validate it like kube-apiserver.
 
-What is wrong is told in one line with its path in the file; a policy that is half understood would
-leave out what somebody relies on.
+An error is reported in one line, with its field path. A partly understood policy would omit events
+that someone relies on.
 """
 
 import re
@@ -28,7 +28,7 @@ class GroupResources:
 
 @attrs.frozen(kw_only=True)
 class PolicyRule:
-    """Which requests are logged at ``level``; what is empty restricts nothing."""
+    """Selects the requests that are logged at ``level``; an empty field matches everything."""
 
     level: Level
     users: tuple[str, ...] = ()
@@ -43,7 +43,7 @@ class PolicyRule:
 
 @attrs.frozen(kw_only=True)
 class Policy:
-    """The first rule that fits a request decides; a request that none fits is not logged."""
+    """An audit policy: the first matching rule applies, and unmatched requests are not logged."""
 
     api_version: Literal["audit.k8s.io/v1"]
     kind: Literal["Policy"]

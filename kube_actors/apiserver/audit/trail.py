@@ -1,7 +1,7 @@
-"""One request on record: its ``audit.k8s.io/v1`` ``Event``, which grows from stage to stage.
+"""Build one request's ``audit.k8s.io/v1`` ``Event``, stage by stage.
 
-Pure: told of times, users and answers, it gives the line of each stage, or nothing where the policy
-omits it.
+Pure: given times, users and responses, it returns each stage's line, or None if the policy omits
+the stage.
 """
 
 from collections.abc import Iterator, Mapping
@@ -17,9 +17,10 @@ _UNTOLD = ("message", "details")
 
 
 class Trail:
-    """``secretive``: of an answer's Status neither message nor details are logged.
+    """The audit event of one request.
 
-    They may quote what was wrong in a Secret.
+    With ``secretive``, the message and details of a response's Status are not logged: they may
+    quote a Secret's contents.
     """
 
     def __init__(self, decision: Decision, event: Mapping[str, Any], *, secretive: bool) -> None:
@@ -44,19 +45,19 @@ class Trail:
         return self.decision.level == "RequestResponse"
 
     def impersonates(self, user: dict[str, Any]) -> None:
-        """Note as whom the user acts."""
+        """Record the impersonated user."""
         self._event["impersonatedUser"] = user
 
     def annotate(self, name: str, value: str) -> None:
-        """Add an annotation; the first word about a name stands."""
+        """Add an annotation; the first value for a name wins."""
         self._annotations.setdefault(name, value)
 
     def asked_for(self, obj: Any) -> None:
-        """Note the request's body, which the trail may change."""
+        """Record the request body, which may be modified in place."""
         self._event["requestObject"] = self._shortened(obj)
 
     def named(self, name: str, uid: str = "") -> None:
-        """Complete what the request is about by what its body says."""
+        """Fill in the ``objectRef``'s name and uid from the request body."""
         reference = self._event.get("objectRef")
         if reference is not None and not reference.get("name"):
             self._event["objectRef"] = {**reference, "name": name}
@@ -64,7 +65,7 @@ class Trail:
                 self._event["objectRef"]["uid"] = uid
 
     def answered(self, code: int, body: Any = None) -> None:
-        """Note the answer: what its Status says, and its body where that is wanted."""
+        """Record the response status, and the body if the audit level includes it."""
         status: dict[str, Any] = {"metadata": {}}
         if isinstance(body, dict) and body.get("kind") == "Status":
             untold = _UNTOLD if self._secretive else ()
@@ -75,7 +76,7 @@ class Trail:
 
     @property
     def has_answer(self) -> bool:
-        """Whether it is known what was answered."""
+        """True once a response has been recorded."""
         return "responseStatus" in self._event
 
     def line(self, stage: Stage, at: str) -> bytes | None:

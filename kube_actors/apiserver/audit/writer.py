@@ -1,10 +1,10 @@
-"""The audit log's queue and who empties it: requests never wait in the loop for a disk.
+"""Audit backend: a queue and its writer task, so that the event loop never blocks on disk.
 
-``blocking``, as in kube-apiserver: whoever logs waits until the line is written, so that nothing is
-answered that is not on record. Otherwise lines are gathered; when ``queue_max`` wait, or 64 MB,
-more are dropped and counted. The ends of streams and of cancelled requests cannot wait: while
-blocking they are always taken, and are no more than requests are in flight. A line that cannot be
-written is counted and said once; the API goes on, as kube-apiserver's does.
+In ``blocking`` mode, as in kube-apiserver, a request waits until its line is written, so no
+response precedes its record. Otherwise lines are batched; beyond ``queue_max`` lines or 64 MB they
+are dropped and counted. The final events of streams and cancelled requests cannot wait: in blocking
+mode they are always queued, bounded by the requests in flight. A write error is counted and logged
+once; the API keeps serving, as kube-apiserver does.
 """
 
 import logging
@@ -23,7 +23,7 @@ _QUEUE_BYTES_MAX = 64 << 20
 
 
 class Count(Protocol):
-    """How a number for Prometheus grows."""
+    """Increments a Prometheus counter."""
 
     def __call__(
         self, name: str, labels: tuple[tuple[str, str], ...] = (), amount: float = 1.0
@@ -31,16 +31,16 @@ class Count(Protocol):
 
 
 class Sink(Protocol):
-    """Where lines go. Several apiservers of one process may share it."""
+    """A destination for audit lines. Several apiservers of one process may share it."""
 
     async def write(self, lines: list[bytes], now_s: float) -> None:
         """Write whole lines off the loop; raises OSError."""
 
     def write_now(self, lines: list[bytes], now_s: float) -> None:
-        """Write whole lines in the loop, for what ends; raises OSError."""
+        """Write whole lines on the event loop, during shutdown; raises OSError."""
 
     def close(self) -> None:
-        """Let go of what is open; a later line opens it again."""
+        """Release open resources; a later write reopens them."""
 
 
 class MemoryLog:
@@ -58,12 +58,12 @@ class MemoryLog:
         self.lines += lines
 
     def close(self) -> None:
-        """Keep them still."""
+        """Do nothing; the lines are kept."""
 
 
 @attrs.frozen(kw_only=True, eq=False)
 class AuditConfig:
-    """What is logged, where to, and what happens when ``queue_max`` lines wait."""
+    """The audit policy, the sink, and whether a full queue (``queue_max``) blocks or drops."""
 
     policy: Policy
     sink: Sink
@@ -72,7 +72,7 @@ class AuditConfig:
 
 
 class AuditWriter:
-    """Belongs to one apiserver; ``run`` is a task of it."""
+    """One apiserver's audit queue; ``run`` is the task that writes it."""
 
     def __init__(self, config: AuditConfig, clock: Clock, count: Count) -> None:
         self.policy = config.policy

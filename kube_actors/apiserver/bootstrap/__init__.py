@@ -1,8 +1,8 @@
-"""What every cluster has from the start: written once, by whichever apiserver comes first.
+"""Cluster bootstrap: the default objects, created by whichever apiserver starts first.
 
-The objects themselves are pure data; writing them is one transaction each, never over what is
-there. Of these default roles and bindings are completed at every start, and the objects of priority
-and fairness and of API services are looked after as long as an apiserver runs.
+The objects are pure data, written in transactions that never overwrite existing ones. Default roles
+and bindings are reconciled at every start. API Priority and Fairness objects and APIServices are
+reconciled for as long as an apiserver runs.
 """
 
 from kube_actors.apiserver.bootstrap.api_services import run_api_services

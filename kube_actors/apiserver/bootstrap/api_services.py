@@ -1,12 +1,12 @@
-"""APIServices: one for each group version, and whether those of other servers can be reached.
+"""APIService auto-registration and availability controller.
 
-Those of this server are made when it begins; those of custom kinds come and go with their
-definitions. Where a Service is behind one, every apiserver asks it for its resources now and then,
-and says in the condition ``Available`` what came of it, for the reasons that Kubernetes gives.
-Simulated pods are not asked: they count as available, and the condition ``Simulated`` says so.
+Local APIServices are created at startup; those of custom kinds follow their CRDs. Every apiserver
+periodically requests discovery from each APIService that has a Service, and sets the condition
+``Available`` with Kubernetes' reasons. Simulated pods are not called: they count as available, with
+the condition ``Simulated``.
 
-The built-in ``metrics.k8s.io`` has no APIService, as kube-apiserver has none: the name is free for
-the one that metrics-server brings.
+As in kube-apiserver, the built-in ``metrics.k8s.io`` has no APIService, which leaves the name free
+for metrics-server's.
 """
 
 import logging
@@ -109,7 +109,7 @@ class _Backends:
 
 
 async def run_api_services(server: Server) -> None:
-    """Look after them for ever."""
+    """Reconcile the APIServices until cancelled."""
     news = News(server.cache.resource(GROUP, PLURAL), server.cache.resource(*DEFINITIONS))
     server.cache.resource("discovery.k8s.io", "endpointslices").follow(_Backends(server, news))
     while True:
@@ -207,7 +207,7 @@ async def _conditions(server: Server, remote: Remote | None) -> dict[str, Found 
 
 
 async def _check(server: Server, remote: Remote) -> Found:
-    """Say how another server is: status, reason and message; and learn what it has."""
+    """Probe a backend's discovery and record its resources; return status, reason and message."""
     request = Request(method="GET", path=remote.path, query=Query(), credentials=Credentials())
     url = f"https://{remote.service.host}:{remote.service.port}{remote.path}"
     text = f"failing or missing response from {url}"
@@ -230,7 +230,7 @@ async def _check(server: Server, remote: Remote) -> Found:
 
 
 def _without_place(server: Server, remote: Remote) -> tuple[str, str] | None:
-    """Say for what reason there is nobody to ask, None if there may be somebody."""
+    """Return reason and message if the Service, its port or its endpoints are missing."""
     wanted = remote.service
     where = f'service/{wanted.name} in "{wanted.namespace}"'
     service = server.cache.resource("", "services").get(wanted.namespace, wanted.name)

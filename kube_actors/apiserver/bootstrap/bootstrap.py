@@ -1,4 +1,4 @@
-"""What every cluster has from the start: written once, by whichever apiserver comes first."""
+"""Create the cluster's default objects and reconcile the default RBAC policy."""
 
 import logging
 from collections.abc import Iterator
@@ -40,9 +40,10 @@ _log = logging.getLogger(__name__)
 
 
 async def run_bootstrap(server: Server) -> None:
-    """Store what is missing; returns when it is in the cache, retries while there is no quorum.
+    """Create missing default objects and wait until they are cached; retries without quorum.
 
-    Default roles and bindings that are there get what they lack, unless they say no.
+    Existing default roles and bindings are reconciled unless their ``autoupdate`` annotation is
+    "false".
     """
     while True:
         try:
@@ -63,12 +64,12 @@ async def run_bootstrap_after_relists(server: Server) -> None:
 
 
 def is_bootstrapped(server: Server) -> bool:
-    """Whether an earlier run left its namespaces: then the rest need not be waited for."""
+    """Check whether an earlier run created the namespaces, so that startup need not wait."""
     return server.cache.resource("", "namespaces").get("", NAMESPACES[0]) is not None
 
 
 async def _point_to_here(server: Server) -> None:
-    """Let the ``kubernetes`` Service lead to where the API is now."""
+    """Point the ``kubernetes`` Service at the API's current address."""
     if not server.config.advertise_address:
         return
     for wanted in kubernetes_service(server.config):
@@ -129,7 +130,7 @@ def _access_entries(server: Server) -> dict[bytes, Entry]:
 
 
 async def _write(server: Server, missing: list[tuple[bytes, bytes]]) -> bool:
-    """Create each of ``missing`` that nobody else did; say whether nobody was before us."""
+    """Create those of ``missing`` that do not exist; return whether we were the first writer."""
     first, revision = False, 0
     start, size = 0, _PER_TXN
     while start < len(missing):
@@ -160,7 +161,7 @@ async def _write_chunk(server: Server, chunk: list[tuple[bytes, bytes]]) -> tupl
 
 
 def _completion(stored: Stored, wanted: Object) -> Plan | None:
-    """Say what a default role or binding lacks; None for nothing."""
+    """Return the write that reconciles a default role or binding, or None."""
     existing = stored.decode()
     if is_protected(existing):
         return None

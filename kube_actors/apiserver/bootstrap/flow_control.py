@@ -1,5 +1,7 @@
-"""The objects of priority and fairness: made at the start, put right every minute and when one of
-them changes. Every FlowSchema says whether its level is there.
+"""Bootstrap and reconcile the default API Priority and Fairness objects.
+
+They are reconciled every minute and on every change. Each FlowSchema's ``Dangling`` condition
+reports whether its priority level is missing.
 """
 
 import logging
@@ -19,7 +21,7 @@ from kube_actors.apiserver.transaction import Plan, Stored, absent, change
 from kube_actors.store.messages import Put, Txn
 
 INTERVAL_S = 60.0
-"""kube-apiserver's."""
+"""The reconcile interval, as in kube-apiserver."""
 _REST_S = 0.5
 _LEVELS, _SCHEMAS = "prioritylevelconfigurations", "flowschemas"
 _log = logging.getLogger(__name__)
@@ -47,7 +49,7 @@ def missing_flow_control(server: Server) -> list[tuple[bytes, bytes]]:
 
 
 async def run_flow_control(server: Server) -> None:
-    """Look after them for ever."""
+    """Reconcile FlowSchemas and priority levels until cancelled."""
     news = News(*(server.cache.resource(GROUP, plural) for plural in (_LEVELS, _SCHEMAS)))
     while True:
         news.event = anyio.Event()
@@ -82,7 +84,7 @@ async def _put_right(server: Server) -> None:
 
 
 async def _tell(server: Server) -> None:
-    """Let every FlowSchema say whether its level is there."""
+    """Update the ``Dangling`` condition of every FlowSchema."""
     kind = _templates()[-1].kind
     levels = {entry.name for entry in server.cache.resource(GROUP, _LEVELS).entries()}
     for entry in list(server.cache.resource(GROUP, _SCHEMAS).entries()):

@@ -1,4 +1,4 @@
-"""What wakes those who look after objects of the cluster's own."""
+"""Change notification that wakes the bootstrap reconcilers."""
 
 import anyio
 
@@ -6,7 +6,7 @@ from kube_actors.apiserver.cache import Change, ResourceCache
 
 
 class News:
-    """``event`` is set by every change in the caches; who waits for the next makes a new one."""
+    """Sets ``event`` on every change in the given caches; the waiter replaces it to wait again."""
 
     def __init__(self, *caches: ResourceCache) -> None:
         self.event = anyio.Event()
@@ -14,9 +14,9 @@ class News:
             cache.follow(self)
 
     def changed(self, change: Change) -> None:
-        """Hear of one change."""
+        """Signal a change."""
         self.event.set()
 
     def reset(self) -> None:
-        """Hear that everything was listed anew."""
+        """Signal a relist."""
         self.event.set()

@@ -56,7 +56,7 @@ def _priority_classes() -> list[Object]:
 
 
 def _storage_class() -> Object:
-    """Give claims that name no class a directory on their pod's node."""
+    """Return the default StorageClass, which provisions a directory on the pod's node."""
     default = {"storageclass.kubernetes.io/is-default-class": "true"}
     return {
         "apiVersion": "storage.k8s.io/v1",
@@ -78,7 +78,7 @@ def _service_cidr(config: ApiServerConfig) -> Object:
 
 
 def _trust(config: ApiServerConfig) -> list[Object]:
-    """Return by what this server is known, and the users whom it sends to other API servers."""
+    """Return the objects that publish this server's CA and its front-proxy configuration."""
     authority = front_proxy_authority(config)
     if authority is None:
         return []

@@ -1,9 +1,9 @@
-"""Moves a store that another cluster filled to this cluster's addresses, before anything is served.
+"""Move a store written by another cluster to this cluster's IP ranges before serving.
 
-A snapshot, a copied data directory or a kept etcd holds the addresses of the cluster that wrote it,
-and that one may still be listening on them. The ServiceCIDR ``kubernetes`` tells: it is marked
-first and rewritten last, and every write in between is guarded by it. So several apiservers may do
-this at once, and one that is interrupted is continued by the next.
+A snapshot, a copied data directory or a reused etcd holds the addresses of the cluster that wrote
+it, which may still be listening on them. The ServiceCIDR ``kubernetes`` is the marker: it is
+annotated first and rewritten last, and guards every write in between. So several apiservers can do
+this concurrently, and the next one resumes an interrupted run.
 """
 
 import logging

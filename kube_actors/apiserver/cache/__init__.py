@@ -1,8 +1,8 @@
-"""The watch cache: what the store holds, held again by reference, and who watches it.
+"""Watch cache: an in-memory view of the store that serves lists and watches.
 
-One store watch feeds every resource. The cache answers lists and starts watches; it promises
-that a reader who waited for the read index sees everything acknowledged before. It never changes
-an object and never decodes one unless a selector needs to look inside.
+One store watch feeds every resource, and values are shared with the store by reference. A reader
+that waited for the read index sees every write acknowledged before. The cache never changes an
+object, and decodes one only when a selector needs it.
 """
 
 from kube_actors.apiserver.cache.change import SERVED, STORED, Bookmark, Change, Form

@@ -1,7 +1,8 @@
-"""Watchers that are to hear the same: one buffer, in which each has a place.
+"""Watcher groups: watchers with the same selection share one event buffer.
 
-A change is judged and kept once, however many listen: the proxies of all nodes ask alike. Nobody is
-waited for. A listener that lets its share fill up loses only itself.
+A change is filtered and buffered once, however many watch: the proxies of all nodes use the same
+selection, for example. The cache never waits for a watcher; one that falls too far behind is closed
+without affecting the others.
 """
 
 from collections.abc import Sequence
@@ -21,17 +22,21 @@ News = tuple[str, Change | Bookmark]
 
 
 class Listener(Protocol):
-    """What an audience needs of a watcher."""
+    """The interface that an ``Audience`` needs from a watcher."""
 
     def wake(self) -> None:
-        """Hear that there is news, after it had taken all."""
+        """Called when new events arrive after the watcher had read all earlier ones."""
 
     def end(self) -> None:
-        """Hear that it is too far behind; it has to ``leave``."""
+        """Called when the watcher is too far behind; it must ``leave``."""
 
 
 class Audience:
-    """No listener is more than ``buffer_max`` behind, nor, but for the last, ``bytes_max``."""
+    """A shared event buffer with one cursor per watcher.
+
+    No watcher lags by more than ``buffer_max`` events or, apart from the last event, ``bytes_max``
+    bytes.
+    """
 
     __slots__ = (
         "_buffer_max",
@@ -63,12 +68,12 @@ class Audience:
         return len(self._places)
 
     def join(self, listener: Listener) -> None:
-        """Keep for it what comes from now on."""
+        """Add a watcher, starting at the next event."""
         self._places[listener] = self._first + len(self._news)
         self._idle[listener] = None
 
     def leave(self, listener: Listener) -> list[News]:
-        """Forget it, and return what it has not taken."""
+        """Remove a watcher and return its unread events."""
         rest = self._news[self._places.pop(listener) - self._first :]
         self._idle.pop(listener, None)
         self._drop_if_heard()
@@ -80,7 +85,7 @@ class Audience:
             listener.end()
 
     def offer(self, change: Change, woken: dict[Listener, None]) -> None:
-        """Keep a change if it concerns them; who had taken all is added to ``woken``."""
+        """Buffer a change if it matches the selection, and add idle watchers to ``woken``."""
         if (kind := self.selection.kind_of(change)) is not None:
             self._keep((kind, change), woken)
 
@@ -90,7 +95,7 @@ class Audience:
             self._keep((BOOKMARK, bookmark), woken)
 
     def take(self, listener: Listener, count: int) -> list[News]:
-        """Return its next news, [] if there is none: then it is woken when there is."""
+        """Return a watcher's next events; if there are none, it is woken when some arrive."""
         start = self._places[listener] - self._first
         taken = self._news[start : start + count]
         if taken:
@@ -101,7 +106,7 @@ class Audience:
         return taken
 
     def encode(self, news: Sequence[News], form: Form) -> list[WatchEvent]:
-        """Return its events, not to be changed: who are served in a row often get the same."""
+        """Encode events. Do not modify the result: consecutive watchers often share it."""
         if self._encoded is not None and self._encoded[:2] == (news, form.name):
             return self._encoded[2]
         events = [item.event(kind, form) for kind, item in news]

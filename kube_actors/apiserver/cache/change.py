@@ -17,11 +17,10 @@ INITIAL_EVENTS_END = "k8s.io/initial-events-end"
 
 @attrs.frozen
 class Form:
-    """How a watcher wants objects: ``encode`` makes JSON of a value at a revision.
+    """A watcher's output format: ``encode`` makes JSON of a value at a revision.
 
-    Two forms of one ``name`` encode alike, so their bytes are shared. ``bookmark`` does the same
-    for a bookmark where that is different. ``prepare`` is awaited with all values that are about to
-    be encoded, if there is something to wait for.
+    Forms with the same ``name`` encode alike, so they share bytes. ``bookmark`` encodes bookmarks,
+    if these differ. ``prepare``, if set, is awaited with all values that are about to be encoded.
     """
 
     name: str
@@ -36,7 +35,7 @@ STORED = Form("stored", lambda value, _: value, splice)
 
 
 class Change:
-    """``before`` is None for a creation, ``after`` for a deletion; never both."""
+    """A change of one object. ``before`` is None for a creation, ``after`` for a deletion."""
 
     __slots__ = ("_memo", "after", "before", "revision")
 
@@ -61,7 +60,7 @@ class Change:
 
     @property
     def kind(self) -> str:
-        """What it is to a watcher who selects nothing."""
+        """The event type for a watcher without selectors."""
         return DELETED if self.after is None else ADDED if self.before is None else MODIFIED
 
     def shown(self, kind: str) -> Entry:

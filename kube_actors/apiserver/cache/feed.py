@@ -1,7 +1,7 @@
-"""The one watch that keeps an apiserver's cache: list everything, then follow every change.
+"""Reflector for the watch cache: list the whole store, then watch every change.
 
-It survives the store member it watches: it opens the watch again from where it was. Only when the
-store has compacted past that point is everything listed again, and every watcher ended.
+If the watched store member fails, the watch resumes at the last revision. Only if the store has
+compacted past it is everything relisted and every watcher closed.
 """
 
 import logging
@@ -64,8 +64,10 @@ async def run_feed(store: Store, cache: WatchCache, filled: anyio.Event) -> None
 
 
 async def _take_in(cache: WatchCache, watched: Watched) -> None:
-    """Apply what has happened. Very much of it is seen piece by piece, at the revision before: who
-    lists then and watches from there on misses nothing.
+    """Apply a batch of events.
+
+    A large batch is applied in chunks at the previous revision, so a client that lists meanwhile
+    and watches from there misses nothing.
     """
     events = watched.events
     while len(events) > 2 * _PAGE:

@@ -1,7 +1,7 @@
-"""Objects by the value of one label or field, for lists that ask for a few of many. Pure.
+"""Watch cache index by one label or field, for selective lists. Pure.
 
-Writes pay no decoding for it: what has changed is only noted, and filed by who asks next, a step's
-worth at a time. Until then it is among the candidates of every question.
+Writes decode nothing: changed keys are only marked, and later queries index them in bounded
+batches. Until then they are candidates for every query.
 """
 
 from collections.abc import Callable, Iterable, Mapping
@@ -11,7 +11,7 @@ from kube_actors.apiserver.cache.selection import LOOKED_INTO
 
 
 class Index:
-    """``entries`` are the resource's own, by key; ``value_of`` gives None for one that has none."""
+    """A lazy index of a resource's ``entries``; ``value_of`` returns None to leave one out."""
 
     def __init__(
         self, entries: Mapping[bytes, Entry], value_of: Callable[[Entry], str | None]
@@ -21,7 +21,7 @@ class Index:
         self._filed: dict[str, dict[bytes, None]] = {}
 
     def changed(self, before: Entry | None, after: Entry | None) -> None:
-        """Hear of a change."""
+        """Mark a changed object for reindexing."""
         if before is not None and before.key in self._unfiled:
             del self._unfiled[before.key]
         elif before is not None and (value := self._value_of(before)) is not None:

@@ -1,4 +1,4 @@
-"""What a resource was like some changes ago, from the recent changes that the cache keeps. Pure."""
+"""Reconstruct a resource at an earlier revision from the watch cache's history. Pure."""
 
 from sortedcontainers import SortedDict
 
@@ -6,9 +6,9 @@ from kube_actors.apiserver.cache.resource import ResourceCache
 
 
 def revision_before(cache: ResourceCache, changes: int, oldest: int = 0) -> int | None:
-    """Return the last revision that does not know the last ``changes`` of a resource (0: all).
+    """Return the revision just before the last ``changes`` changes of a resource (0: all).
 
-    It is not before ``oldest``, nor before what is remembered; None if nothing has changed since.
+    It is never before ``oldest`` or the retained history. None if nothing has changed since then.
     """
     oldest = max(oldest, cache.ring_start)
     known = cache.since(oldest)

@@ -1,4 +1,4 @@
-"""Consistent reads in batches: one ReadIndex of the store serves everyone who asked before it."""
+"""Batched consistent reads: one store ReadIndex serves all readers that arrived before it."""
 
 from collections.abc import Awaitable, Callable
 from math import inf
@@ -10,7 +10,7 @@ from kube_actors.apiserver.cache.watch_cache import WatchCache
 
 
 class _Round:
-    """Those who wait for one ReadIndex; ``stale`` holds why it could not be had."""
+    """The readers waiting for one ReadIndex; ``stale`` holds the error if it failed."""
 
     def __init__(self) -> None:
         self.done = anyio.Event()

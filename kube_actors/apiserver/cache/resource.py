@@ -1,4 +1,4 @@
-"""All objects of one resource in key order, its recent changes, and its watchers."""
+"""Watch cache for one resource: its objects in key order, recent changes and watchers."""
 
 from collections import deque
 from collections.abc import Hashable, Iterator
@@ -18,27 +18,29 @@ from kube_actors.apiserver.objects import namespace_prefix, object_key, prefix_e
 _ENCODED_KEPT = 128
 _INDEXES_MAX, _INDEXES_ASKED = 8, 3
 _FEW = 32
-"""So many are looked into sooner than an index is kept for them."""
+"""Up to this many objects are scanned instead of indexed."""
 _BY_NODE = ""
 
 
 class Follower(Protocol):
-    """Derives something from all objects of a resource. It is called in the midst of a change: it
-    must be quick, wait for nothing and change nothing here.
+    """An event handler that derives state from all objects of a resource.
+
+    It is called while a change is applied, so it must be quick and must not wait or modify the
+    cache.
     """
 
     def changed(self, change: Change) -> None:
-        """Hear of one change, once it is in."""
+        """Handle one change, after it was applied."""
 
     def reset(self) -> None:
-        """Hear that everything was listed anew."""
+        """Handle a relist."""
 
 
 class ResourceCache:
-    """``version`` counts changes, for those who derive something from all objects.
+    """The watch cache of one resource. ``version`` counts changes, to invalidate derived state.
 
-    Recent changes are at most ``ring_max``, those that one watcher is behind ``buffer_max``; either
-    are of ``bytes_max`` at most, but for the last.
+    The history keeps at most ``ring_max`` changes, and a watcher may lag by ``buffer_max``. Each
+    holds at most ``bytes_max`` bytes, apart from the last change.
     """
 
     def __init__(
@@ -92,7 +94,7 @@ class ResourceCache:
         return int(self._entries.bisect_left(prefix_end(start)) - self._entries.bisect_left(start))
 
     def within(self, selection: Selection) -> list[Entry]:
-        """Return in key order all that a selection may mean now; ``choose`` looks inside."""
+        """Return a selection's candidates in key order; ``choose`` applies the selectors."""
         by, namespace, value = selection.bucket()
         if by == "name" and (namespace or not getattr(self.kind, "namespaced", True)):
             entry = self.get(namespace, value)
@@ -108,7 +110,7 @@ class ResourceCache:
         return list(self.entries(selection.namespace)) if best is None else best
 
     def _index(self, label: str) -> Index:
-        """Find or begin one; that which was not asked for longest makes room."""
+        """Return or create the index for ``label``, evicting the least recently used one."""
         known = self._indexes.pop(label, None)
         self._indexes[label] = known or Index(
             self._entries,
@@ -143,9 +145,7 @@ class ResourceCache:
         self._followers.append(follower)
 
     def put(self, entry: Entry, woken: dict[Listener, None]) -> None:
-        """Take in a written object and offer the change to its watchers; who has news is added to
-        ``woken``.
-        """
+        """Apply a write and offer it to watchers; those with new events are added to ``woken``."""
         before = self._entries.get(entry.key)
         self._entries[entry.key] = entry
         self._record(Change(entry.revision, before, entry), woken)
@@ -153,7 +153,7 @@ class ResourceCache:
             before.superseded_by(entry)
 
     def delete(self, key: bytes, revision: int, woken: dict[Listener, None]) -> None:
-        """Take in a deletion; one of an object that is not here says nothing."""
+        """Apply a deletion; an unknown key is ignored."""
         before = self._entries.pop(key, None)
         if before is not None:
             self._record(Change(revision, before, None), woken)

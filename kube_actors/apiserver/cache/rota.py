@@ -1,7 +1,7 @@
-"""Watchers are woken a few in each turn of the loop, in the order in which they got news.
+"""Wake-up queue that wakes a few watchers per event loop iteration, in FIFO order.
 
-A write takes a dozen turns. Were a thousand watchers served in each, it would take seconds, and
-each would be sent every event by itself; who waits here is sent all that has come meanwhile.
+A write takes a dozen iterations. Serving a thousand watchers in each would make it take seconds,
+and would send every event separately; a watcher that waits here gets its events in one batch.
 """
 
 from collections import OrderedDict
@@ -12,7 +12,9 @@ AT_ONCE = 48
 
 
 class Rota:
-    """Each sleeper has a parking of its own. Who wakes up wakes the next."""
+    """The wake-up queue. Each watcher waits on its own ``Parking`` and, once woken, wakes
+    the next.
+    """
 
     def __init__(self) -> None:
         self._asleep: set[Parking] = set()
@@ -31,7 +33,7 @@ class Rota:
             self._call_next()
 
     def wake(self, sleeper: Parking) -> None:
-        """Have it woken, if it sleeps."""
+        """Queue a sleeping watcher to be woken."""
         if sleeper in self._asleep:
             self._asleep.remove(sleeper)
             self._due[sleeper] = None

@@ -1,4 +1,4 @@
-"""Which objects of one resource a list or a watch means."""
+"""The namespace, name and selectors of a list or a watch, and matching against them."""
 
 from collections.abc import Callable, Mapping, Sequence
 from functools import cached_property
@@ -15,14 +15,14 @@ Bucket = tuple[str, str, str]
 EVERY: Bucket = ("every", "", "")
 _NODE, _PHASE = "spec.nodeName", "status.phase"
 LOOKED_INTO = 256
-"""Objects that are looked into in one step: each may have to be decoded."""
+"""Objects examined per event loop step; each may have to be decoded."""
 
 
 @attrs.frozen
 class Selection:
-    """``namespace`` and ``name`` "" mean any.
+    """The filter of a list or a watch; "" for ``namespace`` or ``name`` matches any.
 
-    ``read`` gives the fields of an object where they are not those of what is stored.
+    ``read`` returns an object's fields if they differ from the stored ones.
     """
 
     namespace: str = ""
@@ -37,11 +37,11 @@ class Selection:
         return self.labels.empty and self.fields.empty
 
     def without_fields(self) -> "Selection":
-        """Return all that it may mean, whatever fields they have."""
+        """Return this selection without its field selector."""
         return Selection(self.namespace, self.name, self.labels)
 
     def kind_of(self, change: Change) -> str | None:
-        """Return what a change at a place that it covers is to it, None if it is nothing."""
+        """Return the event type of a change to a covered object, or None if it is filtered out."""
         if self.everything:
             return change.kind
         was = change.before is not None and self.matches(change.before)
@@ -61,13 +61,13 @@ class Selection:
         return ("namespace", namespace, "") if namespace else EVERY
 
     def covers(self, entry: Entry) -> bool:
-        """Whether an object is at a place that is meant, whatever is in it."""
+        """Check an object's namespace and name, ignoring the selectors."""
         if self.namespace and entry.namespace != self.namespace:
             return False
         return not self.name or entry.name == self.name
 
     def matches(self, entry: Entry) -> bool:
-        """Say whether an object is meant: by place and name first, for only selectors cost
+        """Check whether an object matches; namespace and name come first, as they need no
         decoding.
         """
         if not self.covers(entry):
@@ -84,12 +84,12 @@ class Selection:
 
     @cached_property
     def _asks_little(self) -> bool:
-        """Whether all fields need not be kept: so kubelets and the scheduler watch pods."""
+        """True if only node and phase are selected, as by kubelets and the scheduler."""
         return all(term.field in (_NODE, _PHASE) for term in self.fields.terms)
 
 
 async def choose(entries: Sequence[Entry], selection: Selection) -> list[Entry]:
-    """Return those of ``ResourceCache.within`` that are meant, letting others run in between."""
+    """Filter the result of ``ResourceCache.within``, yielding to the event loop in between."""
     if selection.everything and not selection.name:
         return list(entries)
     found: list[Entry] = []

@@ -1,4 +1,4 @@
-"""Every resource's cache behind one revision: what the store's watch has brought so far."""
+"""Watch cache for all resources, at one common revision."""
 
 from collections import defaultdict, deque
 from collections.abc import Callable, Sequence
@@ -21,7 +21,9 @@ KindOf = Callable[[str, str], errors.Named]
 
 
 class WatchCache:
-    """``revision``: every event up to it is in; 0 until the first listing is in."""
+    """All resource caches. Every event up to ``revision`` is applied; it is 0 until the
+    first list.
+    """
 
     def __init__(
         self,
@@ -90,7 +92,7 @@ class WatchCache:
         self._refilled = anyio.Event()
 
     def apply(self, watched: Watched) -> None:
-        """Take in whole revisions, offer them to watchers, then wake who waited."""
+        """Apply whole revisions, offer them to watchers, then wake the waiters."""
         woken: dict[Listener, None] = {}
         now_s = self._now()
         if not self._moments or now_s >= self._moments[-1][0] + _MOMENT_S:
@@ -110,7 +112,7 @@ class WatchCache:
             watcher.wake()
 
     def revision_ago(self, age_s: float) -> int:
-        """Say how far it was so many seconds ago; at least the last minute is remembered."""
+        """Return the revision of ``age_s`` seconds ago; at least the last minute is retained."""
         then_s = self._now() - age_s
         return next((before for at_s, before in self._moments if at_s > then_s), self.revision)
 
@@ -143,7 +145,7 @@ class WatchCache:
                 self._waiting.remove(pair)
 
     def bookmark_all(self) -> None:
-        """Tell every watcher that asked for bookmarks how far it is."""
+        """Send a bookmark to every watcher that requested them."""
         for resource in self._resources.values():
             if resource.watcher_count:
                 version = getattr(resource.kind, "api_version", "v1")

@@ -1,7 +1,7 @@
-"""One watch on one resource: what was there, then its share of an audience's buffer.
+"""Cache watcher: delivers the initial objects, then the events of its group's shared buffer.
 
-The cache offers changes without waiting. A watcher that lets its buffer fill up loses only
-itself: it is closed after what it holds, and its client watches again from where it was.
+The cache never waits for a watcher. One whose buffer fills up is closed after its buffered events,
+without affecting others, and its client resumes the watch from there.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -31,11 +31,11 @@ def _nobody() -> None: ...
 
 
 class Watcher:
-    """Read it with ``next_batch`` until that is empty: then it has ended, if it is ``closed``.
+    """One open watch. Call ``next_batch`` until it is empty; if ``closed``, the watch has ended.
 
-    Nobody waits here. Its door sets ``wake``, which is called when there is more or the end, in the
-    midst of a change: it must be quick, wait for nothing and change nothing in the cache.
-    ``late`` chooses among the audience's news, once the form has prepared them.
+    It never waits for events. The transport sets ``wake``, which is called on new events or the end
+    while a change is applied: it must be quick and must not wait or modify the cache. ``late``
+    filters the group's events after the form has prepared them.
     """
 
     def __init__(
@@ -53,10 +53,10 @@ class Watcher:
         audience.join(self)
 
     def begin(self, present: list[Entry], initial: Sequence[News]) -> None:
-        """Set what is to be read before any change that is offered later.
+        """Set the initial events, which precede any later change.
 
-        ``present`` are objects that may be meant: they are looked into, and encoded, when they are
-        read, so that one that reads slowly keeps no encoded object but its own batch.
+        ``present`` are candidate objects. They are filtered and encoded as they are read, so a slow
+        reader holds only one encoded batch.
         """
         self._present = present[::-1]
         self._own = initial
@@ -85,7 +85,7 @@ class Watcher:
                 return events
 
     def _next_present(self) -> list[News]:
-        """Look into the next objects that are there; none of them may be meant."""
+        """Filter the next batch of initial objects; the result may be empty."""
         batch: list[News] = []
         size, selection = 0, self._audience.selection
         for _ in range(min(_BATCH_MAX, len(self._present))):
@@ -99,9 +99,7 @@ class Watcher:
         return batch
 
     async def _events(self, items: Sequence[News]) -> list[WatchEvent]:
-        """Encode them, after what has to be waited for; if that cannot be had, the watch is told
-        so and ends.
-        """
+        """Prepare and encode events; if preparing fails, send an ERROR event and end the watch."""
         if items and self._form.prepare is not None:
             try:
                 await self._form.prepare(entry.value for entry in self._looked_into(items))
@@ -127,7 +125,7 @@ def _chosen(selection: Selection, items: Sequence[News]) -> Iterator[News]:
 
 
 class Refusal:
-    """A watch that cannot be: one ERROR event says why, then it has ended."""
+    """A rejected watch: it delivers one ERROR event and ends."""
 
     def __init__(self, error: StatusError) -> None:
         self.closed = True

@@ -1,8 +1,8 @@
-"""Custom kinds as this apiserver sees them: which there are, and their objects at any version.
+"""Custom resources: the kinds that CRDs define, and conversion between their versions.
 
-``ServedKinds`` follows the stored CustomResourceDefinitions and gives an immutable registry, taken
-once per request. ``Conversion`` brings stored objects to the version that was asked for and back,
-with the help of a webhook where the definition names one.
+``ServedKinds`` tracks the stored CustomResourceDefinitions and provides an immutable registry, read
+once per request. ``Conversion`` converts stored objects to the requested version and back, through
+a conversion webhook if the CRD names one.
 """
 
 from kube_actors.apiserver.custom.conversion import Conversion

@@ -1,9 +1,9 @@
-"""Objects of one custom kind on their way between the store and one version of it.
+"""Convert custom resources between their stored version and a served version.
 
-What is stored was written by some earlier schema, perhaps at another version: it is pruned and
-defaulted as that version wants it, converted, and pruned again. Bytes that need none of it are
-passed on as they are. A conversion webhook is asked for many objects at once, before they are
-read: ``prepare`` waits for it, all else does not wait.
+A stored object may have an earlier schema or another version: it is pruned and defaulted for that
+version, converted, and pruned again. Bytes that need none of this pass through. A conversion
+webhook is called in batches before objects are read: ``prepare`` waits for it, so that reading does
+not.
 """
 
 from collections.abc import Callable, Iterable
@@ -25,15 +25,15 @@ from kube_actors.apiserver.webhooks import (
 
 TIMEOUT_S = 30.0
 OBJECTS_MAX = 500
-"""Of one review."""
+"""The maximum number of objects in one ConversionReview."""
 
 
 @attrs.frozen(eq=False)
 class Conversion:
-    """``kind`` is what is asked for, ``storage`` what new objects are stored as.
+    """One request's converter: ``kind`` is the requested version, ``storage`` the storage version.
 
-    Objects written after revision ``since`` were written by the schemas of ``kind``.
-    ``warnings`` is the request's list, to which a simulated webhook adds one.
+    Objects written after revision ``since`` already conform to the current schemas. ``warnings`` is
+    the request's list, to which a simulated webhook adds one.
     """
 
     kind: Kind
@@ -50,11 +50,11 @@ class Conversion:
         return bool(self.kind.custom and self.kind.custom.conversion)
 
     def fits(self, value: bytes, revision: int) -> bool:
-        """Whether stored bytes are what is asked for already."""
+        """Check whether stored bytes already have the requested version and schema."""
         return (not revision or revision > self.since) and value.startswith(_head(self.kind))
 
     def tree(self, value: bytes, revision: int) -> Object:
-        """Return a stored object as what is asked for, with its resourceVersion."""
+        """Return a stored object at the requested version, with its resourceVersion."""
         known = self._converted.get(value)
         if known is not None:
             return _numbered(orjson.loads(known), revision)

@@ -1,7 +1,7 @@
-"""ConversionReviews: what a conversion webhook is asked, and what of its answer is believed. Pure.
+"""Build ConversionReview requests and verify the conversion webhook's responses. Pure.
 
-Names, uid and all other metadata stay as they are, whatever the webhook answers: only labels and
-annotations are its to change. Words are those of apiextensions-apiserver's webhook converter.
+A webhook may change only labels and annotations; all other metadata is preserved. Messages are
+those of apiextensions-apiserver's webhook converter.
 """
 
 from collections.abc import Sequence
@@ -18,7 +18,7 @@ _KNOWN = ("v1", "v1beta1")
 
 
 class BadReview(Exception):
-    """The answer cannot be used; the text says why, after ``conversion webhook for … ``."""
+    """The webhook's response is invalid; the message follows ``conversion webhook for … ``."""
 
 
 def request(versions: Sequence[str], objects: Sequence[Object], wanted: str, uid: str) -> bytes:

@@ -58,7 +58,7 @@ class ServedKinds:
         return object_key(*DEFINITIONS, "", kind.custom.name), revision
 
     def changed(self, change: Change) -> None:
-        """Take in one definition."""
+        """Apply a change of one CRD."""
         self._registry = None
         if change.after is None:
             gone = self._made.pop(change.subject.name, None)
@@ -68,7 +68,7 @@ class ServedKinds:
             self._take(change.after)
 
     def reset(self) -> None:
-        """Take in all definitions anew."""
+        """Reload all CRDs."""
         self._registry, self._made = None, {}
         self._take_all(self._definitions.entries())
 
@@ -88,7 +88,7 @@ class ServedKinds:
             self._cache.resource(kinds[0].group, kinds[0].plural).kind = kinds[0]
 
     def _end_watches(self, made: _Made) -> None:
-        """Have clients watch again: what they were shown is not what they would be shown now."""
+        """Close the kind's watches, because its objects would now be served differently."""
         for kind in made.kinds[:1]:
             self._cache.resource(kind.group, kind.plural).end_watches()
 

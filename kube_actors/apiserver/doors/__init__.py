@@ -1,6 +1,6 @@
-"""The ways in: HTTP as an ASGI application, and the channel for our own actors.
+"""The apiserver's transports: HTTP as an ASGI application, and the actor channel.
 
-Both turn what they are given into a ``Request`` and enter one pipeline at the same place.
+Both convert their input to a ``Request`` and pass it to the same pipeline.
 """
 
 from kube_actors.apiserver.doors.asgi import create_app

@@ -1,8 +1,8 @@
-"""The HTTP door as an ASGI application: it mounts into any ASGI server or framework.
+"""The HTTP transport as an ASGI application, mountable in any ASGI server or framework.
 
-It translates HTTP to the pipeline's ``Request`` and answers back, no more. A body is read when the
-pipeline asks for it: once it is known who brings it and that he may. Watches and logs are streamed
-with back-pressure and end when the client leaves.
+It only translates HTTP to the pipeline's ``Request`` and the response back. The body is read when
+the pipeline asks for it, after authentication and authorization. Watches and logs are streamed with
+back-pressure and end when the client disconnects.
 """
 
 import ipaddress
@@ -60,11 +60,11 @@ Send = Callable[[Message], Awaitable[None]]
 AsgiApp = Callable[[Scope, Receive, Send], Awaitable[None]]
 
 _PROXIES_MAX = 64
-"""The nearest so many are read of those that are named: anybody may send 14,000, at 7 µs each."""
+"""Only the nearest forwarded addresses are parsed: a client can send 14,000, at 7 µs each."""
 
 
 def create_app(server: Server, *, faults: RuleBook | None = None) -> AsgiApp:
-    """Return the API of ``server`` as an ASGI app; the rules of ``faults`` strike its requests."""
+    """Return the API of ``server`` as an ASGI app, with the fault injection rules of ``faults``."""
     rules = RuleBook(anyio.current_time) if faults is None else faults
     traffic, rota, pieces = Traffic(server), Rota(), LastPieces()
 
@@ -200,7 +200,7 @@ def _quoted(text: str) -> str:
 
 
 async def _give(answer: Answer | PiecesAnswer, visit: Visit, send: Send) -> None:
-    """Send an answer that ends by itself; raises ``StatusError`` 429 before its first byte."""
+    """Send a finite response; raises ``StatusError`` 429 before its first byte."""
     if isinstance(answer, Answer):
         visit.hold(len(answer.body))
         await _send(send, answer, visit)
@@ -291,9 +291,9 @@ async def _take_steps(
     send: Send,
     trace: Callable[[Sequence[WatchEvent]], None],
 ) -> bool:
-    """Carry out what faults make of a watch's events, and say whether it has ended.
+    """Send watch events with injected faults; return whether the watch has ended.
 
-    Raises ``ConnectionAbortedError`` when it is cut.
+    Raises ``ConnectionAbortedError`` if a fault cuts the connection.
     """
     for step in steps:
         if step.held is not None:

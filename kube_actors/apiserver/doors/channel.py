@@ -1,4 +1,4 @@
-"""The channel door: ``ApiRequest`` in, ``ApiResponse`` or batches of watch events out."""
+"""The actor channel transport: ``ApiRequest`` in, ``ApiResponse`` or watch event batches out."""
 
 from collections import Counter
 from collections.abc import Awaitable, Callable
@@ -58,10 +58,10 @@ _Answered = Answer | StreamAnswer | WatchAnswer | TalkAnswer | ProxyAnswer
 
 
 class Door:
-    """Answers deliveries of one apiserver, each in a task of its own.
+    """Serves one apiserver's actor messages, each in its own task.
 
-    A stream whose reader has left is found by ``run_sweep``: that costs less than one more task
-    for each. Until then it counts against the ``node_streams_max`` of its node.
+    ``run_sweep`` finds streams whose reader has left, which is cheaper than an extra task for each.
+    Until then such a stream counts against its node's ``node_streams_max``.
     """
 
     def __init__(self, actor: Actor, server: Server) -> None:
@@ -96,7 +96,7 @@ class Door:
         return node_of(delivery.source) if node_of is not None else ""
 
     def _takes_call(self, node: str) -> bool:
-        """Count it if there is room; no node gets more than it leaves free."""
+        """Admit and count a call if there is capacity; no node gets more than it leaves free."""
         if self._in_flight + self._calls_of.get(node, 0) >= self._server.config.in_flight_max:
             return False
         self._in_flight += 1
@@ -105,7 +105,7 @@ class Door:
         return True
 
     async def run_sweep(self) -> None:
-        """End, now and then, what is streamed to nobody."""
+        """Periodically close streams whose reader has left."""
         while True:
             await anyio.sleep(_SWEEP_S)
             self._watches.sweep()
@@ -231,9 +231,9 @@ def _is_of_node(message: ApiRequest, node: str) -> bool:
 
 
 def to_request(message: ApiRequest, source: str = "") -> Request:
-    """Return the request as the pipeline takes it; the channel vouches for the user.
+    """Convert a message to a pipeline ``Request``; the channel vouches for the user.
 
-    ``source`` is the actor that asks: it is known by the program that does its work in Kubernetes.
+    ``source`` is the calling actor, whose user agent is the matching Kubernetes component.
     """
     return Request(
         method=message.method,

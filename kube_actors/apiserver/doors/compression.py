@@ -1,7 +1,7 @@
-"""Long answers are compressed for clients that take gzip, as kube-apiserver does it. Pure.
+"""Gzip compression of large responses, as in kube-apiserver. Pure.
 
-Watches are not: each event leaves at once. Nor are long lists in YAML, which are written as they
-leave. Limit and level are those of apiserver's ``responsewriters``.
+Watches are not compressed, so that each event is sent at once. Nor are long YAML lists, which are
+encoded while they are sent. Threshold and level are those of apiserver's ``responsewriters``.
 """
 
 import zlib
@@ -13,7 +13,7 @@ import attrs
 from kube_actors.apiserver.request import Answer, AnyAnswer, PiecesAnswer
 
 BYTES_MIN = 128 * 1024
-"""What is no longer is sent as it is."""
+"""Responses up to this size are sent uncompressed."""
 _PIECE_BYTES = 64 * 1024
 _QUICKEST = 1
 _GZIP_WINDOW = 31

@@ -1,7 +1,7 @@
-"""Ends a long answer when its client leaves.
+"""Cancel a long-running response when its client disconnects.
 
-ASGI tells of that only to a task that waits for it, which would be a third of what an idle watch
-costs. Where the server offers it, that task is not made before the client says something or leaves.
+ASGI reports a disconnect only to a waiting task, which would be a third of an idle watch's cost. If
+the server supports it, that task starts only once the client sends data or disconnects.
 """
 
 from collections.abc import Awaitable, Callable
@@ -19,7 +19,10 @@ def _at_once(receiving: Callable[[], None] | None) -> None:
 
 
 class Departure:
-    """``async with Departure(scope, receive) as cancel_scope:``; it raises as a task group does."""
+    """Cancels its scope on disconnect: ``async with Departure(scope, receive) as cancel_scope:``.
+
+    It raises as a task group does.
+    """
 
     __slots__ = ("_put_off", "_receive", "_tasks")
 

@@ -1,4 +1,4 @@
-"""Watch events as clients read them, encoded once per event and shared by all who watch alike."""
+"""Wire framing of watch events, encoded once and shared by watchers with the same format."""
 
 from collections.abc import Iterable, Iterator, Sequence
 
@@ -20,7 +20,7 @@ def watch_pieces(events: Iterable[WatchEvent], media_type: str) -> Iterator[byte
 
 
 class LastPieces:
-    """``watch_pieces`` for one door: watchers who are served in a row often get the same events."""
+    """Caches the last ``watch_pieces`` result: consecutive watchers often get the same events."""
 
     def __init__(self) -> None:
         self._asked: tuple[Sequence[WatchEvent], str] = ((), "")

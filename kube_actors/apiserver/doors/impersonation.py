@@ -1,7 +1,7 @@
-"""Whom a request wants to be taken for, as its Impersonate- headers say. Pure.
+"""Parse a request's ``Impersonate-*`` headers. Pure.
 
-Whether it may be is for the pipeline. What is not understood is refused, never passed over: a
-request must not be served as somebody with more rights than the one it named.
+The pipeline authorizes the impersonation. Malformed headers are rejected, never ignored: a request
+must not run with more rights than the user that it named.
 """
 
 from collections.abc import Iterable

@@ -1,7 +1,7 @@
-"""JSON as kube-apiserver lays it out: a line end after it, indented where people read. Pure.
+"""Format JSON responses like kube-apiserver: a final newline, and pretty-printing. Pure.
 
-Source: apiserver's ``negotiation.isPrettyPrint``. What is long is never indented, for that takes
-the loop all at once.
+Source: apiserver's ``negotiation.isPrettyPrint``. Large responses are never indented, because that
+would block the event loop.
 """
 
 from contextlib import suppress
@@ -18,7 +18,7 @@ _TRUE = ("1", "t", "T", "true", "True", "TRUE")
 
 
 def laid_out(answer: AnyAnswer, request: Request) -> AnyAnswer:
-    """Return an answer as it leaves by HTTP."""
+    """Return a response formatted for HTTP."""
     if answer.content_type != JSON:
         return answer
     if isinstance(answer, PiecesAnswer):

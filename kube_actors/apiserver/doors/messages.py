@@ -1,7 +1,7 @@
-"""Watches and logs for who asks over a WebSocket, as fabric8 and browsers do.
+"""Watches and logs over a WebSocket, as fabric8 and browsers request them.
 
-An event is a message: text, or for protobuf bytes without their length. A log begins with an empty
-message. Source: apiserver's ``handlers/watch.go``, and ``wsstream``.
+Each event is one message: text, or binary without the length prefix for protobuf. A log begins with
+an empty message. Source: apiserver's ``handlers/watch.go``, and ``wsstream``.
 """
 
 from base64 import b64encode, urlsafe_b64decode
@@ -32,14 +32,14 @@ def offered_token(scope: dict[str, Any]) -> str | None:
 
 
 def without_token(scope: dict[str, Any]) -> list[tuple[bytes, bytes]]:
-    """Return a WebSocket's headers as who is behind a proxy may see them."""
+    """Return a WebSocket's headers without the bearer token subprotocol, for proxying."""
     others = ", ".join(e for e in scope.get("subprotocols", ()) if not e.startswith(_BEARER))
     headers = [each for each in scope["headers"] if each[0] != _PROTOCOLS]
     return [*headers, (_PROTOCOLS, others.encode("latin-1"))] if others else headers
 
 
 def as_messages(scope: dict[str, Any], answer: AnyAnswer, send: Send) -> Send:
-    """Return what takes ``answer`` as a response of HTTP; a refusal stays one."""
+    """Wrap ``send`` to turn an HTTP response into WebSocket messages; errors stay HTTP."""
     if scope["type"] != "websocket" or not isinstance(answer, WatchAnswer | StreamAnswer):
         return send
     known = (each for each in scope.get("subprotocols", ()) if each.endswith("binary.k8s.io"))

@@ -1,10 +1,10 @@
-"""Flows share the event loop, which is full long before the seats are.
+"""Fair sharing of the event loop among flows; the loop saturates long before the seats do.
 
-A request takes a dozen turns of the loop, and a turn lasts as long as all that is ready: who has a
-hundred requests under way would have fifty times the part of who has two. So a flow that has as
-many under way as another asks for is ahead, and begins a further one only once in so many turns.
-The turns are the clock: where requests wait for a disk or a webhook the loop has time, turns are
-quick, and nobody is held back for long.
+A request takes a dozen loop iterations, and each iteration runs all ready tasks, so a flow with a
+hundred requests in flight would get fifty times the share of one with two. A flow that runs as many
+requests as another flow has submitted is therefore "ahead", and starts a further one only every
+``TURNS`` iterations. Iterations serve as the clock: when requests wait for a disk or a webhook,
+iterations are quick and no flow is delayed for long.
 """
 
 import math
@@ -15,15 +15,15 @@ import anyio
 from kube_actors.actor.loop import loop_time
 
 AT_ONCE = 2
-"""So many requests of a flow are always begun at once."""
+"""A flow may always run this many requests without delay."""
 TURNS = 16
-"""Who is ahead begins one after so many turns: about what one request takes."""
+"""Loop iterations between the starts of a flow that is ahead: about one request's worth."""
 LATELY_S = 0.1
-"""For so long after its last answer a flow is about: its next request may be on its way."""
+"""A flow counts as active for this long after a response, as its next request may follow."""
 
 
 class _Busy:
-    """``asked`` counts a flow's requests, those in its ``line`` too. The first there keeps time."""
+    """A flow's requests: ``asked`` includes those in ``line``, whose head counts iterations."""
 
     __slots__ = ("asked", "line")
 
@@ -37,7 +37,7 @@ class _Busy:
 
 
 class Pace:
-    """Flows are told apart by their key. Every ``begin`` that returns is followed by ``end``."""
+    """Per-flow request pacer. Every ``begin`` that returns must be followed by ``end``."""
 
     def __init__(self) -> None:
         self._flows: dict[str, _Busy] = {}
@@ -80,7 +80,7 @@ class Pace:
         self._last_s = loop_time()
 
     def _call(self, flow: str, busy: _Busy) -> None:
-        """Let those begin for whom there is room, and have the next one keep time."""
+        """Start waiting requests until the flow is ahead; the next one then counts iterations."""
         while busy.line:
             next(iter(busy.line)).set()
             if self._is_ahead(flow, busy):

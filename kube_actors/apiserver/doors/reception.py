@@ -1,8 +1,8 @@
-"""Where requests of the HTTP door wait for their turn, as FlowSchemas and priority levels say.
+"""API Priority and Fairness filter: queues HTTP requests by FlowSchema and priority level.
 
-These are read anew when one of them has changed. A request takes its seats once its body is whole
-and gives them back when its answer is made: who sends or reads slowly keeps nobody waiting, and a
-watch, whose answer is made when it begins, keeps no seat.
+The configuration is reloaded when it changes. A request takes its seats once its body is complete
+and releases them when its response is built. So a slow client delays no one, and a watch holds no
+seat after it starts.
 """
 
 import anyio
@@ -16,13 +16,13 @@ from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.target import Target
 
 WAIT_S = 15.0
-"""A quarter of a request's minute, as in kube-apiserver."""
+"""The queue wait limit: a quarter of the 60 s request timeout, as in kube-apiserver."""
 _OBJECTS_PER_SEAT = 100
 _BUSY = "the server has too many requests in flight, please try again later"
 
 
 class Reception:
-    """One for each door."""
+    """Classifies and queues HTTP requests (API Priority and Fairness). One per listener."""
 
     def __init__(self, server: Server) -> None:
         self._server = server
@@ -35,7 +35,7 @@ class Reception:
         server.metrics.before["seats"] = self._collect
 
     def flow(self, user: User, target: Target) -> Flow:
-        """Say where a request belongs."""
+        """Classify a request into its flow."""
         versions = (self._levels.version, self._schemas.version)
         if self._configured is None or versions != self._versions:
             self._configured, self._versions = self._configure(), versions
@@ -55,7 +55,7 @@ class Reception:
         return found
 
     async def enter(self, flow: Flow, target: Target) -> Turn:
-        """Wait for the turn of a request, which ``leave`` ends; raises ``StatusError`` 429."""
+        """Wait for seats, which ``leave`` releases; raises ``StatusError`` 429."""
         turn = self._seats.enter(flow, self._width(target))
         if turn is None:
             raise self._refused(flow, "queue-full")
@@ -76,7 +76,7 @@ class Reception:
         return turn
 
     def _collect(self) -> None:
-        """Put what seats are doing into the metrics."""
+        """Update the flow control metrics."""
         metrics = self._server.metrics
         for (schema, level), total in self._dispatched.items():
             labels = (("flow_schema", schema), ("priority_level", level))

@@ -1,4 +1,4 @@
-"""Passing on what a pod, a Service or a node answers: any status, any headers, as it comes."""
+"""Stream a proxied response from a pod, Service or node, with its status and headers."""
 
 from collections.abc import AsyncIterator, Awaitable, Callable
 from functools import partial
@@ -17,9 +17,10 @@ Send = Callable[[Message], Awaitable[None]]
 
 
 async def relay(answer: ProxyAnswer, kind: str, receive: Receive, send: Send) -> None:
-    """Give the answer until either side ends it; raises ``StatusError`` before its first byte.
+    """Relay the response until either side ends it; raises ``StatusError`` before its first byte.
 
-    An answer that breaks off in the middle is cut here as well. ``kind`` is the ASGI scope's.
+    If the backend's response is truncated, the client's connection is aborted too. ``kind`` is the
+    ASGI scope type.
     """
     whole = True
     try:

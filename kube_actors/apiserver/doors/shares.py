@@ -1,16 +1,16 @@
-"""Dividing what is limited among users, so that one's flood leaves room for the others. Pure.
+"""Fair sharing of a limited capacity among users, so that one cannot starve the others. Pure.
 
-Whoever is alone may have three quarters of everything; the more users are busy, the less each may
-hold, and a newcomer always finds something while anything is free (the dynamic thresholds of
-Choudhury and Hahne, 1998). Nobody waits here: what is not given is refused at once.
+A lone user may take three quarters. The more users are active, the less each may hold, and a new
+user always gets something while any is free (the dynamic thresholds of Choudhury and Hahne, 1998).
+Nothing waits: the excess is rejected at once.
 """
 
 _TIMES_FREE = 3
-"""A user may hold this many times what nobody holds."""
+"""A user may hold this many times the free capacity."""
 
 
 class Shares:
-    """``capacity`` is counted in whatever is divided: requests, bytes."""
+    """Per-user accounting of a shared ``capacity``, such as requests or bytes."""
 
     __slots__ = ("_capacity", "_held", "held")
 
@@ -20,10 +20,10 @@ class Shares:
         self.held = 0
 
     def take(self, user: str, amount: int = 1, *, owed: bool = False) -> bool:
-        """Give ``amount`` to a user, or say that there is too little.
+        """Reserve ``amount`` for a user; return False if too little is free.
 
-        What is ``owed`` is given in any case; so is what would be too much for an empty house, or
-        it would be refused for ever.
+        It always succeeds with ``owed``, and when nothing is held: otherwise an oversized request
+        could never be served.
         """
         free = self._capacity - self.held
         mine = self._held.get(user, 0)
@@ -34,7 +34,7 @@ class Shares:
         return True
 
     def give_back(self, user: str, amount: int = 1) -> None:
-        """Take back what was given."""
+        """Release a reservation."""
         left = self._held.get(user, 0) - amount
         assert left >= 0, "more was given back than was taken"
         if left:

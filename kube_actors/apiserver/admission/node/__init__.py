@@ -1,8 +1,7 @@
-"""What a kubelet may write: its own Node, Lease and CSINode, and what becomes of its own pods.
+"""NodeRestriction admission plugin: a kubelet may write only its own objects and pods.
 
-Authorization lets a node ask; here the objects are looked at (NodeRestriction). Nobody but nodes
-is restricted; a node is also where roles would allow it more. Each function raises the 403 that
-Kubernetes gives.
+The authorizer checks the request; this plugin checks the objects. It restricts only nodes, even
+where RBAC would allow them more. Each function raises the same 403 as Kubernetes.
 """
 
 from kube_actors.apiserver.admission.node.restriction import (

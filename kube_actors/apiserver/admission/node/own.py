@@ -1,4 +1,4 @@
-"""A node's own objects: they bear its name, and it may not make itself what it is not. Pure."""
+"""NodeRestriction checks for Nodes, Leases, CSINodes, ResourceSlices, CSRs and claims. Pure."""
 
 from typing import Any
 
@@ -16,14 +16,14 @@ _CLAIM_STATUS = ("allocatedResourceStatuses", "allocatedResources", "capacity", 
 
 
 def check_node(node: str, obj: Object) -> None:
-    """Refuse the Node of another."""
+    """Reject a write to another node's Node."""
     name = obj["metadata"].get("name", "")
     if name != node:
         raise Refused(f'node "{node}" is not allowed to modify node "{name}"')
 
 
 def check_new_node(node: str, obj: Object) -> None:
-    """Refuse labels that would draw workloads, and a configuration from elsewhere."""
+    """Reject restricted labels, which could attract workloads, and a ``configSource``."""
     if (obj.get("spec") or {}).get("configSource") is not None:
         text = f'node "{node}" is not allowed to create pods with a non-nil configSource'
         raise Refused(text)
@@ -34,7 +34,7 @@ def check_new_node(node: str, obj: Object) -> None:
 
 
 def check_changed_node(node: str, new: Object, old: Object) -> None:
-    """Refuse another configuration, other taints, owners or labels than the node has."""
+    """Reject changes to ``configSource``, taints, owner references or restricted labels."""
     was, becomes = old.get("spec") or {}, new.get("spec") or {}
     source = becomes.get("configSource")
     if source is not None and source != was.get("configSource"):
@@ -53,7 +53,7 @@ def check_changed_node(node: str, new: Object, old: Object) -> None:
 
 
 def check_lease(node: str, obj: Object) -> None:
-    """Refuse any Lease but the one by which the node shows that it lives."""
+    """Reject any Lease but the node's own heartbeat Lease."""
     if obj["metadata"].get("namespace") != _LEASES:
         raise Refused(f'can only access leases in the "{_LEASES}" system namespace')
     if obj["metadata"].get("name") != node:
@@ -61,19 +61,19 @@ def check_lease(node: str, obj: Object) -> None:
 
 
 def check_csi_node(node: str, obj: Object) -> None:
-    """Refuse the CSINode of another."""
+    """Reject another node's CSINode."""
     if obj["metadata"].get("name") != node:
         raise Refused("can only access CSINode with the same name as the requesting node")
 
 
 def check_new_slice(node: str, obj: Object) -> None:
-    """Refuse a ResourceSlice that offers the devices of another, or of all."""
+    """Reject a ResourceSlice whose ``nodeName`` is not this node."""
     if (obj.get("spec") or {}).get("nodeName") != node:
         raise Refused("can only create ResourceSlice with the same NodeName as the requesting node")
 
 
 def check_signing_request(user: str, obj: Object) -> None:
-    """Refuse to ask for the certificate of another node."""
+    """Reject a CSR for another node's certificate."""
     spec = obj.get("spec") or {}
     if spec.get("signerName") not in _KUBELET_SIGNERS:
         return
@@ -87,7 +87,7 @@ def check_signing_request(user: str, obj: Object) -> None:
 
 
 def check_changed_claim(node: str, subresource: str, new: Object, old: Object) -> None:
-    """Refuse anything but what the kubelet finds out when it grows a volume."""
+    """Reject any claim update but the status fields that report volume expansion."""
     if subresource != "status":
         raise Refused("may only update PVC status")
     if _without_growth(new) != _without_growth(old):

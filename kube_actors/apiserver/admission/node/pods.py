@@ -1,4 +1,4 @@
-"""A node's pods: it makes only mirror pods for itself, and reports on and ends only its own."""
+"""NodeRestriction checks for pods: a node creates only mirror pods and changes only its own."""
 
 from collections.abc import Iterator
 from typing import Any
@@ -13,9 +13,9 @@ _NODES = errors.Resource("", "nodes", "Node")
 
 
 def check_new_pod(node: str, pod: Object, cache: WatchCache) -> None:
-    """Refuse all but a mirror pod that is the node's own and refers to nothing.
+    """Reject anything but a mirror pod that the node owns and that references no API objects.
 
-    Raises ``StatusError`` 404 while the node has no Node that could own it.
+    Raises ``StatusError`` 404 if the owning Node does not exist yet.
     """
     if not references.is_mirror(pod):
         text = f'pod does not have "{MIRROR}" annotation, node "{node}" can only create'
@@ -68,7 +68,7 @@ def _referred(pod: Object) -> Iterator[tuple[str, Iterator[Any]]]:
 
 
 def check_changed_pod(node: str, subresource: str, new: Object, old: Object) -> None:
-    """Refuse all but the status of a pod of its own, which holds nothing that is not its to say."""
+    """Allow only status updates of the node's own pods that keep labels and claim statuses."""
     if subresource != "status":
         text = (
             f'unexpected operation "UPDATE", node "{node}" can only create and delete mirror pods'
@@ -88,7 +88,7 @@ def check_changed_pod(node: str, subresource: str, new: Object, old: Object) -> 
 
 
 def check_leaving_pod(node: str, pod: Object, *, evicted: bool) -> None:
-    """Refuse to delete or evict a pod of another node, or of none yet."""
+    """Reject the deletion or eviction of a pod that is not bound to this node."""
     if _node_of(pod) == node:
         return
     if evicted:

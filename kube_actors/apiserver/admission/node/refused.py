@@ -1,5 +1,5 @@
-"""What the rules for nodes raise."""
+"""The exception that NodeRestriction checks raise."""
 
 
 class Refused(Exception):
-    """A node may not do this; the text says why, in Kubernetes' words."""
+    """A node may not make this request; the message is Kubernetes' own."""

@@ -1,4 +1,4 @@
-"""Which rule judges what a node creates, updates and deletes, by resource."""
+"""NodeRestriction entry points: dispatch a node's writes to the check for each resource."""
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -39,7 +39,7 @@ def restrict_create(user: User, cache: WatchCache, kind: Kind, obj: Object) -> N
 
 
 def restrict_update(user: User, kind: Kind, subresource: str, new: Object, old: Object) -> None:
-    """Raise ``StatusError`` 403 for what a node may not make of ``old``."""
+    """Raise ``StatusError`` 403 for an update that a node may not make."""
     if user.node is None:
         return
     with _restricted(user, kind, old) as (node, resource):
@@ -67,7 +67,7 @@ def restrict_delete(user: User, kind: Kind, old: Object, subresource: str = "") 
 
 
 def restrict_subresource(user: User, kind: Kind, name: str, subresource: str, verb: str) -> None:
-    """Raise ``StatusError`` 403 for parts of pods that are no node's to write: its binding, …"""
+    """Raise ``StatusError`` 403 if a node writes a pod subresource but status or eviction."""
     known = subresource in ("", "status", "eviction")
     if user.node is None or (kind.group, kind.plural) != _PODS or known or verb not in _WRITES:
         return
@@ -77,7 +77,7 @@ def restrict_subresource(user: User, kind: Kind, name: str, subresource: str, ve
 
 @contextmanager
 def _restricted(user: User, kind: Kind, obj: Object) -> Iterator[tuple[str, tuple[str, str]]]:
-    """Give the node and the resource; what refuses inside becomes the 403 for ``obj``."""
+    """Yield the node and the resource; turn ``Refused`` into a 403 for ``obj``."""
     metadata = obj["metadata"]
     try:
         if not user.node:

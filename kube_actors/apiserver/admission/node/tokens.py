@@ -1,4 +1,4 @@
-"""Tokens that a node asks for: bound to a pod that runs on it, and for an audience of that pod."""
+"""NodeRestriction for TokenRequests: tokens must be bound to the node's pods and audiences."""
 
 from collections.abc import Callable, Iterator
 

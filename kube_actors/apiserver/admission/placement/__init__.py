@@ -1,4 +1,4 @@
-"""Rules about where pods may run, and which goes first: a file for each plugin."""
+"""Admission plugins that affect pod placement and priority. Each plugin has its own file."""
 
 from kube_actors.apiserver.admission.placement import (
     node_selector,

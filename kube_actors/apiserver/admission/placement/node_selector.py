@@ -1,4 +1,4 @@
-"""PodNodeSelector: a namespace says by an annotation to which nodes its pods keep."""
+"""PodNodeSelector admission plugin: adds a namespace's annotated node selector to its pods."""
 
 from kube_actors.api import Object, errors
 from kube_actors.apiserver.cache import WatchCache

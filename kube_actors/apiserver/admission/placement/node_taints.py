@@ -1,8 +1,7 @@
-"""A new node is tainted as not ready until it was seen to be (TaintNodesByCondition).
+"""TaintNodesByCondition admission plugin: taints a new node as not ready.
 
-Otherwise pods could be bound to it before the node lifecycle controller, which takes the taint away
-again, has looked at it. A node that is ready from the first, as our kubelets' are, is spared the
-detour.
+Otherwise pods could be bound to it before the node lifecycle controller, which removes the taint,
+has checked it. A node that registers as ready, as our kubelets' nodes do, is not tainted.
 """
 
 from kube_actors.api import NOT_READY, Object

@@ -1,4 +1,4 @@
-"""A pod's priority is the number of its priority class, or of the default class, or zero."""
+"""Priority admission plugin: a pod gets the value of its class, of the default class, or zero."""
 
 from typing import Any
 
@@ -41,7 +41,7 @@ def admit(cache: WatchCache, pod: Object) -> None:
 
 
 def keep(pod: Object, old: Object) -> None:
-    """Let an update that leaves out what was set here leave it as it is."""
+    """Restore ``priority`` and ``preemptionPolicy`` if an update omits them."""
     spec = pod.setdefault("spec", {})
     for field in ("priority", "preemptionPolicy"):
         if spec.get(field) is None and old["spec"].get(field) is not None:
@@ -67,7 +67,7 @@ def _chosen(cache: WatchCache, pod: Object) -> dict[str, Any] | None:
 
 
 def admit_class(cache: WatchCache, kind: Kind, obj: Object) -> None:
-    """Refuse a second default class."""
+    """Reject a second default PriorityClass."""
     if not obj.get("globalDefault"):
         return
     for entry in cache.resource(_GROUP, "priorityclasses").entries():

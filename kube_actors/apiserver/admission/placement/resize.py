@@ -1,6 +1,6 @@
-"""A resize that the pod's node could not give even if it were empty is refused at once.
+"""PodResizeValidator admission plugin: rejects a resize that exceeds the node's allocatable.
 
-Rules and words are those of kube-apiserver's PodResizeValidator plugin (on since 1.36).
+Rules and messages are those of kube-apiserver's plugin (enabled since 1.36).
 """
 
 import attrs

@@ -1,6 +1,6 @@
-"""A pod's runtime class says what a pod costs beside its containers, and where it can run.
+"""RuntimeClass admission plugin: applies the class's overhead and scheduling rules to a pod.
 
-Rules and words are those of kube-apiserver's RuntimeClass plugin.
+Rules and messages are those of kube-apiserver's plugin.
 """
 
 from collections.abc import Sequence

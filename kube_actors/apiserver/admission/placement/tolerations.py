@@ -1,4 +1,4 @@
-"""Pods tolerate a lost node for a while before they are evicted (DefaultTolerationSeconds)."""
+"""DefaultTolerationSeconds admission plugin: pods tolerate a lost node for a limited time."""
 
 from typing import Any
 

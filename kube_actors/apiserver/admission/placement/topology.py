@@ -1,6 +1,6 @@
-"""A pod is told where it runs: it gets its node's zone and region as labels, once.
+"""PodTopologyLabels admission plugin: copies the node's zone and region labels to a pod, once.
 
-Rules are those of kube-apiserver's PodTopologyLabels plugin (KEP-4742, on since 1.35).
+Rules are those of kube-apiserver's plugin (KEP-4742, enabled since 1.35).
 """
 
 from kube_actors.api import Object

@@ -1,9 +1,9 @@
-"""PodSecurity: the Pod Security Standards, demanded by labels of a pod's namespace.
+"""PodSecurity admission plugin: enforces the Pod Security Standards by namespace labels.
 
-``table`` lists every control with the versions of the standards it belongs to; a control is a plain
-function of a pod's metadata and spec. ``judgement`` says what a namespace's policy means for one
-request: a refusal, warnings, notes for the audit log. Controls and words are those of
-``k8s.io/pod-security-admission`` for 1.36, which exempts nobody by default.
+``table`` lists every control with the versions of the standards that include it; a control is a
+plain function of a pod's metadata and spec. ``judgement`` evaluates a namespace's policy for one
+request, giving a denial, warnings and audit annotations. Controls and messages are those of
+``k8s.io/pod-security-admission`` for 1.36, which has no exemptions by default.
 """
 
 from kube_actors.apiserver.admission.pod_security.judgement import (

@@ -1,4 +1,4 @@
-"""Controls of what a pod has of its machine: namespaces, paths, ports, addresses, processes."""
+"""Pod Security controls for host access: namespaces, paths, ports, probes, host processes."""
 
 from typing import Any
 
@@ -29,7 +29,7 @@ _HOOKS = ("postStart", "preStop")
 
 
 def namespaces(_metadata: Object, spec: Object) -> Finding | None:
-    """Forbid the machine's network, process and IPC namespaces."""
+    """Forbid the host's network, PID and IPC namespaces."""
     found = [f"{each}=true" for each in ("hostNetwork", "hostPID", "hostIPC") if spec.get(each)]
     return Finding("host namespaces", ", ".join(found)) if found else None
 
@@ -41,7 +41,7 @@ def paths(_metadata: Object, spec: Object) -> Finding | None:
 
 
 def volumes(_metadata: Object, spec: Object) -> Finding | None:
-    """Forbid volumes of drivers that are part of Kubernetes."""
+    """Forbid volume types that the restricted level does not allow."""
     names, kinds = [], set()
     for volume in spec.get("volumes") or ():
         if not any(volume.get(kind) is not None for kind in _ALLOWED_VOLUMES):
@@ -55,7 +55,7 @@ def volumes(_metadata: Object, spec: Object) -> Finding | None:
 
 
 def ports(_metadata: Object, spec: Object) -> Finding | None:
-    """Forbid ports of the machine."""
+    """Forbid host ports."""
 
     def look(container: dict[str, Any]) -> list[str] | None:
         given = [port.get("hostPort") for port in container.get("ports") or ()]
@@ -90,7 +90,7 @@ def probes(_metadata: Object, spec: Object) -> Finding | None:
 
 
 def windows_processes(_metadata: Object, spec: Object) -> Finding | None:
-    """Forbid containers that are processes of a Windows machine."""
+    """Forbid Windows HostProcess containers."""
     found = in_contexts(spec, lambda context: () if _windows(context).get("hostProcess") else None)
     text = f"{found} must not set securityContext.windowsOptions.hostProcess=true"
     return Finding("hostProcess", text) if found else None

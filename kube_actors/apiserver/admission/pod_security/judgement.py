@@ -1,7 +1,7 @@
-"""What a namespace's policy means for one pod, for a workload, and for a change of its own labels.
+"""Evaluate a Pod Security policy for a pod, a workload or a change of namespace labels.
 
-Only pods are refused. Who writes a workload whose pods would be is warned, for the refusal comes
-later and to somebody else.
+Only pods are rejected. A workload whose pods would be rejected gets a warning, because that
+rejection comes later and goes to a different client.
 """
 
 from collections.abc import Iterable, Mapping
@@ -13,13 +13,13 @@ from kube_actors.apiserver.admission.pod_security.policy import PREFIX, Demand, 
 from kube_actors.apiserver.admission.pod_security.table import findings
 
 PODS_MAX = 3000
-"""Of so many pods a new policy says at once whom it would refuse."""
+"""The maximum number of existing pods that are checked against a new policy."""
 _CONTAINERS = ("containers", "initContainers")
 
 
 @frozen
 class Judgement:
-    """``refusal`` is why, "" for none; ``notes`` are for the audit log."""
+    """The result of an evaluation: ``refusal`` ("" if allowed), warnings and audit ``notes``."""
 
     refusal: str = ""
     warnings: tuple[str, ...] = ()
@@ -31,7 +31,7 @@ _PRIVILEGED = Judgement(notes={f"{PREFIX}enforce-policy": str(Demand())})
 
 
 def judge_pod(labels: Mapping[str, str], pod: Object, old: Object | None) -> Judgement:
-    """Judge a pod that is created, or updated from ``old``, in a namespace with ``labels``."""
+    """Evaluate a pod that is created, or updated from ``old``, in a namespace with ``labels``."""
     policy = policy_of(labels)
     if policy.enforce.level == "privileged" and policy.only_enforces:
         return _PRIVILEGED
@@ -42,7 +42,7 @@ def judge_pod(labels: Mapping[str, str], pod: Object, old: Object | None) -> Jud
 
 
 def judge_template(labels: Mapping[str, str], template: Object) -> Judgement:
-    """Judge what a workload makes its pods of."""
+    """Evaluate a workload's pod template."""
     policy = policy_of(labels)
     if policy.only_enforces:
         return _NOTHING
@@ -87,9 +87,9 @@ def _images(pod: Object) -> list[list[str]]:
 def judge_namespace(
     labels: Mapping[str, str], old: Mapping[str, str] | None
 ) -> tuple[tuple[Cause, ...], Demand | None]:
-    """Return what is wrong with a namespace's labels, and what its pods are to be checked for.
+    """Return the errors in a namespace's labels, and the level to check its pods against.
 
-    What was wrong before, in ``old`` labels, may stay.
+    Errors that the ``old`` labels already had are tolerated.
     """
     new = policy_of(labels)
     if old is None:
@@ -105,9 +105,9 @@ def judge_namespace(
 
 
 def violations(namespace: str, demand: Demand, pods: Iterable[Object]) -> tuple[str, ...]:
-    """Return warnings of the pods that ``demand`` would refuse, one for each sort of reasons.
+    """Return warnings about the pods that violate ``demand``, one per set of reasons.
 
-    Of the pods of one owner the first are looked at first.
+    The first pod of each owner is checked before its siblings.
     """
     ordered: list[Object] = []
     others: list[Object] = []

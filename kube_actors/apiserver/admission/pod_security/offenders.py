@@ -1,4 +1,4 @@
-"""Who in a pod breaks a control, and with what; how the controls say it."""
+"""Find the containers that violate a Pod Security control, and format them for messages."""
 
 from collections.abc import Callable, Collection, Iterable, Iterator
 from typing import Any
@@ -9,12 +9,12 @@ from kube_actors.api import Object
 
 _CONTAINERS = ("initContainers", "containers", "ephemeralContainers")
 Look = Callable[[dict[str, Any]], Iterable[str] | None]
-"""Gives what is wrong with a container, or with a security context; None where nothing is."""
+"""Returns the forbidden values of a container or a security context; None if it passes."""
 
 
 @frozen
 class Finding:
-    """Why a pod is not allowed: in a word or two, and what in it is to blame."""
+    """A violation of one control: a short reason, and the offending fields."""
 
     reason: str
     detail: str
@@ -25,7 +25,7 @@ class Finding:
 
 @frozen
 class Offenders:
-    """The pod itself, or containers of it, and the values that they give, sorted."""
+    """The offending pod or containers, and their forbidden values, sorted."""
 
     pod: bool
     containers: tuple[str, ...]
@@ -42,13 +42,13 @@ class Offenders:
 
 
 def containers_of(spec: Object) -> Iterator[dict[str, Any]]:
-    """Yield every container: those that come first, the pod's own, those for debugging."""
+    """Yield the init, regular and ephemeral containers."""
     for field in _CONTAINERS:
         yield from spec.get(field) or ()
 
 
 def in_containers(spec: Object, look: Look) -> Offenders:
-    """Look at every container."""
+    """Apply ``look`` to every container."""
     containers: list[str] = []
     values: set[str] = set()
     for container in containers_of(spec):
@@ -60,7 +60,7 @@ def in_containers(spec: Object, look: Look) -> Offenders:
 
 
 def in_contexts(spec: Object, look: Look) -> Offenders:
-    """Look at the security contexts of the pod and of every container."""
+    """Apply ``look`` to the security contexts of the pod and of every container."""
     own = look(spec.get("securityContext") or {})
     found = in_containers(spec, lambda container: look(container.get("securityContext") or {}))
     values = tuple(sorted({*found.values, *(own or ())}))
@@ -73,7 +73,7 @@ def quoted(names: Iterable[str]) -> str:
 
 
 def plural(noun: str, items: Collection[str]) -> str:
-    """Return the noun in the number of the items."""
+    """Return the noun in the singular or plural, to match ``items``."""
     return noun if len(items) == 1 else f"{noun}s"
 
 

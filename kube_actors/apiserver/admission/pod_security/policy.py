@@ -1,4 +1,4 @@
-"""Which standard a namespace demands of its pods: a level and a version for each of three modes."""
+"""A namespace's Pod Security policy: a level and a version for enforce, audit and warn."""
 
 import re
 from collections.abc import Mapping
@@ -19,7 +19,7 @@ _VERSION = re.compile(r"v1\.(0|[1-9][0-9]{0,8})", re.ASCII)
 
 @frozen
 class Demand:
-    """A level of the standards as one version had it; ``minor`` is ``LATEST`` or that of v1.x."""
+    """A Pod Security level and version; ``minor`` is ``LATEST`` or the x of v1.x."""
 
     level: str = "privileged"
     minor: int = LATEST
@@ -28,16 +28,16 @@ class Demand:
         return f"{self.level}:{'latest' if self.minor == LATEST else f'v1.{self.minor}'}"
 
     def is_stricter(self, other: "Demand") -> bool:
-        """Whether the level is; versions are not compared."""
+        """Check whether this level is stricter than ``other``'s; versions are not compared."""
         return LEVELS.index(self.level) > LEVELS.index(other.level)
 
 
 @frozen
 class Policy:
-    """What is refused, what is noted in the audit log, what is warned of.
+    """The levels for the enforce, audit and warn modes.
 
-    ``faults`` are labels that say nothing; where one names no level, nothing passes that
-    ``restricted`` forbids, and nothing is noted or warned of.
+    ``faults`` lists invalid labels. An invalid level counts as ``restricted`` for enforce, and as
+    ``privileged`` for audit and warn.
     """
 
     enforce: Demand = Demand()
@@ -47,7 +47,7 @@ class Policy:
 
     @property
     def only_enforces(self) -> bool:
-        """Whether there is nothing to note or to warn of."""
+        """True if the policy produces no audit annotations and no warnings."""
         return not self.faults and self.audit.level == self.warn.level == "privileged"
 
 

@@ -1,4 +1,4 @@
-"""Controls of what the processes of a pod may do: who they are, and what they can become."""
+"""Pod Security controls for process privileges: users, capabilities and escalation."""
 
 from typing import Any
 
@@ -39,7 +39,7 @@ def privileged(_metadata: Object, spec: Object) -> Finding | None:
 
 
 def escalation(_metadata: Object, spec: Object) -> Finding | None:
-    """Demand that no process gains more than its parent has."""
+    """Require ``allowPrivilegeEscalation: false``."""
     key = "allowPrivilegeEscalation"
     found = in_containers(spec, lambda each: None if _context(each).get(key) is False else ())
     text = f"{found} must set securityContext.{key}=false"
@@ -47,14 +47,14 @@ def escalation(_metadata: Object, spec: Object) -> Finding | None:
 
 
 def capabilities(_metadata: Object, spec: Object) -> Finding | None:
-    """Forbid capabilities that container runtimes do not give by themselves."""
+    """Forbid capabilities beyond the container runtimes' default set."""
     found = in_containers(spec, lambda each: _added(each, _DEFAULT_CAPABILITIES))
     text = f"{found} must not include {quoted(found.values)} in securityContext.capabilities.add"
     return Finding("non-default capabilities", text) if found else None
 
 
 def few_capabilities(_metadata: Object, spec: Object) -> Finding | None:
-    """Demand that all are dropped; the one for ports below 1024 may be added."""
+    """Require dropping ALL capabilities; only NET_BIND_SERVICE may be added."""
     keeping = in_containers(
         spec, lambda each: None if "ALL" in (_capabilities(each).get("drop") or ()) else ()
     )

@@ -1,4 +1,4 @@
-"""Controls of what the kernel keeps from a pod: AppArmor, SELinux, seccomp, /proc, sysctls."""
+"""Pod Security controls for kernel confinement: AppArmor, SELinux, seccomp, /proc, sysctls."""
 
 from collections.abc import Callable, Collection
 from typing import Any
@@ -60,7 +60,7 @@ def app_armor(metadata: Object, spec: Object) -> Finding | None:
 
 
 def seccomp_annotations(metadata: Object, spec: Object) -> Finding | None:
-    """Forbid that seccomp is switched off, as it was said before there were fields."""
+    """Forbid disabling seccomp through the legacy annotations."""
     annotations = _annotations(metadata)
     keys = {_SECCOMP_POD, *(_SECCOMP + each.get("name", "") for each in containers_of(spec))}
     found = sorted(
@@ -99,7 +99,7 @@ def seccomp_set(metadata: Object, spec: Object) -> Finding | None:
 
 
 def proc_mount(_metadata: Object, spec: Object) -> Finding | None:
-    """Forbid that all of /proc is shown."""
+    """Forbid a non-default ``procMount``."""
 
     def look(container: dict[str, Any]) -> tuple[str] | None:
         given = (container.get("securityContext") or {}).get("procMount")

@@ -23,7 +23,7 @@ def _but_windows(check: Check) -> Check:
 
 
 def _but_own_users(check: Check) -> Check:
-    """Spare pods in a user namespace: who is root there is nobody on the machine."""
+    """Exempt pods in a user namespace, whose root is unprivileged on the host."""
 
     def checked(metadata: Object, spec: Object) -> Finding | None:
         return None if spec.get("hostUsers") is False else check(metadata, spec)
@@ -93,7 +93,7 @@ RESTRICTED = (
 
 @lru_cache(maxsize=256)
 def checks(demand: Demand) -> tuple[Check, ...]:
-    """Return what is checked, in the order in which it is told."""
+    """Return the checks of a level and version, in reporting order."""
     if demand.level == "privileged":
         return ()
     more = RESTRICTED if demand.level == "restricted" else ()
@@ -104,6 +104,6 @@ def checks(demand: Demand) -> tuple[Check, ...]:
 
 
 def findings(demand: Demand, metadata: Object, spec: Object) -> tuple[Finding, ...]:
-    """Return why a pod does not meet a demand; nothing if it does."""
+    """Return a pod's violations of ``demand``; empty if it complies."""
     found = (check(metadata, spec) for check in checks(demand))
     return tuple(each for each in found if each is not None)

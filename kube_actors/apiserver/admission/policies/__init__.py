@@ -1,8 +1,9 @@
-"""Policies in CEL: ValidatingAdmissionPolicy and MutatingAdmissionPolicy, with bindings and params.
+"""CEL admission policies: ValidatingAdmissionPolicy and MutatingAdmissionPolicy.
 
-``Policies`` holds what is in force; ``invocations`` finds what a request meets, ``mutate`` changes
-the object and ``judge`` says whether it is taken. Everything here is pure; whoever calls reads
-objects and parameters at the version that is wanted. Behaviour and words are kube-apiserver's.
+``Policies`` holds the active policies; ``invocations`` finds those that match a request, with their
+bindings and params; ``mutate`` changes the object and ``judge`` validates it. Everything here is
+pure: the caller converts objects and params to the required version. Behaviour and messages are
+kube-apiserver's.
 """
 
 from attrs import field, frozen

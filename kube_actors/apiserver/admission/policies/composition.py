@@ -1,4 +1,4 @@
-"""Expressions of a policy: they share ``variables``, each worked out when it is first asked for."""
+"""Variable composition for admission policies: shared ``variables`` are evaluated lazily."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -11,11 +11,11 @@ COST_MAX = 10_000_000
 
 
 class Failed(Exception):
-    """An expression gave no value; the text says why."""
+    """An expression failed to compile or to evaluate."""
 
 
 class OutOfBudget(Failed):
-    """A policy's expressions cost more than they may together; no more are run."""
+    """A policy's expressions exceeded their shared cost budget; no more are run."""
 
     def __init__(self) -> None:
         super().__init__(OUT_OF_BUDGET)
@@ -48,7 +48,7 @@ class _Values(dict[str, Any]):
 
 
 class Evaluation:
-    """One request, seen by one policy with one parameter."""
+    """The evaluation of one policy, with one param, for one request."""
 
     def __init__(self, variables: Variables, values: Mapping[str, Any]) -> None:
         self.values = {**values}
@@ -57,7 +57,7 @@ class Evaluation:
         self._left = COST_MAX
 
     def value(self, expression: Expression) -> Any:
-        """Return what it comes to; raises ``Failed`` and ``OutOfBudget``."""
+        """Evaluate ``expression``; raises ``Failed`` and ``OutOfBudget``."""
         if expression.program is None:
             raise Failed(f"compilation error: {expression.error}")
         outcome = expression.program.evaluate(self.values)

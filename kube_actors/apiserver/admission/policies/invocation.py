@@ -1,4 +1,4 @@
-"""Which policies a request meets, by which binding, and with which parameters."""
+"""Find the admission policies, bindings and params that match a request."""
 
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Generic, Protocol, TypeVar
@@ -12,15 +12,15 @@ from kube_actors.apiserver.cache import Entry, WatchCache
 
 
 class Policy(Protocol):
-    """What policies of both kinds have."""
+    """The interface shared by validating and mutating policies."""
 
     @property
     def name(self) -> str:
-        """Its own name."""
+        """The policy's name."""
 
     @property
     def criteria(self) -> Criteria:
-        """What it is about."""
+        """The policy's ``matchConstraints``."""
 
     @property
     def param_kind(self) -> Mapping[str, Any] | None:
@@ -32,7 +32,7 @@ P = TypeVar("P", bound=Policy)
 
 @frozen
 class Binding:
-    """``criteria`` is None if it is about all that its policy is about."""
+    """A policy binding; ``criteria`` is None if it matches everything that its policy matches."""
 
     name: str
     policy: str
@@ -64,7 +64,7 @@ class Bound(Generic[P]):
 
 @frozen
 class Invocation(Generic[P]):
-    """A policy to ask: about an object at the version of ``kind``, with ``param`` if it has one."""
+    """One policy call: on an object at the version of ``kind``, with an optional ``param``."""
 
     policy: P
     binding: Binding
@@ -75,7 +75,7 @@ class Invocation(Generic[P]):
 
 @frozen
 class Misconfigured(Generic[P]):
-    """A policy that cannot be asked, which counts by its failure policy."""
+    """A policy that cannot be evaluated; its failure policy decides the outcome."""
 
     policy: P
     binding: Binding | None
@@ -83,13 +83,13 @@ class Misconfigured(Generic[P]):
 
 
 class _Wrong(Exception):
-    """What is wrong with how parameters are configured."""
+    """A binding's params are misconfigured."""
 
 
 def invocations(
     bound: Iterable[Bound[P]], request: AdmissionRequest, kinds: Kinds, cache: WatchCache
 ) -> Iterator[Invocation[P] | Misconfigured[P]]:
-    """Find what a request meets, in the order of policies and bindings."""
+    """Yield the invocations that match a request, in the order of policies and bindings."""
     for each in bound:
         policy = each.policy
         try:

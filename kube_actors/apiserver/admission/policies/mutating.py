@@ -1,8 +1,8 @@
-"""MutatingAdmissionPolicy: what its expressions make of an object.
+"""MutatingAdmissionPolicy: compile policies and apply their mutations to an object.
 
-An expression gives either a configuration, ``Object{...}``, that is merged as an apply would, or a
-list of JSON patch operations. Order, words and codes are those of kube-apiserver's
-``admission/plugin/policy/mutating``.
+An expression returns either an apply configuration, ``Object{...}``, which is merged as in
+server-side apply, or a list of JSON patch operations. Order, messages and status codes are those of
+kube-apiserver's ``admission/plugin/policy/mutating``.
 """
 
 from collections.abc import Mapping, Sequence
@@ -40,7 +40,7 @@ _UNTESTED = "test failed"
 
 @frozen
 class Mutation:
-    """One expression; ``merges`` says that it gives a configuration."""
+    """One mutation; ``merges`` is true for an apply configuration, false for a JSON patch."""
 
     expression: Expression
     merges: bool
@@ -48,7 +48,7 @@ class Mutation:
 
 @frozen(eq=False)
 class MutatingPolicy:
-    """A compiled policy. ``again`` says that it wants to see what others changed after it."""
+    """A compiled policy. ``again`` is true for ``reinvocationPolicy: IfNeeded``."""
 
     name: str
     criteria: Criteria
@@ -89,7 +89,7 @@ class MutatingPolicy:
 
 @frozen
 class Refusal:
-    """Why a policy keeps a request from going on; ``reason`` is that of the ``StatusError``."""
+    """A policy's denial of a request; ``reason`` becomes the ``StatusError``'s reason."""
 
     text: str
     reason: str
@@ -98,7 +98,7 @@ class Refusal:
     def by(
         cls, policy: MutatingPolicy, binding: Binding | None, why: str, reason: str = "Invalid"
     ) -> "Refusal":
-        """Say who refuses, and why."""
+        """Build a denial whose message names the policy and the binding."""
         who = f"policy {quote(policy.name)}"
         if binding is not None:
             who = f"policy '{policy.name}' with binding '{binding.name}'"
@@ -106,14 +106,14 @@ class Refusal:
 
 
 def misconfigured(found: Misconfigured[MutatingPolicy]) -> list[Refusal]:
-    """Return what comes of a policy that cannot be asked."""
+    """Return the denial for a misconfigured policy, unless it ignores failures."""
     if found.policy.ignores_failure:
         return []
     return [Refusal.by(found.policy, found.binding, found.message, "Forbidden")]
 
 
 def check(request: AdmissionRequest, refusals: Sequence[Refusal]) -> None:
-    """Raise the ``StatusError`` 403 that tells all ``refusals``, if there are any."""
+    """Raise a ``StatusError`` 403 that lists all ``refusals``, if there are any."""
     if not refusals:
         return
     metadata = (request.obj or {}).get("metadata") or {}
@@ -126,7 +126,7 @@ def check(request: AdmissionRequest, refusals: Sequence[Refusal]) -> None:
 
 @frozen
 class Mutated:
-    """What one invocation made of an object; ``met`` says that its conditions hold."""
+    """The result of one invocation; ``met`` is true if its match conditions held."""
 
     obj: Object
     met: bool
@@ -192,7 +192,7 @@ def _patched(kind: Kind, obj: Object, operations: Any) -> Object:
 
 
 def _check_types(value: Any, path: str) -> None:
-    """Check that what was made is named after its place; "" takes the name that it has."""
+    """Check that each object's CEL type name matches its field path; "" accepts any name."""
     if isinstance(value, Made):
         path = path or value.cel_type
         if value.cel_type != path:
@@ -208,7 +208,7 @@ def _check_types(value: Any, path: str) -> None:
 
 
 def _json(value: Any) -> Any:
-    """Return what an expression made as JSON has it."""
+    """Convert a CEL value to a JSON value."""
     if isinstance(value, dict):
         return {str(key): _json(child) for key, child in value.items()}
     if isinstance(value, list):

@@ -1,4 +1,4 @@
-"""The policies in force: those that a binding names, compiled whenever they are written."""
+"""The active admission policies: those with a binding, recompiled when they change."""
 
 from collections.abc import Callable
 from typing import Generic
@@ -21,7 +21,7 @@ class Registered(Generic[P]):
         self._bound: tuple[Bound[P], ...] = ()
 
     def current(self, cache: WatchCache) -> tuple[Bound[P], ...]:
-        """Return them by name, each with its bindings by theirs."""
+        """Return the bound policies and their bindings, both sorted by name."""
         policies = cache.resource(_GROUP, self._policies)
         if not len(policies):
             return ()

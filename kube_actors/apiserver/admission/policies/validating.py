@@ -1,6 +1,7 @@
-"""ValidatingAdmissionPolicy: what its expressions say of a request, and what comes of that.
+"""ValidatingAdmissionPolicy: compile policies, evaluate them and apply validation actions.
 
-Order, words and codes are those of kube-apiserver's ``admission/plugin/policy/validating``.
+Order, messages and status codes are those of kube-apiserver's
+``admission/plugin/policy/validating``.
 """
 
 from collections.abc import Callable, Iterable, Mapping
@@ -44,7 +45,7 @@ Values = Callable[[Invocation[Any]], Mapping[str, Any]]
 
 @frozen
 class Validation:
-    """One rule; ``told`` works out its message, if it has an expression for that."""
+    """One validation rule; ``told`` is its ``messageExpression``, if any."""
 
     expression: Expression
     message: str
@@ -100,7 +101,7 @@ class ValidatingPolicy:
 
 @frozen
 class Denial:
-    """Why a policy refuses; ``index`` is that of the validation."""
+    """A policy's denial; ``index`` is that of the failed validation."""
 
     message: str
     reason: str = "Invalid"
@@ -109,7 +110,7 @@ class Denial:
 
 @define
 class Verdict:
-    """What all policies made of a request: warnings and annotations count in any case."""
+    """The combined result of all policies; warnings and annotations apply even on denial."""
 
     request: AdmissionRequest
     warnings: list[str] = field(factory=list)
@@ -135,7 +136,7 @@ class Verdict:
         self._denied.append((text, denial.reason))
 
     def act(self, policy: str, binding: Binding, denial: Denial) -> None:
-        """Do what the binding says is to be done."""
+        """Apply the binding's ``validationActions`` to a denial."""
         for action in binding.actions:
             if action == "Deny":
                 self.deny(policy, binding, denial)
@@ -156,7 +157,7 @@ class Verdict:
                 self.annotations[_FAILURES] = orjson.dumps(self._failures).decode()
 
     def publish(self, key: str, value: str) -> None:
-        """Add to the audit log; several values of one key stand side by side."""
+        """Add an audit annotation; several values for one key are joined with commas."""
         values = self._published.setdefault(key, [])
         value = value[:_ANNOTATION_CHARS_MAX]
         if value not in values:
@@ -177,7 +178,7 @@ def judge(
     met: Iterable[Invocation[ValidatingPolicy] | Misconfigured[ValidatingPolicy]],
     values: Values,
 ) -> Verdict:
-    """Ask every policy that a request meets."""
+    """Evaluate every policy that matches a request."""
     verdict = Verdict(request)
     for each in met:
         policy = each.policy
@@ -203,7 +204,7 @@ def judge(
 
 
 def _denials(policy: ValidatingPolicy, evaluation: Evaluation) -> list[Denial]:
-    """Return what does not hold, all of it."""
+    """Return a denial for every validation that fails."""
     denials = []
     for index, rule in enumerate(policy.validations):
         try:

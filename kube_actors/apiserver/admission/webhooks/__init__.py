@@ -1,8 +1,8 @@
-"""Webhooks that change or judge what is written: which there are, what they are asked and answer.
+"""Mutating and validating admission webhooks: configurations, requests and responses.
 
-``AdmissionWebhooks`` follows the stored configurations. ``review`` writes the AdmissionReview,
-``read_answer`` believes of an answer what kube-apiserver does, and ``Rounds`` says who is asked a
-second time. All of it is pure: the verbs do the calling.
+``AdmissionWebhooks`` tracks the stored configurations. ``review`` builds the AdmissionReview,
+``read_answer`` verifies the response as kube-apiserver does, and ``Rounds`` decides on
+reinvocation. All of it is pure: the verb handlers make the calls.
 """
 
 from kube_actors.apiserver.admission.webhooks.registered import AdmissionWebhooks, Webhook

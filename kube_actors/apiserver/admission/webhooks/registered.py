@@ -1,4 +1,4 @@
-"""The webhooks in force: compiled whenever a configuration is written, asked by name."""
+"""The active admission webhooks, recompiled when a configuration changes, in name order."""
 
 from collections.abc import Mapping
 from typing import Any

@@ -1,6 +1,6 @@
-"""AdmissionReviews: what a webhook is asked, and what of its answer is believed.
+"""Build AdmissionReview requests and verify the webhooks' responses.
 
-Rules and words are those of kube-apiserver's ``admission/plugin/webhook/request``.
+Rules and messages are those of kube-apiserver's ``admission/plugin/webhook/request``.
 """
 
 import base64
@@ -25,12 +25,12 @@ _GO_TYPES = {str: "string", bool: "bool", list: "array", dict: "object", int: "n
 
 
 class UnusableAnswer(Exception):
-    """The answer is none; the text says why, after ``failed calling webhook "…": ``."""
+    """The webhook's response is invalid; the message follows ``failed calling webhook "…": ``."""
 
 
 @frozen
 class Review:
-    """A question as it is sent."""
+    """An encoded AdmissionReview request."""
 
     version: str
     uid: str
@@ -39,7 +39,7 @@ class Review:
 
 @frozen
 class Verdict:
-    """What a webhook says; ``patch`` is the text of a JSON patch, empty for none."""
+    """A webhook's decision; ``patch`` is an encoded JSON patch, empty for none."""
 
     allowed: bool
     status: Mapping[str, Any] = field(factory=dict)
@@ -49,7 +49,7 @@ class Verdict:
     warnings: Sequence[str] = ()
 
     def refusal(self, webhook: str) -> errors.StatusError:
-        """Return what the client is told, in the webhook's words and with its code."""
+        """Return the error for the client, with the webhook's message and status code."""
         said, message = self.status, f"admission webhook {quote(webhook)} denied the request"
         told = said.get("message") or said.get("reason")
         code = said.get("code") or 0
@@ -78,7 +78,7 @@ def review(webhook: Webhook, request: AdmissionRequest, matched: Kind, uid: str)
 
 
 def read_answer(asked: Review, text: bytes, *, mutating: bool) -> Verdict:
-    """Return what the answer to a review says; raises ``UnusableAnswer``."""
+    """Parse and verify the response to a review; raises ``UnusableAnswer``."""
     try:
         answer = decode_json_body(text, find_duplicates=False).value
     except (MalformedManifest, errors.StatusError) as error:

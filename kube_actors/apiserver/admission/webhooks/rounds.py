@@ -1,4 +1,8 @@
-"""Who is asked a second time: those who want it, if what they saw was changed after them."""
+"""Reinvocation of mutating webhooks.
+
+A webhook with ``reinvocationPolicy: IfNeeded`` is called again if the object changed after its
+first call.
+"""
 
 from kube_actors.api import Object
 from kube_actors.apiserver.admission.webhooks.registered import Webhook
@@ -14,7 +18,7 @@ class Rounds:
         self._again: set[Webhook] = set()
 
     def passes_over(self, webhook: Webhook) -> bool:
-        """Whether a webhook is left out of this round."""
+        """Check whether a webhook is skipped in this round."""
         return self.is_second and webhook not in self._again
 
     def asked(self, webhook: Webhook, *, changed: bool) -> None:
@@ -29,7 +33,7 @@ class Rounds:
         self._left = obj
 
     def begin_second(self, obj: Object | None) -> None:
-        """Begin the second one; ``obj`` is what the cluster's own rules made of it since."""
+        """Begin the second round; ``obj`` is the object after the built-in plugins ran again."""
         self.is_second = True
         if obj != self._left:
             self._ask_again()

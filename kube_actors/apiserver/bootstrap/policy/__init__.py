@@ -1,7 +1,7 @@
-"""The roles and bindings that every cluster starts with: Kubernetes', and few of our own.
+"""Default RBAC roles and bindings: Kubernetes' bootstrap policy and a few of our own.
 
-Tables say what they are, templates are what is stored of them; ``reconciled`` adds to one that is
-there already what it lacks. All of it is pure.
+Tables define them, templates hold their encoded form, and ``reconciled`` adds what an existing one
+lacks. All of it is pure.
 """
 
 from kube_actors.apiserver.bootstrap.policy.objects import policy_objects

@@ -1,7 +1,7 @@
-"""Who has which of the default roles.
+"""The default ClusterRoleBindings and RoleBindings.
 
-``system:node`` is bound to nobody: what a node may do depends on its pods, and the node authorizer
-decides it.
+``system:node`` has no subjects: a node's permissions depend on its pods, and the node authorizer
+decides them.
 """
 
 CLUSTER_BINDINGS: dict[str, tuple[str, ...]] = {

@@ -1,7 +1,7 @@
-"""What a default role or binding that is there already still needs. Pure.
+"""Reconcile an existing default role or binding with its definition. Pure.
 
-What is missing is added and nothing is taken away: more rules and subjects are somebody's wish.
-Source: k8s.io/component-helpers/auth/rbac/reconciliation.
+Missing rules and subjects are added; extra ones are kept, as they are intentional. Source:
+k8s.io/component-helpers/auth/rbac/reconciliation.
 """
 
 from kube_actors.api import Object

@@ -1,7 +1,7 @@
-"""A default object as it is stored, but for its uid and its time of creation.
+"""Pre-encoded default objects, with placeholders for the uid and the creation time.
 
-Every cluster of a process has the same ones, and simulated clusters are made by the thousand: so
-each is defaulted, validated and encoded once in a process.
+All clusters of a process have the same ones, and simulations create thousands of clusters, so each
+object is defaulted, validated and encoded once per process.
 """
 
 from collections.abc import Callable

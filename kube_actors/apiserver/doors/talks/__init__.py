@@ -1,7 +1,7 @@
-"""``exec``, ``attach`` and ``port-forward``: over WebSockets, over SPDY, or the one in the other.
+"""Streaming for ``exec``, ``attach`` and ``port-forward``: WebSocket, SPDY or tunnelled SPDY.
 
-Neither end runs ahead of the other by more than a bound, and a client that leaves ends all that
-was begun for it.
+Buffering is bounded in both directions, and a client disconnect ends everything that was started
+for it.
 """
 
 from kube_actors.apiserver.doors.talks.actors import ChannelTalks

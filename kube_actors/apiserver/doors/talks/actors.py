@@ -1,4 +1,4 @@
-"""Talks of actors with programs and ports, in the words that a kubelet is talked to."""
+"""Exec, attach and port-forward sessions over the actor channel, in the kubelet's messages."""
 
 from contextlib import suppress
 
@@ -12,13 +12,13 @@ from kube_actors.client import ApiRefused, ApiResponse, SessionOpened, SessionOu
 
 
 class ChannelTalks:
-    """Those of one apiserver; who opened one, and nobody else, may write to it."""
+    """One apiserver's channel sessions; only the actor that opened one may write to it."""
 
     def __init__(self) -> None:
         self._held: dict[tuple[str, int], Talk] = {}
 
     async def hold(self, answer: TalkAnswer, delivery: Delivery, number: int) -> None:
-        """Tell its ``number``, its output, and at last its ``Status``. Raises ``StatusError``."""
+        """Send the session's ``number``, output and final ``Status``. Raises ``StatusError``."""
 
         async def tell() -> None:
             writer = delivery.open()

@@ -1,4 +1,4 @@
-"""Talking to a program, in the way of Kubernetes' remotecommand, versions 1, 4 and 5.
+"""The remotecommand protocol for exec and attach, versions 1, 4 and 5.
 
 Source: client-go's ``tools/remotecommand``, and KEP 4006.
 """
@@ -22,7 +22,7 @@ _SIZE_BYTES_MAX = 256
 async def by_channels(
     line: Line, tasks: TaskGroup, _: TalkAnswer, talk: Talk, *, in_words: bool = False
 ) -> None:
-    """Carry a conversation over a WebSocket; version 1 tells only of a failure, ``in_words``."""
+    """Run a session over a WebSocket; version 1 (``in_words``) reports only failures, as text."""
     channels = Channels(line, len(_CHANNELS), _CHANNELS.index("stdout"))
     lanes = dict(zip(_CHANNELS, channels.lanes, strict=True))
     tasks.start_soon(channels.listen)
@@ -35,7 +35,7 @@ async def by_channels(
 
 
 async def by_streams(line: Line, tasks: TaskGroup, answer: TalkAnswer, talk: Talk) -> None:
-    """Carry it over SPDY, once the client has opened all that it asked for."""
+    """Run a session over SPDY, once the client has opened all requested streams."""
     streams, complete = Streams(line), anyio.Event()
     wanted = {"error", *answer.streams}
     if "tty" in wanted:
@@ -57,7 +57,7 @@ async def by_streams(line: Line, tasks: TaskGroup, answer: TalkAnswer, talk: Tal
 
 
 async def converse(talk: Talk, lanes: Mapping[str, Lane]) -> Object:
-    """Carry everything between lanes and a program; return the ``Status`` of its end."""
+    """Copy data between the streams and the process; return its final ``Status``."""
 
     async def say(stream: str, data: bytes) -> None:
         if stream in lanes:

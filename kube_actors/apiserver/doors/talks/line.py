@@ -1,4 +1,4 @@
-"""An upgraded connection, a WebSocket or bare, and the lanes that it is divided into."""
+"""An upgraded connection, WebSocket or raw, and the streams multiplexed over it."""
 
 from collections import deque
 from collections.abc import Awaitable, Callable
@@ -15,9 +15,9 @@ Receive = Callable[[], Awaitable[Message]]
 Send = Callable[[Message], Awaitable[None]]
 
 IDLE_S = 4 * 3600.0
-"""How long nobody need say anything, as long as a kubelet's ``streamingConnectionIdleTimeout``."""
+"""The idle timeout, equal to a kubelet's ``streamingConnectionIdleTimeout``."""
 AHEAD_BYTES_MAX = 2 << 20
-"""What a client may send before programs read it; its pings are heard meanwhile."""
+"""Unread client input that is buffered; pings are still handled below this limit."""
 MESSAGE_BYTES_MAX = 32 << 10
 """A kubelet copies streams in pieces of this size, and some clients reject larger messages."""
 _UNREAD_S = 5.0
@@ -28,7 +28,10 @@ _PIECE_BYTES = 64
 
 
 class Line:
-    """``scope`` is cancelled when the client is gone or idle; ``kind`` begins ASGI's types."""
+    """An upgraded connection. ``kind`` is the prefix of its ASGI message types.
+
+    ``scope`` is cancelled when the client disconnects or is idle.
+    """
 
     def __init__(self, kind: str, receive: Receive, send: Send, scope: anyio.CancelScope) -> None:
         self._kind, self._receive, self._send, self._scope = kind, receive, send, scope
@@ -60,10 +63,10 @@ class Line:
             await self.hang_up()
 
     async def hear(self, nothing: bytes) -> bytes:
-        """Return the next message, once the lanes have room for it.
+        """Return the next message, once the streams have buffer space.
 
-        Until then the client is sent ``nothing`` now and then, a message that means nothing to it:
-        its end waits behind what is not read, so only a write finds out that it is gone.
+        Meanwhile the no-op message ``nothing`` is sent periodically: the client's EOF is queued
+        behind unread data, so only a write detects a disconnect.
         """
         while self._ahead > AHEAD_BYTES_MAX:
             self._room = anyio.Event()
@@ -81,7 +84,7 @@ class Line:
         return message.get("bytes") or (message.get("text") or "").encode()
 
     async def took(self, *, costly: bool = False) -> None:
-        """Count a frame; after a costly one, or some others, everybody else has a turn."""
+        """Count a frame; yield to the event loop after a costly one, and periodically."""
         self._taken += 1
         if costly or self._taken % _FRAMES_AT_ONCE == 0:
             await anyio.lowlevel.checkpoint()
@@ -99,7 +102,7 @@ class Line:
 
 
 class Lane:
-    """A channel or a stream: iterate to hear it. ``frame`` makes a message of bytes for it."""
+    """One multiplexed stream; iterate over it to receive. ``frame`` wraps bytes in a message."""
 
     def __init__(self, line: Line, frame: Callable[[bytes], bytes]) -> None:
         self._line, self._frame = line, frame
@@ -117,7 +120,7 @@ class Lane:
         return [self._frame(data[at : at + size]) for at in range(0, len(data) or 1, size)]
 
     def put(self, data: bytes, *, last: bool = False) -> None:
-        """Keep what the client said; what comes after the ``last`` is dropped."""
+        """Buffer data from the client; anything after the ``last`` is dropped."""
         if data and not self._ended:
             self._pieces.append(data)
             self._line.count(len(data) + _PIECE_BYTES)
@@ -125,7 +128,7 @@ class Lane:
         self._news.set()
 
     def deafen(self) -> None:
-        """Drop what waits and what will come: nobody reads it."""
+        """Discard buffered and future input."""
         self.put(b"", last=True)
         while self._pieces:
             self._take()
