@@ -1,11 +1,11 @@
 """Kubernetes as a Python library: independent async actors on a Raft store.
 
-The map: ``cluster`` builds a cluster inside your async program; ``actor`` is how actors live and
-talk; ``raft`` how a value is agreed (usable alone); ``api`` what may be said; ``store`` what is
-remembered; ``client`` how components see the cluster; ``apiserver``, ``controllers``,
-``scheduler``, ``node`` and ``proxy`` are its components; ``etcd`` is the store on etcd's wire;
-``simulation`` finds the seed that breaks a promise, ``trials`` an operator's bug, ``testing`` is
-both for pytest; ``boundary`` reads data at rest; ``cli`` is the command line.
+``cluster`` runs a cluster inside your async program. ``actor`` is the actor runtime, ``raft`` the
+consensus algorithm (usable alone), ``api`` the API types and validation, ``store`` the key-value
+store, and ``client`` the API client. ``apiserver``, ``controllers``, ``scheduler``, ``node`` and
+``proxy`` are the Kubernetes components. ``etcd`` serves the store over etcd's protocol.
+``simulation`` searches for seeds that violate an invariant, ``trials`` tests operators under
+faults, and ``testing`` offers both to pytest. ``cli`` is the command line.
 """
 
 from typing import TYPE_CHECKING, Any

@@ -1,8 +1,8 @@
-"""How components and embedders see the cluster: requests, views of many objects, and leadership.
+"""The Kubernetes API client for components and embedders, with informers and leader election.
 
-Everything goes through the API servers' channel door as ``ApiRequest``; nothing here knows the
-store. A ``Client`` moves on to another API server when one is gone, an ``Informer`` keeps a view
-that survives that, and a ``LeaderElector`` makes one of many act.
+Requests go to the API servers as ``ApiRequest`` actor messages; nothing here accesses the store.
+``Client`` fails over between API servers, ``Informer`` keeps a cache that survives failover, and
+``LeaderElector`` picks one active replica.
 """
 
 from kube_actors.client import messages

@@ -1,7 +1,6 @@
-"""The client that actors and the code that embeds a cluster hold.
+"""The API client used by actors and by code that embeds a cluster.
 
-Besides the API's verbs it has what is made of them: pods' own subresources, ``apply``, and waiting
-until an object is as wanted. Failures are those of ``Verbs``.
+It adds pod subresources, ``apply`` and ``wait_for`` to the basic verbs. See ``Verbs`` for errors.
 """
 
 from collections.abc import Sequence
@@ -21,9 +20,20 @@ Objects = list[Object]
 
 
 class Client(Verbs, PodTalks):
-    """One user's way to the API through any of ``apiservers``.
+    """A Kubernetes API client for one user, with failover between API servers.
 
-    ``namespace`` is used for an object when neither the call nor the object names one.
+    Requests raise ``StatusError`` when the server returns an error, and ``ActorError`` when no
+    server responds or the outcome of a write is unknown.
+
+    Args:
+        actor: The actor that sends the requests.
+        apiservers: Actor addresses of the API servers.
+        user: The user to act as.
+        groups: The user's groups.
+        kinds: The kinds known without discovery.
+        door: A transport to use instead of one built from the other arguments.
+        metrics: Where requests are counted.
+        namespace: Used when neither the call nor the object specifies a namespace.
     """
 
     def __init__(
@@ -47,21 +57,30 @@ class Client(Verbs, PodTalks):
         return self
 
     def hurried(self, *, attempt_s: float, patience_s: float = 0.0) -> "Client":
-        """The same client with less patience: for those who must know soon that it failed."""
+        """Return a copy of this client with shorter timeouts, for callers that must fail fast.
+
+        Args:
+            attempt_s: Timeout of each attempt.
+            patience_s: How long to keep retrying when no server accepts the request.
+        """
         door = self.door.hurried(attempt_s=attempt_s, patience_s=patience_s)
         return Client(
             self.actor, door.apiservers, kinds=self.kinds, door=door, namespace=self.namespace
         )
 
     def acting_as(self, user: str, groups: Sequence[str]) -> "Client":
-        """The same way to the API for another user."""
+        """Return a copy of this client that acts as ``user`` in ``groups``."""
         door = self.door.acting_as(user, groups)
         return Client(
             self.actor, door.apiservers, kinds=self.kinds, door=door, namespace=self.namespace
         )
 
     async def bind(self, namespace: str, pod: str, node: str, *, uid: str = "") -> Object:
-        """Give the pod to the node; refused (409) when it has one, or is not ``uid``."""
+        """Bind a pod to a node.
+
+        Raises:
+            StatusError: 409 if the pod is already bound, or its UID is not ``uid``.
+        """
         meta = {"name": pod, "namespace": namespace, **({"uid": uid} if uid else {})}
         target = {"apiVersion": "v1", "kind": "Node", "name": node}
         binding = {"apiVersion": "v1", "kind": "Binding", "metadata": meta, "target": target}
@@ -71,7 +90,17 @@ class Client(Verbs, PodTalks):
     async def evict(
         self, namespace: str, pod: str, *, grace_period_s: int | None = None, uid: str | None = None
     ) -> Object:
-        """Delete the pod unless a disruption budget forbids it now (429)."""
+        """Evict a pod through the Eviction API.
+
+        Args:
+            namespace: The pod's namespace.
+            pod: The pod's name.
+            grace_period_s: Overrides the pod's termination grace period.
+            uid: Evict only if the pod has this UID.
+
+        Raises:
+            StatusError: 429 if a PodDisruptionBudget forbids it now.
+        """
         eviction: Object = {
             "apiVersion": "policy/v1",
             "kind": "Eviction",
@@ -85,7 +114,7 @@ class Client(Verbs, PodTalks):
     async def scale(
         self, kind: Kind | str, name: str, replicas: int, namespace: str | None = None
     ) -> Object:
-        """Set how many replicas are wanted; gives the ``Scale``."""
+        """Set the desired number of replicas and return the ``Scale`` object."""
         patch = {"spec": {"replicas": replicas}}
         return await self.patch(kind, name, patch, namespace, subresource="scale")
 
@@ -96,13 +125,23 @@ class Client(Verbs, PodTalks):
         namespace: str | None = None,
         force: bool = True,
     ) -> Objects:
-        """Create what is not there and bring the rest to what the manifest says.
+        """Apply a manifest, like ``kubectl apply --server-side``.
 
-        ``manifest`` is an object, several, YAML or JSON text of many documents, or the path of a
-        file or directory. Like ``kubectl apply --server-side``: fields that left the manifest since
-        the last apply are removed unless others hold them, fields that others set stay. What the
-        manifest states is taken from others; without ``force`` that is a 409. Fields that nobody
-        knows are refused. Raises ``MalformedManifest``, and TypeError for what is no manifest.
+        Fields dropped from the manifest since the last apply are removed unless another manager
+        owns them. Fields set by others are kept. Unknown fields are rejected.
+
+        Args:
+            manifest: An object, a list of objects, a multi-document YAML or JSON string, or the
+                path of a file or directory.
+            namespace: The namespace to apply into.
+            force: Take over fields that other managers own. If False, a conflict is a 409.
+
+        Returns:
+            The applied objects.
+
+        Raises:
+            MalformedManifest: The manifest cannot be parsed.
+            TypeError: ``manifest`` has an unsupported type.
         """
         return await apply_all(self, manifest, namespace, force=force)
 
@@ -114,5 +153,21 @@ class Client(Verbs, PodTalks):
         timeout_s: float = 30.0,
         namespace: str | None = None,
     ) -> Object | None:
-        """Wait until ``target`` is as wanted; see ``waiting.wait_for``."""
+        """Wait until an object meets a condition, like ``kubectl wait``.
+
+        Args:
+            target: The object as kind/name, e.g. ``deployment/web``.
+            condition: A condition type (``Available``), ``Type=Status``, "create", "delete",
+                ``jsonpath={.path}=value`` or a predicate. Several are awaited in order.
+            timeout_s: How long to wait; 0 checks once.
+            namespace: Defaults to the client's.
+
+        Returns:
+            The object, or None if it is deleted.
+
+        Raises:
+            ValueError: The target or a condition is malformed.
+            TimeoutError: Time ran out; the message describes the object's state.
+            StatusError: The object may not be watched.
+        """
         return await wait_for(self, target, condition, timeout_s=timeout_s, namespace=namespace)

@@ -1,8 +1,8 @@
-"""Requests to any one of several API servers, moving on when one does not answer.
+"""Client transport with retries and failover between API servers.
 
-A request that surely was not acted upon (nobody there, too busy, 503) is tried elsewhere. One
-whose outcome is unknown is tried elsewhere only if it reads: repeating a write is the caller's
-decision. All who share a door prefer the same server until it fails them.
+A request that was certainly not processed (unreachable, overloaded, 503) is retried on another
+server. If the outcome is unknown, only reads are retried: repeating a write is the caller's
+decision. All users of a transport prefer the same server until it fails.
 """
 
 import copy
@@ -45,11 +45,11 @@ def status_of(response: ApiResponse) -> StatusError:
 
 
 class Door:
-    """The API servers as one actor sees them.
+    """One actor's transport to the API servers.
 
-    ``attempt_s`` bounds one try of a read, ``write_s`` a write; ``patience_s`` is how long to go
-    on when no server takes the request. Requests are counted in ``metrics``, which know
-    ``MEANINGS``.
+    ``attempt_s`` is the timeout of one read attempt, ``write_s`` that of a write. ``patience_s`` is
+    how long to retry when no server accepts the request. Requests are counted in ``metrics``, which
+    must include ``MEANINGS``.
     """
 
     def __init__(
@@ -75,7 +75,7 @@ class Door:
 
     @property
     def apiservers(self) -> tuple[Address, ...]:
-        """Every server of the door, as given: the order of preference is ``Servers``'."""
+        """All API servers in the order given; ``Servers`` decides the order of preference."""
         return self._servers.addresses
 
     @property
@@ -93,7 +93,7 @@ class Door:
         self._servers.avoid(apiserver, self.actor.clock.monotonic(), doubt_s)
 
     def hurried(self, *, attempt_s: float, patience_s: float) -> "Door":
-        """A door to the same servers for those who must know soon that it failed."""
+        """Return a transport to the same servers with other timeouts, to fail fast."""
         return Door(
             self.actor,
             self.apiservers,
@@ -106,13 +106,13 @@ class Door:
         )
 
     def acting_as(self, user: str, groups: Sequence[str]) -> "Door":
-        """The same door for another user: what one learns of a server, both know."""
+        """Return a copy for another user; both share what they learn about server health."""
         door = copy.copy(self)
         door.user, door.groups = user, tuple(groups)
         return door
 
     def signed(self, request: ApiRequest) -> ApiRequest:
-        """The request with this door's user, unless it has one."""
+        """Return the request with this transport's user, unless it already has one."""
         if request.user:
             return request
         return ApiRequest(
@@ -128,9 +128,9 @@ class Door:
         )
 
     async def request(self, request: ApiRequest) -> ApiResponse:
-        """Ask; gives a 503 or a busy server's 429 only when all servers say so.
+        """Send a request. A 503 or an overload 429 is returned only if no server does better.
 
-        Raises ``ActorError`` when none could be asked within ``patience_s``, or when a write's
+        Raises ``ActorError`` if no server is reachable within ``patience_s``, or if a write's
         outcome is unknown.
         """
         request = self.signed(request)
@@ -186,9 +186,9 @@ class Door:
             self._metrics.count(_REQUESTS, _labels(code, apiserver, request.method))
 
     async def _answers(self, apiserver: Address, request: ApiRequest) -> bool:
-        """Whether a server is there at all, before a refused write is sent to it.
+        """Check that a server is alive before sending it a write that another one rejected.
 
-        A write sent into silence would turn a clear refusal into an unknown outcome.
+        A write to a silent server would turn a clear rejection into an unknown outcome.
         """
         if request.method == "GET":
             return True
@@ -208,7 +208,7 @@ def _labels(code: str, apiserver: Address, method: str) -> tuple[tuple[str, str]
 
 
 def _asks_elsewhere(response: ApiResponse) -> bool:
-    """Whether the server has not acted and another might; an eviction's 429 asks for no retry."""
+    """Check whether to retry on another server. An eviction's 429 is not retried."""
     if response.status == 429:
         return status_of(response).retry_after_s > 0
     return response.status == 503

@@ -1,8 +1,7 @@
-"""The verbs of the API on objects of any kind: get, list, watch, create, update, patch, delete.
+"""The API verbs for objects of any kind: get, list, watch, create, update, patch, delete.
 
-A ``kind`` is a ``Kind`` or any text that kubectl would take for one. Failures that the server
-tells are ``StatusError``; that no server answered, or that a write's outcome is not known, is an
-``ActorError``.
+A ``kind`` is a ``Kind`` or any name that kubectl accepts. Server errors raise ``StatusError``.
+``ActorError`` means that no server responded, or that the outcome of a write is unknown.
 """
 
 from collections.abc import Mapping
@@ -42,7 +41,7 @@ def query_of(**options: str | int | bool | None) -> Query:
 
 
 class Verbs:
-    """What one user may ask of any kind, through one door; ``kinds`` grows by what is found."""
+    """The API verbs for one user over one transport. Discovery extends ``kinds``."""
 
     def __init__(self, door: Door, kinds: Kinds, namespace: str = "default") -> None:
         self.namespace = namespace
@@ -51,7 +50,7 @@ class Verbs:
 
     @property
     def actor(self) -> Actor:
-        """Who asks: requests are its calls, and delays are drawn from its random source."""
+        """The actor that sends the requests and whose random source sets retry delays."""
         return self.door.actor
 
     async def kind(self, kind: Kind | str) -> Kind:
@@ -78,8 +77,12 @@ class Verbs:
         return namespace or own or self.namespace
 
     async def kind_of(self, obj: Mapping[str, Any]) -> Kind:
-        """Find the kind that ``obj`` says it is; raises ``UnknownKind``, and TypeError or
-        ValueError for what is no object.
+        """Return the kind of ``obj``.
+
+        Raises:
+            UnknownKind: The server does not serve it.
+            TypeError: ``obj`` or its metadata is not a mapping.
+            ValueError: ``apiVersion`` or ``kind`` is missing.
         """
         if not isinstance(obj, Mapping):
             raise TypeError(f"an object is a dict with apiVersion and kind, not {obj!r}")
@@ -94,7 +97,7 @@ class Verbs:
             return (await self.discover()).of(obj)
 
     async def discover(self) -> Kinds:
-        """Ask the server for all kinds that it serves now, and know them from now on."""
+        """Run API discovery, update ``kinds`` and return it."""
         self.kinds = await discover(self._get_path, self.kinds)
         return self.kinds
 
@@ -138,7 +141,18 @@ class Verbs:
         subresource: str = "",
         resource_version: str = "",
     ) -> Object:
-        """Give the latest; with ``resource_version`` "0" whatever the server has at hand."""
+        """Return one object.
+
+        Args:
+            kind: A ``Kind``, or a name such as "pods".
+            name: The object's name.
+            namespace: Defaults to the client's.
+            subresource: A subresource to read, such as "scale".
+            resource_version: Empty for the latest state; "0" allows a cached one.
+
+        Raises:
+            StatusError: 404 if the object does not exist.
+        """
         found = await self.kind(kind)
         path = object_path(found, self._place(found, namespace), name, subresource)
         query = query_of(resourceVersion=resource_version)
@@ -156,7 +170,20 @@ class Verbs:
         limit: int = 0,
         continue_: str = "",
     ) -> Object:
-        """Give the List, or one page of it with ``limit``; no namespace means all of them."""
+        """List objects.
+
+        Args:
+            kind: A ``Kind``, or a name such as "pods".
+            namespace: None means all namespaces.
+            label_selector: A selector string such as "app=web".
+            field_selector: A selector string such as "spec.nodeName=node-1".
+            resource_version: Empty for the latest state.
+            limit: Page size; 0 returns everything.
+            continue_: The continue token of the previous page.
+
+        Returns:
+            The List object, with the objects in ``items``.
+        """
         found = await self.kind(kind)
         query = query_of(
             labelSelector=label_selector,
@@ -202,9 +229,13 @@ class Verbs:
         dry_run: bool = False,
         validation: FieldValidation = "Warn",
     ) -> Object:
-        """Give the object as it was made; one without a namespace goes to the client's.
+        """Create an object and return it as stored.
 
-        Fields that nobody knows are left out; with ``validation`` "Strict" they are refused (400).
+        Args:
+            obj: The object.
+            namespace: Defaults to the object's, then to the client's.
+            dry_run: Validate without persisting.
+            validation: Unknown fields are dropped, or rejected with a 400 if this is "Strict".
         """
         kind = await self.kind_of(obj)
         path = path_of(kind, self._place(kind, namespace, obj))
@@ -218,9 +249,16 @@ class Verbs:
         dry_run: bool = False,
         validation: FieldValidation = "Warn",
     ) -> Object:
-        """Replace; with a resourceVersion in ``obj`` it is refused when that is not the latest.
+        """Replace an object and return it as stored.
 
-        ``validation`` is as in ``create``.
+        Args:
+            obj: The new object.
+            subresource: A subresource to write, such as "status".
+            dry_run: Validate without persisting.
+            validation: As in ``create``.
+
+        Raises:
+            StatusError: 409 if ``obj`` has an outdated resourceVersion.
         """
         kind = await self.kind_of(obj)
         name = obj.get("metadata", {}).get("name", "")
@@ -245,11 +283,24 @@ class Verbs:
         force: bool = False,
         validation: FieldValidation = "Warn",
     ) -> Object:
-        """Patch what is there; in a merge patch a uid guards it (422), and a resourceVersion (409).
+        """Patch an object and return the result.
 
-        ``apply`` also creates. It needs the ``manager`` who holds what the patch states, and takes
-        fields from others only by ``force`` (409 without). It refuses fields that nobody knows;
-        for the others ``validation`` is as in ``create``.
+        Args:
+            kind: A ``Kind``, or a name such as "pods".
+            name: The object's name.
+            patch: The patch. In a merge patch, a uid (422 on mismatch) or a resourceVersion (409)
+                acts as a precondition.
+            namespace: Defaults to the client's.
+            type: "merge", "json", "strategic" or "apply". Server-side apply also creates the
+                object, and always rejects unknown fields.
+            subresource: A subresource to patch.
+            dry_run: Validate without persisting.
+            manager: The field manager; required for "apply".
+            force: For "apply": take over fields that others own instead of failing with a 409.
+            validation: As in ``create``.
+
+        Raises:
+            ValueError: ``type`` is unknown.
         """
         if type not in _PATCH_TYPES:
             raise ValueError(f"a patch is one of {', '.join(_PATCH_TYPES)}, not {type!r}")
@@ -270,7 +321,20 @@ class Verbs:
         uid: str | None = None,
         resource_version: str | None = None,
     ) -> Object:
-        """Give the Status, or the object if it goes only later."""
+        """Delete an object.
+
+        Args:
+            kind: A ``Kind``, or a name such as "pods".
+            name: The object's name.
+            namespace: Defaults to the client's.
+            grace_period_s: Overrides the termination grace period.
+            propagation: "Foreground", "Background" or "Orphan".
+            uid: Delete only if the object has this UID.
+            resource_version: Delete only if the object has this resourceVersion.
+
+        Returns:
+            A Status, or the object if its removal is deferred.
+        """
         found = await self.kind(kind)
         options = delete_options(grace_period_s, propagation, uid, resource_version)
         path = object_path(found, self._place(found, namespace), name)
@@ -308,11 +372,23 @@ class Verbs:
         credit: int = 64,
         accept: str = "application/json",
     ) -> Watch:
-        """Watch at one server until it ends the watch; see ``Watch``.
+        """Return a ``Watch`` on one API server, which lasts until that server ends it.
 
-        With ``initial_events`` what is there comes first, ended by a bookmark that carries
-        ``k8s.io/initial-events-end``; ``timeout_s`` 0 is the server's own. Raises ``UnknownKind``:
-        find custom kinds with ``kind``.
+        Args:
+            kind: A ``Kind`` or a known name. Look up custom kinds with the ``kind`` method first.
+            namespace: None means all namespaces.
+            resource_version: Report changes after this version.
+            label_selector: As in ``list``.
+            field_selector: As in ``list``.
+            bookmarks: Request BOOKMARK events.
+            initial_events: Send existing objects first, followed by a bookmark annotated with
+                ``k8s.io/initial-events-end``.
+            timeout_s: Server-side timeout; 0 uses the server's default.
+            credit: The stream's flow control window.
+            accept: The media type of the events' objects.
+
+        Raises:
+            UnknownKind: The kind has not been discovered.
         """
         found = self._known(kind)
         query = query_of(
@@ -330,7 +406,7 @@ class Verbs:
 
 
 def _writing(dry_run: bool, validation: FieldValidation) -> Query:
-    """What every write may ask for; the server's own choice of validation is left out."""
+    """Return the query options common to all writes, omitting the default validation."""
     chosen = "" if validation == "Warn" else validation
     return query_of(dryRun="All" if dry_run else "", fieldValidation=chosen)
 
@@ -341,7 +417,7 @@ def delete_options(
     uid: str | None,
     resource_version: str | None,
 ) -> Object:
-    """Make a ``DeleteOptions`` that says only what was asked for."""
+    """Return a ``DeleteOptions`` with only the given fields."""
     options: Object = {"apiVersion": "v1", "kind": "DeleteOptions"}
     if grace_period_s is not None:
         options["gracePeriodSeconds"] = grace_period_s

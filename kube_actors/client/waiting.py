@@ -1,4 +1,4 @@
-"""Waiting until an object is as wanted, by watching it rather than asking again and again."""
+"""Wait for an object to meet a condition, using a watch instead of polling."""
 
 import re
 from collections.abc import Sequence
@@ -22,13 +22,13 @@ from kube_actors.client.verbs import Verbs
 from kube_actors.client.watch import INITIAL_EVENTS_END
 
 REASONS_S = 2.0
-"""How long whoever waited in vain waits for the reasons as well."""
+"""Extra time after a timeout to fetch pod failure reasons for the error message."""
 
 REASONS_MAX = 3
 
 
 class _Waiting:
-    """One wait; remembers the last state for the account of a failure."""
+    """One wait in progress; keeps the last observed state for the timeout message."""
 
     def __init__(
         self, client: Verbs, kind: Kind, name: str, namespace: str | None, unmet: list[Condition]
@@ -105,7 +105,7 @@ def _uid(obj: Object) -> str | None:
 
 
 async def _pods_troubles(client: Verbs, waiting: _Waiting, told: str) -> str:
-    """Say what of the pods behind the object is not ``told``: its own conditions count them."""
+    """Describe the problems of the object's pods that ``told`` does not mention yet."""
     obj = waiting.last
     pods = [obj] if obj is not None and waiting.kind.plural == "pods" else []
     selector = pods_of(obj) if obj is not None else None

@@ -1,6 +1,7 @@
-"""Builds a cluster from a config: the embedding API.
+"""The embedding API: build and run a cluster from a configuration.
 
-``Cluster`` is the public door; masters, nodes, the front door, health and faults are its parts.
+``Cluster`` is the entry point. The other modules implement its masters, nodes, load balancer,
+health checks and fault injection.
 """
 
 from kube_actors.cluster.addresses import NoFreeBlock, claim_block

@@ -1,4 +1,4 @@
-"""What a running cluster answers to people about its store, as plain JSON data."""
+"""Response types of the debug API for store administration and fault injection."""
 
 from collections.abc import Mapping
 from typing import Any, Final
@@ -15,21 +15,21 @@ _MESSAGES: Final = Boundary()
 
 @frozen
 class Members:
-    """Who belongs to the group."""
+    """The members of the Raft group."""
 
     members: tuple[MemberInfo, ...]
 
 
 @frozen
 class Alarms:
-    """Which alarms are raised."""
+    """The active alarms."""
 
     alarms: tuple[Alarm, ...]
 
 
 @frozen
 class MemberSizes:
-    """One member of the store and what it takes, in bytes."""
+    """The storage sizes of one store member, in bytes."""
 
     member: int
     leader: int
@@ -59,14 +59,14 @@ class Defragmented:
 
 @frozen
 class DefragmentedStore:
-    """Every member's, by its master's number."""
+    """The defragmentation result of each member, by master number."""
 
     members: Mapping[str, Defragmented]
 
 
 @frozen
 class Rebuilt:
-    """``member`` is the number that the store of ``master`` had."""
+    """Result of a rebuild: ``member`` is the previous member number of ``master``."""
 
     master: int
     member: int

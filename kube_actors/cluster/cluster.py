@@ -64,32 +64,46 @@ from kube_actors.store import Disk, Store, StoreClient, disks_from_snapshot
 
 _REPORTING_MAX = 64
 RESTARTS_MAX = 1000
-"""Machines fail alone: one that cannot live is tried for ever, and never ends the others."""
+"""High enough that a crashing machine keeps being restarted and never stops the others."""
 
 
 class Cluster(Life, Talking):
-    """Masters, nodes and everything between them: ``async with`` it, or ``start`` and ``stop`` it.
+    """A Kubernetes cluster in the caller's event loop.
 
-    ``masters`` is 1, 3 or 5. ``nodes`` is a count or ``NodeSpec``s; ``runtime`` ("process": real
-    processes; "simulated"; "oci" or "cri": images) and ``isolation`` go for a count. ``data_dir``
-    keeps the store on disk there; without it everything is in memory. ``listen`` ("127.0.0.1:0" by
-    default, None for no socket) is the HTTPS address. ``images`` maps image names to commands for
-    the process runtime. ``seed``, ``network`` and ``clock`` decide randomness, links and wall time;
-    by default the seed is drawn and the clock is the machine's.
+    Use it with ``async with``, or call ``start`` and ``stop``.
 
-    Raises InvalidConfig on construction, NotReady when the block is entered and ``ready_timeout_s``
-    seconds do not suffice.
+    Args:
+        masters: Number of control-plane nodes: 1, 3 or 5.
+        nodes: Number of worker nodes, or one ``NodeSpec`` per node.
+        runtime: Container runtime when ``nodes`` is a number: "process" (real processes),
+            "simulated", or "oci" or "cri" (container images).
+        isolation: Process isolation when ``nodes`` is a number; see ``NodeSpec``.
+        data_dir: Directory that persists the store. By default it is kept in memory.
+        listen: HTTPS address of the API as HOST:PORT, or None for no socket.
+        timings: Timeouts and intervals; Kubernetes' defaults if omitted.
+        images: Maps image names to commands, for the process runtime.
+        seed: Seed for all randomness; random by default.
+        network: The in-memory network between the actors.
+        clock: Source of wall time; the host's clock by default.
+        engine: Replaces the embedded Raft group: returns a store client for a given actor.
+        disk: Returns a store member's disk given its number, e.g. to inject disk faults.
+        snapshot: The result of another cluster's ``snapshot()``, to restore into memory.
+        ready_timeout_s: How long startup may take.
+        quota_bytes: Store size above which writes are rejected; 0 means no limit.
+        audit: Which API requests are audited, and where the audit events go.
+        token_issuers: OIDC issuers whose users may authenticate.
+        admission_plugins: Plugins to enable that are off by default: "PodNodeSelector".
+        scheduler: A KubeSchedulerConfiguration, as parsed by ``read_scheduler``.
+        dns: Whether to serve cluster DNS.
+        pod_network: "loopback", or "namespaces" for separate network namespaces.
+        ip_family: "ipv4", "ipv6" or "dual". The last two need ``pod_network="namespaces"`` or
+            simulated nodes.
+        stages: A manifest of KWOK Stages, in any form that ``client.apply`` accepts.
 
-    ``engine`` makes an actor's client of another store than the embedded Raft group; ``disk`` gives
-    a member's disk by its number, e.g. one that fails on purpose. ``snapshot`` is what another
-    cluster's ``snapshot()`` gave: this one begins with its objects, in memory; CorruptLog when it
-    is damaged. Over ``quota_bytes`` the store takes nothing more (0: no limit). ``audit`` says what
-    of the API is audited, and where to; ``token_issuers`` are whose users may log in; ``scheduler``
-    is what ``read_scheduler`` makes of a KubeSchedulerConfiguration. ``dns`` False leaves the
-    cluster's names unanswered. ``pod_network`` is "loopback", or "namespaces" of its own;
-    there, and for simulated nodes, ``ip_family`` may be "ipv6" or "dual". ``admission_plugins``
-    enables what kube-apiserver leaves off: "PodNodeSelector". ``stages`` is a manifest of KWOK's
-    Stages, as ``client.apply`` takes one.
+    Raises:
+        InvalidConfig: An argument is invalid.
+        CorruptLog: ``snapshot`` is damaged.
+        NotReady: On startup, if the cluster is not ready within ``ready_timeout_s``.
     """
 
     # There from the moment the cluster begins.
@@ -181,11 +195,20 @@ class Cluster(Life, Talking):
         timeout_s: float = 30.0,
         namespace: str = "default",
     ) -> dict[str, Any] | None:
-        """Wait until ``deployment/web`` is ``Available``.
+        """Wait until an object meets a condition, like ``kubectl wait``.
 
-        ``condition`` is a condition's type, ``Type=Status``, "create", "delete" or
-        ``jsonpath={.path}=value``. Returns the object as it was then, None when it is gone; raises
-        TimeoutError with what was seen last.
+        Args:
+            target: The object as kind/name, e.g. ``deployment/web``.
+            condition: A condition type (``Available``), ``Type=Status``, "create", "delete" or
+                ``jsonpath={.path}=value``. Several are awaited in order.
+            timeout_s: How long to wait; 0 checks once.
+            namespace: The object's namespace.
+
+        Returns:
+            The object when it met the condition, or None if it is deleted.
+
+        Raises:
+            TimeoutError: Time ran out; the message describes the last observed state.
         """
         return await wait_for(
             self.client, target, condition, timeout_s=timeout_s, namespace=namespace
@@ -198,25 +221,35 @@ class Cluster(Life, Talking):
 
     @property
     def troubles(self) -> list[str]:
-        """Say which store members cannot use their disks, and why."""
+        """Messages about the store members that cannot use their disks, with the reasons."""
         return self.faults.troubles
 
     def write_kubeconfig(self, path: str | Path) -> Path:
-        """Write the kubeconfig where any Kubernetes client can read it; only its owner may."""
+        """Write the admin kubeconfig to ``path``, readable only by its owner; return the path."""
         return write_kubeconfig(Path(path), self.kubeconfig)
 
     async def snapshot(self) -> bytes:
-        """Give the store's whole content as a file, for ``Cluster(snapshot=…)``.
+        """Return a snapshot of the whole store, for ``Cluster(snapshot=…)``.
 
-        Raises ActorError when no member of the store answers, CorruptLog when one is damaged.
+        Raises:
+            ActorError: No store member responds.
+            CorruptLog: A member's data is damaged.
         """
         async with StoreClient(self.actor, self._every("store")).snapshot() as parts:
             return b"".join([bytes(part.data) async for part in parts])
 
     async def resolve(self, name: str, kind: str = "A") -> tuple[str, ...]:
-        """Ask cluster DNS for a whole name, where all is simulated too; () for no record.
+        """Look up a name in cluster DNS. This also works in a fully simulated cluster.
 
-        Records are as a zone file has them. Raises ActorError when the actor ``dns`` is away.
+        Args:
+            name: A fully qualified domain name.
+            kind: The record type.
+
+        Returns:
+            The records in zone file format; empty if there are none.
+
+        Raises:
+            ActorError: The ``dns`` actor is not running.
         """
         return await self.wiring.resolve(self.actor, Resolve(name, kind))
 
@@ -354,16 +387,25 @@ class Cluster(Life, Talking):
         root.start(Child(node.name, run, rests=True))
 
     async def rebuild_store(self, master: int) -> int:
-        """Throw away what a master's store has and get it from the others; return its old number.
+        """Discard a master's store data and replicate it again from the other members.
 
-        For a member whose log is damaged. The others must have a majority without it.
+        Use it when a member's log is damaged. The others must have a quorum without it.
+
+        Args:
+            master: The master's number, from 1.
+
+        Returns:
+            The member's previous number.
+
+        Raises:
+            ValueError: There is no such master.
         """
         if master not in range(1, self.config.masters + 1):
             raise ValueError(f"there is no master {master!r}: say 1 to {self.config.masters}")
         return await self._disks.rebuild(self.faults, master)
 
     async def _debug(self, what: str, asked: object) -> dict[str, Any] | AsyncIterator[bytes]:
-        """Answer the command line: ``status``, the chaos verbs, and what concerns the store."""
+        """Handle a debug API request: ``status``, fault injection or store administration."""
         if what.startswith("store/"):
             if self._engine is not None:
                 raise ValueError("the store is an engine of its own: use its own tools (etcdctl)")
@@ -382,11 +424,19 @@ class Cluster(Life, Talking):
         raise ValueError(f"unknown path {what!r}: use status or chaos")
 
     def chaos(self, verb: str, targets: str | Sequence[str] = ()) -> dict[str, Any]:
-        """Carry out one verb on a target or several; ``leader`` is the leading store member.
+        """Inject or heal a fault.
 
-        A target may be several names with commas between them: for ``partition``, one group.
+        Args:
+            verb: The action, such as "kill" or "partition".
+            targets: One or more names such as ``store/1``; ``leader`` means the store's leader. A
+                target may list several comma-separated names, which form one group in a partition.
 
-        Raises ValueError on an unknown verb or missing targets, UnknownTarget on an unknown name.
+        Returns:
+            The verb and the resolved targets, as JSON data.
+
+        Raises:
+            ValueError: The verb is unknown or targets are missing.
+            UnknownTarget: A name is unknown.
         """
         targets = [targets] if isinstance(targets, str) else targets
         if not isinstance(targets, Sequence) or not all(isinstance(t, str) for t in targets):

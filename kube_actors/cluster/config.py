@@ -1,4 +1,4 @@
-"""What a cluster is made of, said in one frozen value and checked before anything starts."""
+"""Cluster configuration: immutable, and validated before anything starts."""
 
 import os
 from collections.abc import Callable, Mapping, Sequence
@@ -30,13 +30,13 @@ class InvalidConfig(ValueError):
 
 
 def taken(right: bool, name: str, words: str, value: object) -> None:
-    """Raise InvalidConfig unless it is ``right``: ``name`` takes what ``words`` say."""
+    """Raise InvalidConfig unless ``right``; ``words`` describes the values ``name`` accepts."""
     if not right:
         raise InvalidConfig(f"{name} takes {words}, not {value!r}")
 
 
 def _is(words: str, *kinds: type) -> Any:
-    """Make a validator: the value is of one of these types; True is no number."""
+    """Return a validator that accepts these types; a bool does not count as a number."""
     flag = bool in kinds
 
     def check(_: object, attribute: "attrs.Attribute[Any]", value: object) -> None:
@@ -47,7 +47,7 @@ def _is(words: str, *kinds: type) -> Any:
 
 
 def _each(words: str, right: Callable[[Any], bool]) -> Any:
-    """Make a validator: every item of a tuple is right."""
+    """Return a validator that checks every item of a tuple with ``right``."""
 
     def check(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> None:
         fine = isinstance(value, tuple) and all(right(item) for item in value)
@@ -79,7 +79,7 @@ def _maps_texts(value: Any, *to: type) -> bool:
 
 
 def _commands(value: Any) -> dict[str, Image | tuple[str, ...]]:
-    """Read a catalogue of images; a command is several texts, for no shell takes it apart."""
+    """Validate the image catalogue. A command is a sequence of strings: no shell splits it."""
     words = "a dict of image names and their commands, such as {'mine': ('python', '-m', 'mine')}"
     taken(isinstance(value, Mapping), "images", words, value)
     for name, each in value.items():
@@ -107,10 +107,10 @@ def _all_seconds(cls: type, fields: "list[attrs.Attribute[Any]]") -> "list[attrs
 
 @attrs.frozen(field_transformer=_all_seconds)
 class Timings:
-    """Every wait that a user may want shorter, in seconds; the defaults are Kubernetes'.
+    """Configurable timeouts and intervals, in seconds; the defaults are Kubernetes'.
 
-    ``quick`` is for demonstrations and tests on the machine's clock: failures are noticed in a
-    second or two instead of a minute. On virtual time the defaults cost nothing.
+    Use ``quick`` for demos and tests in real time: failures are detected in a second or two instead
+    of a minute. On virtual time the defaults cost nothing.
     """
 
     lease_duration_s: float = 15.0
@@ -129,14 +129,12 @@ class Timings:
 
     @property
     def election(self) -> ElectionTimes:
-        """How controllers and schedulers stand for election."""
+        """Leader election timings of the controllers and schedulers."""
         return ElectionTimes(self.lease_duration_s, self.renew_deadline_s, self.retry_period_s)
 
     @classmethod
     def quick(cls) -> "Timings":
-        """Return times of seconds where Kubernetes has tens: failures are noticed sooner, and
-        stalls more often.
-        """
+        """Return short timings that detect failures sooner, but also trip on stalls more often."""
         return cls(
             lease_duration_s=3.0,
             renew_deadline_s=2.0,
@@ -152,7 +150,7 @@ class Timings:
 
 
 QUOTA_BYTES = 2 << 30
-"""What etcd takes by default."""
+"""etcd's default storage quota."""
 
 
 def _cpu(spec: "NodeSpec") -> str:
@@ -167,18 +165,27 @@ def _memory(spec: "NodeSpec") -> str:
 
 @attrs.frozen
 class NodeSpec:
-    """One node: its runtime and what it offers. Amounts are Kubernetes quantities.
+    """The runtime and capacity of one node. Amounts are Kubernetes quantities.
 
-    Unless it is told, a real one offers what the machine has, a simulated one 4 cores and 8Gi.
-    ``isolation`` is for real processes: "auto" gives containers mounts of their own where the
-    kernel lets it, "none" never does. The runtime "oci" is "runc" or "crun", whichever is there;
-    "cri" is whatever listens at ``cri_socket``.
-    ``script`` says how the containers of a simulated node behave, ``image_scripts`` how those of
-    some images do, with or without a tag; a pod's annotations win over both.
-    Pods are evicted when together they use more than ``memory``; for want of the machine's disk or
-    process numbers only by ``eviction_hard``, a kubelet's flag: "nodefs.available<10%,…"; or by
-    ``eviction_soft``, once that has lasted its ``eviction_soft_grace_period``
-    ("nodefs.available=1m30s,…"), with at most ``eviction_max_pod_grace_period`` seconds to end.
+    Args:
+        runtime: "process", "simulated", "runc", "crun", "oci" (whichever of those two is installed)
+            or "cri".
+        name: The node's name; ``node-N`` by default.
+        labels: The node's labels.
+        cpu: CPU capacity. Defaults to the host's, or 4 on a simulated node.
+        memory: Memory capacity. Defaults to the host's, or 8Gi on a simulated node. Pods are
+            evicted when together they use more.
+        pods: Maximum number of pods.
+        script: How the containers of a simulated node behave. Pod annotations override it.
+        isolation: For real processes: "auto" gives containers their own mounts where the kernel
+            allows it, "none" never does.
+        image_scripts: Like ``script``, per image name (with or without a tag).
+        cri_socket: The socket of the "cri" runtime.
+        eviction_hard: Hard eviction thresholds for the host's disk and PIDs, as in the kubelet
+            flag: "nodefs.available<10%,…". None by default.
+        eviction_soft: Thresholds that evict only after their grace period.
+        eviction_soft_grace_period: Those grace periods: "nodefs.available=1m30s,…".
+        eviction_max_pod_grace_period: Most seconds a pod gets to terminate in a soft eviction.
     """
 
     runtime: str = "process"
@@ -199,7 +206,7 @@ class NodeSpec:
     eviction_max_pod_grace_period: int = attrs.field(default=0, validator=_is("seconds", int))
 
     def thresholds(self) -> tuple[Threshold, ...]:
-        """Return those of eviction, the hard ones first; raises InvalidConfig."""
+        """Return the eviction thresholds, hard ones first; raises InvalidConfig."""
         periods, pod_grace_s = self.eviction_soft_grace_period, self.eviction_max_pod_grace_period
         taken(pod_grace_s >= 0, "eviction_max_pod_grace_period", "seconds", pod_grace_s)
         try:
@@ -209,7 +216,7 @@ class NodeSpec:
         return read_thresholds(self.eviction_hard) + soft
 
     def check_machine(self) -> None:
-        """Raise InvalidConfig if this machine lacks what its runtime takes."""
+        """Raise InvalidConfig if the host lacks something that the runtime needs."""
         if self.runtime != "simulated" and not runs_processes():
             raise InvalidConfig(
                 f"the runtime {self.runtime} needs Linux: on macOS and Windows use "
@@ -233,10 +240,9 @@ class NodeSpec:
 
 @attrs.frozen
 class ClusterConfig:
-    """See ``Cluster`` for the meaning of each part.
+    """The validated arguments of ``Cluster``, which documents each field.
 
-    Over ``quota_bytes`` of keys and values, history included, the store takes nothing more (0: no
-    limit).
+    ``quota_bytes`` counts keys and values, including history (0: no limit).
     """
 
     masters: int = attrs.field(default=3, validator=_is("1, 3 or 5", int))
@@ -272,7 +278,7 @@ class ClusterConfig:
 
     @property
     def dual_stack(self) -> bool:
-        """Whether every address of a node or a pod has its twin beside it."""
+        """True if nodes and pods have both an IPv4 and an IPv6 address."""
         return self.ip_family == "dual"
 
     def __attrs_post_init__(self) -> None:
@@ -320,7 +326,7 @@ class ClusterConfig:
 
 
 def check_election(masters: int, scheduler: SchedulerConfiguration) -> None:
-    """Raise InvalidConfig if several schedulers would each take themselves for the only one."""
+    """Raise InvalidConfig if several schedulers would run without leader election."""
     if masters > 1 and not scheduler.election.held:
         raise InvalidConfig(
             "each master has a scheduler, and they would give the same room twice: "
@@ -329,7 +335,7 @@ def check_election(masters: int, scheduler: SchedulerConfiguration) -> None:
 
 
 def masters_refused(masters: int) -> str:
-    """Say why a number of masters is refused and which to use instead."""
+    """Return the error message for an unsupported number of masters."""
     if masters > 0 and masters % 2 == 0:
         return (
             f"{masters} masters tolerate no more failures than {masters - 1} and lose the majority "

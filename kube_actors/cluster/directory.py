@@ -1,8 +1,8 @@
-"""Where a cluster keeps its files: a directory of the user's, held by a lock, or a scratch one.
+"""The cluster's data directory: the user's, protected by a lock, or a temporary one.
 
-Two clusters on one directory would write each other's logs and clear each other's pods; the lock
-is the kernel's, so a killed process leaves nothing to clean up. Numbers that the stored state
-depends on, and a second cluster must not change, are kept beside it.
+Two clusters in one directory would overwrite each other's logs and delete each other's pods. The
+kernel holds the lock, so a killed process leaves nothing to clean up. The directory also records
+settings that the stored state depends on and that a later run must not change.
 """
 
 import os

@@ -1,7 +1,7 @@
-"""The disks of a cluster's store members: they outlive the members that write to them.
+"""The disks of the store members, which survive member restarts.
 
-A disk that has failed is not opened again as if nothing had happened; one whose log is damaged is
-set aside, and its place is rebuilt from the others.
+A failed disk is not silently reopened. A disk with a damaged log is set aside, and its member is
+rebuilt from the others.
 """
 
 from collections.abc import Callable
@@ -18,9 +18,9 @@ CLOSE_S, CLOSE_ATTEMPTS = 0.1, 50
 
 
 class StoreDisks:
-    """A disk a master, by number: in ``data_dir``, in memory, or as ``given`` makes it.
+    """One disk per master number: in ``data_dir``, in memory, or created by ``given``.
 
-    ``restored`` are disks that begin with the content of a snapshot.
+    ``restored`` holds disks initialised from a snapshot.
     """
 
     def __init__(

@@ -1,10 +1,10 @@
-"""The cluster's one address: an ASGI app that gives each request to a healthy master.
+"""Load balancer for the API servers: an ASGI app that routes each request to a healthy master.
 
-A request goes to a master whose store has a quorum, the store's leader first (its writes need no
-forwarding); when none has, to any that lives, which serves reads and refuses writes. A master that
-dies takes its requests with it: those not yet answered get a 503, with Retry-After when repeating
-them is harmless. Paths under ``/debug/kube-actors/`` are answered here, for administrators only,
-so that they work when no master does.
+It prefers masters whose store has a quorum, the store leader first (its writes need no forwarding).
+Otherwise it picks any live master, which serves reads and rejects writes. When a master dies, its
+pending requests get a 503, with Retry-After if they are safe to repeat. Paths under
+``/debug/kube-actors/`` are handled here, for administrators only, so that they work when all
+masters are down.
 """
 
 import hmac
@@ -39,7 +39,7 @@ SAFE_METHODS = ("GET", "HEAD", "OPTIONS")
 
 
 class _Master:
-    """A living master: its app, and the scopes of the requests it is answering."""
+    """A live master: its app, and the scopes of its in-flight requests."""
 
     def __init__(self, app: AsgiApp) -> None:
         self.app = app
@@ -47,10 +47,10 @@ class _Master:
 
 
 class FrontDoor:
-    """Owned by the cluster; masters come and go with ``opened`` and ``closed``.
+    """The cluster's load balancer. Masters are added with ``opened`` and removed with ``closed``.
 
-    ``faults`` are the rules at the doors of all its masters, and outlive them. ``token`` is an
-    administrator's; raises ``ValueError`` when it is empty, which nobody need know.
+    ``faults`` holds the API fault rules of all masters and survives their restarts. ``token`` is an
+    administrator's bearer token; an empty one raises ``ValueError``.
     """
 
     def __init__(self, administrators: str, token: str, debug: DebugHandler) -> None:

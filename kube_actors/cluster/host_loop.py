@@ -1,6 +1,6 @@
-"""The host's event loop as a cluster needs it: ticking, its own, and never run by a forked child.
+"""Guards on the host's event loop: keep it ticking, and detect use from another loop or a fork.
 
-Every hook here is optional: a loop that does not look as expected is left as it is.
+Every hook is optional: an unrecognised loop is left unchanged.
 """
 
 import asyncio
@@ -49,7 +49,7 @@ def _current_loop() -> Any:
 
 
 class HostLoop:
-    """The event loop, thread and process in which it is made."""
+    """Records the event loop, thread and process in which it was created."""
 
     def __init__(self) -> None:
         self._loop = _current_loop()
@@ -188,7 +188,7 @@ def _pin_trio(clock: Any) -> Callable[[], object]:
 
 
 class CheckedLibrary:
-    """The library of the embedder's actor: waiting in the wrong loop or process fails at once."""
+    """Async backend of the embedder's actor: waiting in the wrong loop or process fails at once."""
 
     def __init__(self, library: Library, loop: HostLoop) -> None:
         self._library, self._check = library, loop.check

@@ -1,7 +1,7 @@
-"""The cluster's secrets: authority, serving and admin certificates, token keys.
+"""The cluster's PKI and secrets: CA, serving and admin certificates, token keys.
 
-They are made once and kept beside the data, so that a kubeconfig written by a first run is good
-for the second. In memory they live as long as the cluster.
+They are generated once and stored in the data directory, so a kubeconfig stays valid across
+restarts. Without a data directory they last as long as the cluster.
 """
 
 import hashlib
@@ -39,7 +39,7 @@ API_HOSTS = (
 
 @attrs.frozen
 class ClusterKeys:
-    """``admin_token`` is a bearer token with the admin certificate's rights."""
+    """A cluster's credentials. ``admin_token`` is a bearer token with the admin's rights."""
 
     authority: KeyPair
     server: KeyPair
@@ -76,7 +76,7 @@ def _pair(directory: Path, name: str) -> KeyPair:
 
 
 class KeysUnreadable(OSError):
-    """What a former cluster kept is damaged; the message says what to do."""
+    """The stored keys are damaged; the message says what to do."""
 
 
 def token_in(path: Path, data: bytes) -> str:

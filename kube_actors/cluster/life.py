@@ -1,9 +1,9 @@
-"""What lives in an ``async with`` block, or between ``start`` and ``stop``.
+"""Cluster lifecycle: ``async with``, or ``start`` and ``stop``.
 
-Notebooks run each cell in a task of its own, and pytest-asyncio a fixture's setup and teardown. So
-the cluster lives in a task beside them all, that ends with the event loop at the latest. Only a
-block on trio stays in the task that enters it: trio has no other way to interrupt that task when
-the cluster fails.
+Notebooks run each cell in a separate task, as pytest-asyncio does with a fixture's setup and
+teardown. The cluster therefore runs in its own task, which ends with the event loop at the latest.
+The exception is ``async with`` on trio, which stays in the entering task: trio has no other way to
+interrupt that task when the cluster fails.
 """
 
 import asyncio
@@ -19,17 +19,17 @@ from kube_actors.cluster.host_loop import HostLoop
 
 
 class NotRunning(RuntimeError):
-    """This needs a cluster that runs; the message says how to start it."""
+    """The operation needs a running cluster; the message says how to start it."""
 
 
 class RunsAlready(RuntimeError):
-    """One ``Cluster`` is one cluster: it is started once, and again only when it has ended."""
+    """The cluster is already running; it can be started again only after it has stopped."""
 
 
 class Life:
-    """Begins and ends what ``_live`` makes; attributes that only the living have are annotated.
+    """Base class that starts and stops the context manager returned by ``_live``.
 
-    Asking for one of them earlier raises NotRunning.
+    Annotated attributes exist only after startup; reading one earlier raises NotRunning.
     """
 
     _block: "_DetachedBlock | _InlineBlock | None" = None
@@ -67,9 +67,13 @@ class Life:
             self._block = None
 
     async def start(self) -> Self:
-        """Do what entering the block does; any task of this event loop may ``stop`` it.
+        """Start without ``async with`` and return self. Any task of this event loop may ``stop``
+        it.
 
-        Raises RunsAlready, and what entering raises.
+        Raises:
+            RunsAlready: It is already running.
+            NotReady: A ``Cluster`` did not become ready in time. Other startup errors propagate
+                too.
         """
         self._check_idle()
         self._loop = HostLoop()
@@ -82,10 +86,13 @@ class Life:
         return self
 
     async def stop(self) -> None:
-        """End what ``start`` began, and wait until nothing is left of it.
+        """Stop what ``start`` started, and wait for the shutdown to finish.
 
-        Raises NotRunning when there is nothing to end, RuntimeError in another event loop, and what
-        the cluster itself ended with, if it did.
+        If the cluster failed while it ran, that exception is raised here.
+
+        Raises:
+            NotRunning: It was not started with ``start``.
+            RuntimeError: Called from another event loop.
         """
         if self._aside is None:
             hint = "it ends with its `async with` block" if self._block else "start() it first"
@@ -114,7 +121,7 @@ class Life:
 
 
 class _Aside:
-    """A block in a task of its own; ``failed`` is called if it ends by itself after it began."""
+    """Runs a context manager in its own task; calls ``failed`` if it fails after startup."""
 
     def __init__(
         self, block: AbstractAsyncContextManager[Any], failed: Callable[[], None] = lambda: None

@@ -1,7 +1,7 @@
-"""When a cluster that starts is ready, and what is missing as long as it is not.
+"""Startup readiness: wait for the cluster, and report what is still missing.
 
-Ready means: the store has a leader, every apiserver serves, every node is Ready. Waiting ends early
-when it cannot help: a majority of the store's disks cannot be used, or a part keeps crashing.
+Ready means that the store has a leader, every API server is serving and every node is Ready. The
+wait fails early if a majority of the store's disks is unusable or a component keeps crashing.
 """
 
 from collections.abc import Callable, Collection, Iterator, Sequence

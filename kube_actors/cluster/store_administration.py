@@ -1,6 +1,6 @@
-"""What people ask about the store of a running cluster: members, alarms, snapshots, rebuilding.
+"""Store administration API: members, alarms, snapshots and rebuilds.
 
-Answers ``/debug/kube-actors/store/…`` with plain JSON data, or with the bytes of a snapshot.
+Serves ``/debug/kube-actors/store/…`` with JSON data, or with the bytes of a snapshot.
 """
 
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
@@ -53,7 +53,7 @@ Rebuild = Callable[[int], Awaitable[int]]
 
 
 class StoreAdministration:
-    """``masters`` are the places whose stores are asked, the first one first."""
+    """Handles store administration requests, trying the members in ``masters`` in order."""
 
     def __init__(self, actor: Actor, masters: int, rebuild: Rebuild) -> None:
         self._actor = actor

@@ -1,4 +1,4 @@
-"""A cluster talks to pods as its client does."""
+"""Pod streaming methods (exec, logs, copy, proxy) of ``Cluster``, delegated to its client."""
 
 from kube_actors.client import Client, PodTalks
 

@@ -1,7 +1,7 @@
-"""A cluster for programs that do not await: it runs in a thread of its own.
+"""A synchronous wrapper that runs a ``Cluster`` in a background thread.
 
-For ordinary tests that drive kubectl, the official Python client or a program of any language
-against ``kubeconfig``. Every call waits for its answer and raises what the awaited one does.
+For tests that drive kubectl, the official Python client or any other program through a kubeconfig.
+Every call blocks, and raises the same exceptions as its async counterpart.
 """
 
 import os
@@ -24,10 +24,19 @@ T = TypeVar("T")
 
 
 class BlockingCluster:
-    """``with BlockingCluster(masters=3, nodes=2) as cluster:``, or ``start`` and ``stop``.
+    """A ``Cluster`` for synchronous code.
 
-    It takes what ``Cluster`` takes. ``cluster`` is that one, and ``run`` calls anything async of
-    it: ``blocking.run(blocking.cluster.client.patch, "pods", "web", {…})``.
+    Use ``with BlockingCluster(masters=3, nodes=2) as cluster:``, or ``start`` and ``stop``. The
+    ``cluster`` attribute is the wrapped ``Cluster``, and ``run`` calls any of its async methods:
+    ``blocking.run(blocking.cluster.client.patch, "pods", "web", {…})``.
+
+    Args:
+        *args: Passed to ``Cluster``.
+        backend: The event loop of the background thread: "asyncio" or "trio".
+        **options: Passed to ``Cluster``.
+
+    Raises:
+        InvalidConfig: An argument is invalid.
     """
 
     def __init__(self, *args: Any, backend: str = "asyncio", **options: Any) -> None:
@@ -38,7 +47,7 @@ class BlockingCluster:
         self._baseline: Baseline | None = None
         self._process = os.getpid()
         self.broken = False
-        """Whether ``chaos`` was called: what it broke may take its time to heal."""
+        """True once ``chaos`` has been called; the cluster may take time to recover."""
 
     def __enter__(self) -> Self:
         return self.start()
@@ -52,7 +61,12 @@ class BlockingCluster:
         self.stop()
 
     def start(self) -> Self:
-        """Start the thread and the cluster; raises what entering a ``Cluster`` raises."""
+        """Start the thread and the cluster, and return self.
+
+        Raises:
+            RunsAlready: The cluster is already running.
+            NotReady: The cluster did not become ready in time.
+        """
         if self._portal is not None:
             raise RunsAlready("this cluster runs already: use it, or make another one")
         self._process = os.getpid()
@@ -67,9 +81,10 @@ class BlockingCluster:
         return self
 
     def stop(self) -> None:
-        """End the cluster and its thread; raises NotRunning when there is none.
+        """Stop the cluster and its thread. Does nothing in a forked child.
 
-        In a forked child it does nothing: the cluster is the parent's.
+        Raises:
+            NotRunning: The cluster is not running.
         """
         if self._portal is not None and os.getpid() != self._process:
             return
@@ -85,7 +100,11 @@ class BlockingCluster:
             thread.__exit__(None, None, None)
 
     def run(self, function: Callable[P, Awaitable[T]], /, *args: P.args, **options: P.kwargs) -> T:
-        """Call an async function in the cluster's event loop and wait for what it returns."""
+        """Call an async function in the cluster's event loop and return its result.
+
+        Raises:
+            NotRunning: The cluster is not running, or this is a forked child.
+        """
         if self._portal is None:
             raise NotRunning("the cluster does not run: enter its `with` block, or start() it")
         if os.getpid() != self._process:
@@ -96,25 +115,34 @@ class BlockingCluster:
 
     @property
     def url(self) -> str:
-        """Where the API is served."""
+        """The URL of the API."""
         return self.cluster.url
 
     def write_kubeconfig(self, path: str | Path) -> Path:
-        """Write the kubeconfig where any Kubernetes client can read it; only its owner may."""
+        """Write the admin kubeconfig to ``path``, readable only by its owner; return the path."""
         return self.cluster.write_kubeconfig(path)
 
     def apply(self, manifest: Object | Sequence[Object] | str | Path) -> list[Object]:
-        """Apply an object, several, YAML or JSON text, or the path of a file or directory."""
+        """Apply a manifest with server-side apply and return the applied objects.
+
+        Args:
+            manifest: An object, a list of objects, a YAML or JSON string, or the path of a file or
+                directory.
+        """
         return self.run(self.cluster.client.apply, manifest)
 
     def get(self, kind: str, name: str, namespace: str | None = None) -> Object:
-        """Give the latest; raises StatusError with code 404 when it is not there."""
+        """Return the latest state of an object.
+
+        Raises:
+            StatusError: 404 if it does not exist.
+        """
         return self.run(self.cluster.client.get, kind, name, namespace)
 
     def list(
         self, kind: str, namespace: str | None = None, *, label_selector: str = ""
     ) -> "list[Object]":
-        """Give the objects; no namespace means all of them."""
+        """Return the matching objects as a list. Without ``namespace``, list all namespaces."""
         listing = partial(self.cluster.client.list, label_selector=label_selector)
         found = self.run(listing, kind, namespace)
         items: list[Object] = found["items"]
@@ -132,12 +160,25 @@ class BlockingCluster:
         timeout_s: float = 30.0,
         namespace: str = "default",
     ) -> Object | None:
-        """Wait until ``deployment/web`` is ``Available``; raises TimeoutError saying why not."""
+        """Wait until an object meets a condition, like ``kubectl wait``.
+
+        Args:
+            target: The object as kind/name, e.g. ``deployment/web``.
+            condition: For example ``Available``; see ``Cluster.wait_for``.
+            timeout_s: How long to wait; 0 checks once.
+            namespace: The object's namespace.
+
+        Returns:
+            The object, or None if it is deleted.
+
+        Raises:
+            TimeoutError: Time ran out; the message describes the last observed state.
+        """
         waiting = partial(self.cluster.wait_for, timeout_s=timeout_s, namespace=namespace)
         return self.run(waiting, target, condition)
 
     def chaos(self, verb: str, targets: str | Sequence[str] = ()) -> None:
-        """Break a part of the cluster, or mend it: ``chaos("kill", "leader")``."""
+        """Inject or heal a fault, e.g. ``chaos("kill", "leader")``; see ``Cluster.chaos``."""
 
         self.broken = True
 
@@ -147,13 +188,16 @@ class BlockingCluster:
         self.run(carry_out)
 
     def keep(self) -> None:
-        """Let ``reset`` return to what is there now: definitions that all tests need, say."""
+        """Save the current objects, such as shared CRDs, as the baseline for ``reset``."""
         self._baseline = self.run(Baseline.take, self.cluster)
 
     def reset(self) -> None:
-        """Take back every change of objects since ``keep``, in some milliseconds.
+        """Undo all object changes since ``keep``. This takes milliseconds.
 
-        Raises NotRunning when nothing was kept, and what a write raises.
+        Errors from the restoring writes propagate.
+
+        Raises:
+            NotRunning: ``keep`` has not been called.
         """
         if self._baseline is None:
             raise NotRunning("there is nothing to return to: keep() what is there first")

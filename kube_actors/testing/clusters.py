@@ -1,4 +1,4 @@
-"""The clusters that the tests of one scope share, one for each way to make one."""
+"""A pool of clusters shared by the tests of one pytest scope, one per set of options."""
 
 from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, contextmanager
@@ -31,7 +31,7 @@ class Clusters:
 
     @contextmanager
     def lent(self, options: Mapping[str, Any]) -> Iterator[BlockingCluster]:
-        """Give a cluster as it was when it was made; one that was broken is not used again."""
+        """Yield a cluster in its initial state. One that had faults injected is not reused."""
         options = {**DEFAULTS, **options}
         key = repr(sorted(options.items()))
         cluster = self._idle.pop(key, None)

@@ -1,4 +1,4 @@
-"""Which addresses a cluster has: its block on this machine, its API's Service, its DNS."""
+"""Cluster addressing. Covers the loopback address block, the ``kubernetes`` Service and DNS."""
 
 from kube_actors.cluster.addresses.api_endpoint import run_api_endpoint
 from kube_actors.cluster.addresses.claiming import claimed_plan

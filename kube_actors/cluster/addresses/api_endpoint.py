@@ -1,7 +1,7 @@
-"""Where pods reach the API: the ``kubernetes`` Service follows the master whose store member leads.
+"""Endpoint reconciler for the ``kubernetes`` Service: points it at the store leader's master.
 
-Every master serves the API at an address of its own, and a dead one's must not stay in the
-Service. Whoever leads the store is alive and has a majority, so it puts its own address there.
+Each master serves the API at its own address, and a dead master's must not stay in the Service. The
+store leader is alive and has a quorum, so it writes its own address there.
 """
 
 import logging

@@ -1,4 +1,4 @@
-"""A cluster holds a block of this machine's loopback addresses while it lives."""
+"""Reserve a block of the host's loopback addresses for the lifetime of a cluster."""
 
 import logging
 from collections.abc import Iterator

@@ -1,7 +1,7 @@
-"""The cluster's DNS: its port, its place in ``kube-system``, and the actor that answers.
+"""Cluster DNS: its sockets, its objects in ``kube-system``, and the server actor.
 
-The actor holds the Service's address itself, as a node-local cache does elsewhere: no proxy comes
-between, which would open a socket for every question. ``service-proxy-name`` tells them so.
+The actor binds the Service's address itself, like a node-local DNS cache, because a proxy in
+between would open a socket per query. The ``service-proxy-name`` label makes proxies skip it.
 """
 
 import logging

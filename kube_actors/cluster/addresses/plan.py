@@ -1,9 +1,9 @@
-"""Which addresses a cluster uses for its nodes, pods and services, without root and without asking.
+"""CIDR allocation for nodes, pods and Services, without root or configuration.
 
-On Linux every 127.x.y.z can be bound unconfigured, so a cluster whose pods are real processes takes
-one free block 127.N.0.0/16 and holds it by a bound socket: two clusters on one machine, in one
-process or in several, never meet, and a killed process gives its block back. A cluster of simulated
-pods only needs numbers nobody will dial: it takes them from 10.0.0.0/8 and claims nothing.
+On Linux any 127.x.y.z can be bound without setup. A cluster whose pods are real processes takes a
+free block 127.N.0.0/16 and reserves it with a bound socket, so clusters on one host never collide
+and a killed process releases its block. Nobody connects to simulated pods, so a simulated cluster
+uses 10.0.0.0/8 and reserves nothing.
 """
 
 import ipaddress

@@ -1,4 +1,4 @@
-"""What a cluster has for its pods' traffic, on loopback addresses or in a network of its own."""
+"""Pod network setup, on loopback addresses or in separate network namespaces."""
 
 import socket
 from collections.abc import AsyncIterator
@@ -50,9 +50,10 @@ subjects: [{{kind: User, name: "{USER}"}}]
 
 @define
 class Wiring:
-    """``api`` is where pods find the API, at the ``listener`` if there is a ``fabric``.
+    """The pod networking resources of one cluster.
 
-    ``suffix`` ends the names of its actors, where each master has them.
+    ``api`` is the address at which pods reach the API, served by ``listener`` if there is a
+    ``fabric``. ``suffix`` is appended to actor names when each master runs its own set.
     """
 
     plan: AddressPlan

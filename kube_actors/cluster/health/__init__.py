@@ -1,4 +1,4 @@
-"""What the masters say of themselves: asked often for the front door, and told to the event log."""
+"""Health checks of the masters. The load balancer uses the results, and changes are logged."""
 
 from kube_actors.cluster.health.health import Health
 from kube_actors.cluster.health.journal import Journal

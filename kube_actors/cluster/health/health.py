@@ -1,4 +1,4 @@
-"""What the masters say of themselves: polled often, so that the front door chooses well."""
+"""Health polling of the masters, so that the load balancer can pick a healthy one."""
 
 from collections.abc import Iterable
 
@@ -24,9 +24,9 @@ _USER, _GROUPS = "system:kube-actors-health", ("system:masters",)
 
 
 class Health:
-    """Each master's newest ``MemberStatus``, None while it does not answer.
+    """Tracks each master's latest ``MemberStatus``; None while the master does not respond.
 
-    With an ``engine`` of its own the masters have no store members: all share the engine's status.
+    With an external ``engine`` there are no store members, and all masters share its status.
     """
 
     def __init__(

@@ -1,6 +1,6 @@
-"""What becomes of members, quorum, alarms and nodes, told to the event log when it changes.
+"""Log changes of members, quorum, alarms and nodes to the event log.
 
-All apiservers of a process tell one journal of their nodes, and it says each thing once.
+All API servers of a process report nodes to one journal, which logs each change once.
 """
 
 import logging
@@ -17,7 +17,7 @@ ELECTION_S = 3.0
 
 
 class Journal:
-    """Remembers what it said last; what is so at the start is no news."""
+    """Logs changes against the last reported state; the initial state is not logged."""
 
     def __init__(self) -> None:
         self._answers: dict[int, bool] = {}

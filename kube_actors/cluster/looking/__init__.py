@@ -1,7 +1,6 @@
-"""What people look at while a cluster runs: its objects, their past, its requests, and the page.
+"""Dashboard backend: a running cluster's objects, their history and recent API requests.
 
-Whoever looks asks again and again for what has changed; so nothing is kept for him, and a cluster
-that nobody looks at does nothing for this.
+Viewers poll for changes. There is no per-viewer state, and no cost while nobody is viewing.
 """
 
 from kube_actors.cluster.looking.lookout import Lookout

@@ -1,4 +1,4 @@
-"""Answers what the page, ``top``, ``trace`` and ``chaos api`` ask beside the status."""
+"""Debug API handlers for the dashboard, ``top``, ``trace`` and ``chaos api``."""
 
 from typing import Any
 
@@ -11,7 +11,9 @@ from kube_actors.store import Store, StoreClient
 
 
 class Lookout:
-    """One front door's; ``engine`` is its store, if that is not the embedded group."""
+    """Handles inspection requests for one load balancer; ``engine`` is an external store,
+    if any.
+    """
 
     QUESTIONS = ("chaos/api", "history", "rows", "trace", "traffic")
 

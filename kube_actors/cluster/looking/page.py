@@ -1,4 +1,4 @@
-"""The live page as an ASGI app: three files, and some of the debug door for who has its token."""
+"""The dashboard as an ASGI app: three static files and a token-protected part of the debug API."""
 
 import hashlib
 import hmac
@@ -19,10 +19,10 @@ _POLICY = b"default-src 'self'; img-src data:; frame-ancestors 'none'"
 
 
 class Page:
-    """Mount it anywhere and open ``PATH/#`` with ``token`` behind it.
+    """The dashboard app. Mount it at any path and open ``PATH/#`` followed by ``token``.
 
-    The token lets one see workloads and break things; it opens neither the API nor Secrets. No
-    browser sends it by itself, so no other site can act in the viewer's name.
+    The token allows viewing workloads and injecting faults, but no access to the API or Secrets.
+    Browsers never send it automatically, which prevents cross-site request forgery.
     """
 
     def __init__(self, door: FrontDoor, secret: str) -> None:

@@ -1,4 +1,4 @@
-"""Keeps the last of what passed the API's door, once somebody has asked for it."""
+"""Record the most recent API requests, starting when a client first asks for them."""
 
 from collections import deque
 from itertools import islice
@@ -11,7 +11,7 @@ LINES_MAX, _AT_ONCE = 10_000, 1000
 
 
 class Recorder:
-    """One cluster's."""
+    """The buffer of recent API requests of one cluster."""
 
     def __init__(self, book: RuleBook) -> None:
         self._book = book

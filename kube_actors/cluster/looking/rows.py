@@ -1,6 +1,6 @@
-"""A line for each object that people follow, at any revision that is kept; one object's past.
+"""Dashboard data: a summary row per object at any retained revision, and an object's history.
 
-All is read from one member as it has it, so there is something to see without a quorum too.
+Reads use one member's local state, so they also work without a quorum.
 """
 
 from contextlib import suppress

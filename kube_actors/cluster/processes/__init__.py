@@ -1,6 +1,6 @@
-"""Masters and nodes in processes of their own: how they know each other, and what runs in each.
+"""Multi-process clusters: each master and node runs in its own process.
 
-The same actors as in one process, over TCP with certificates from one directory.
+The actors are the same as in one process, connected over TCP with certificates from one directory.
 """
 
 from kube_actors.cluster.processes.join import parse_endpoint, parse_join

@@ -1,4 +1,4 @@
-"""Who makes up a cluster of separate processes: the masters' names, numbers and addresses. Pure."""
+"""Membership of a multi-process cluster: the masters' names, numbers and addresses. No I/O."""
 
 from collections.abc import Sequence
 
@@ -14,11 +14,11 @@ NODE_ACTORS = ("node", "kubelet", "proxy", "client")
 
 @attrs.frozen
 class Join:
-    """The masters by name. Every process of a cluster is given the same ones, in any order.
+    """The masters by name. Every process is given the same list, in any order.
 
-    A founder's number is its place among the sorted names, so that all agree on it without asking.
-    Whoever was added later has the number that the group gave it, in ``numbers``. ``admitted``
-    are masters that the group knows and nobody named here.
+    An initial member's number is its index among the sorted names, so all agree without
+    communicating. ``numbers`` holds the numbers that the Raft group assigned to later members.
+    ``admitted`` holds masters that the group knows but this process was not given.
     """
 
     masters: dict[str, Endpoint]

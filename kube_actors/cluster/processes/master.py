@@ -74,11 +74,12 @@ COMMIT_NOTICE_S = 0.003
 
 @attrs.frozen(kw_only=True)
 class MasterOptions:
-    """``listen`` is where the API is served; ``data_dir`` is this master's alone.
+    """Options of a master process.
 
-    A master that joins a running cluster votes as soon as it has caught up, a ``learner`` when
-    somebody promotes it. ``client_urls`` is where it serves etcd's API. Over ``quota_bytes`` the
-    store takes nothing more (0: no limit).
+    ``listen`` is the API address; ``data_dir`` must not be shared. A master that joins a running
+    cluster becomes a voter once it has caught up; a ``learner`` only when it is promoted.
+    ``client_urls`` is where it serves etcd's API. Above ``quota_bytes`` the store rejects writes
+    (0: no limit).
     """
 
     name: str

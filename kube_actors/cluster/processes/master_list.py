@@ -1,8 +1,8 @@
-"""Who the masters in separate processes are: it follows the group, in which they come and go.
+"""The list of masters in a multi-process cluster, kept in step with Raft membership.
 
-What ``--join`` says is where it begins. A process that the group was told of by name is
-a master from then on: it may have any actor's address, as those in ``--join`` may. No name is taken
-off the list while this process lives, for a member must be told that it was removed.
+It starts from ``--join``. A process added to the group by name becomes a master and, like those in
+``--join``, may use any actor address. Names are never dropped while this process runs, because a
+removed member must still be notified of its removal.
 """
 
 from collections.abc import Callable, Sequence
@@ -21,7 +21,7 @@ ASK_S = 5.0
 
 
 class MasterList:
-    """Who the masters are. ``changed`` is called with their places when these are others."""
+    """The current masters. ``changed`` is called with their member slots when those change."""
 
     def __init__(self, join: Join, name: str) -> None:
         self.join = join

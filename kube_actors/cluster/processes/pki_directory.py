@@ -1,11 +1,10 @@
-"""The directory that makes processes one cluster: authority, certificates and shared secrets.
+"""PKI directory of a multi-process cluster: CA, certificates and shared secrets.
 
-``create`` makes it once; ``issue`` adds a certificate per process. A master needs ``ca.crt``, its
-own ``NAME.crt`` and ``NAME.key``, ``sa.key``, ``admin.*`` and ``block``; a node only ``ca.crt``,
-its pair, ``NAME.number`` and ``block``. Clients of the etcd door have an authority of their own,
-of which a master needs ``etcd-ca.crt``. ``ca.key`` and ``etcd-ca.key`` can stay at home: without
-the first a master signs no certificate signing requests. Every file is for its owner only, and none
-is ever overwritten.
+``create`` initialises it; ``issue`` adds a certificate per process. A master needs ``ca.crt``, its
+``NAME.crt`` and ``NAME.key``, ``sa.key``, ``admin.*`` and ``block``; a node only ``ca.crt``, its
+key pair, ``NAME.number`` and ``block``. etcd clients have a separate CA, of which a master needs
+``etcd-ca.crt``. ``ca.key`` and ``etcd-ca.key`` need not be distributed, but without ``ca.key`` a
+master signs no certificate signing requests. Files are owner-only and are never overwritten.
 """
 
 import logging
@@ -48,7 +47,7 @@ class PkiRefused(OSError):
 
 @attrs.frozen
 class Issued:
-    """One certificate in the directory, for people."""
+    """A description of one issued certificate, for display."""
 
     name: str
     hosts: tuple[str, ...]

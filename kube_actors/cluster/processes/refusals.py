@@ -1,11 +1,11 @@
-"""What other processes have against this one, for people."""
+"""Describe why other processes reject this one's connections."""
 
 from collections.abc import Mapping, Sequence
 from typing import Protocol
 
 
 class Network(Protocol):
-    """What is asked of a network about its peers."""
+    """The part of a network's interface that reports on its peers."""
 
     @property
     def connected(self) -> Sequence[str]:
