@@ -98,7 +98,7 @@ def _copy(names: Names, wanted: Names, key: str) -> None:
 
 
 def is_protected(group: str) -> bool:
-    """Whether a group is the Kubernetes project's own."""
+    """Check whether an API group is reserved for the Kubernetes project."""
     return any(group == each or group.endswith(f".{each}") for each in _PROTECTED)
 
 

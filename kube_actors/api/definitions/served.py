@@ -1,4 +1,4 @@
-"""The kinds that a stored CustomResourceDefinition makes."""
+"""The kinds that a stored CustomResourceDefinition serves."""
 
 from collections.abc import Callable, Mapping
 from functools import partial
@@ -31,7 +31,7 @@ def served_kinds(stored: bytes) -> tuple[Kind, ...]:
 
 
 def kinds_without_schemas(definition: Object) -> tuple[Kind, ...]:
-    """Return the same for who only names its objects: a new schema makes no other kind."""
+    """Return the served kinds without schemas, so that a schema change leaves them equal."""
     return tuple(attrs.evolve(kind, schema="") for kind in _kinds(definition, _no_schema))
 
 

@@ -1,9 +1,8 @@
-"""Texts that say what objects should be: JSON and YAML into JSON values, and nothing else.
+"""Manifest parsing: JSON and YAML into plain JSON values.
 
-The API door decodes one object and learns which fields were written twice; people hand over
-manifests of many documents, lists among them, and get one flat list of objects. What cannot be read
-is a ``MalformedManifest``, a 400 that names the line and the column; a text of more values than
-an object of use has is a 413, before anything is made of it.
+The API server decodes one object and gets its duplicate fields; a manifest of many documents, Lists
+included, becomes one flat list of objects. Unparsable input raises ``MalformedManifest``, a 400
+with line and column. Input with too many values gets a 413 before it is parsed.
 """
 
 from kube_actors.api.manifest.configuration import (

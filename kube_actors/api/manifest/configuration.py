@@ -1,4 +1,4 @@
-"""Files that configure a component, read strictly: whatever is not followed is refused."""
+"""Strict parsing of component configuration files: unsupported settings are rejected."""
 
 from collections.abc import Callable
 from pathlib import Path
@@ -22,9 +22,9 @@ def load_configuration(path: Path, made: Callable[[Any], T]) -> T:
 
 
 def read_configuration(text: bytes, made: Callable[[Any], T]) -> T:
-    """Return what is ``made`` of a YAML or JSON text; raises InvalidConfiguration.
+    """Parse YAML or JSON and convert it with ``made``; raises InvalidConfiguration.
 
-    ``made`` refuses a value by a ValueError that names the place in it, as a ``Boundary`` does.
+    ``made`` rejects a value with a ValueError that names its path, as a ``Boundary`` does.
     """
     try:
         return made(parse_document(text).value)

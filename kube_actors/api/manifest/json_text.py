@@ -1,7 +1,7 @@
-"""JSON into values, with the fields that were written twice.
+"""JSON decoding with detection of duplicate fields.
 
-The last of two equal keys wins, as in Kubernetes; whether that is an error, a warning or nothing is
-the caller's ``fieldValidation``. NaN and infinities are no JSON.
+The last duplicate key wins, as in Kubernetes; the caller's ``fieldValidation`` decides whether that
+is an error, a warning or ignored. NaN and infinities are not valid JSON.
 """
 
 import json
@@ -70,7 +70,7 @@ def _keep_pairs(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
 
 
 Trail = tuple["Trail", str] | None
-"""The steps to a value, the last one first: a path is only written out where it is told."""
+"""The steps to a value, last one first. The path is formatted only when it is reported."""
 
 
 def _written(trail: Trail) -> str:
@@ -120,7 +120,7 @@ def _duplicates(data: bytes) -> tuple[str, ...]:
 
 
 def nested_deeper(value: Any, depth_max: int = DEPTH_MAX) -> bool:
-    """Whether objects and lists are nested deeper than ``depth_max``; no value is too deep."""
+    """Check whether nesting exceeds ``depth_max``; safe at any depth."""
     depth, level = 0, [value] if isinstance(value, dict | list) else []
     while level:
         depth += 1
@@ -135,9 +135,9 @@ def nested_deeper(value: Any, depth_max: int = DEPTH_MAX) -> bool:
 
 
 def decode_json(data: bytes, *, find_duplicates: bool = True) -> Decoded:
-    """Decode one JSON value; raises ``MalformedManifest``, and ``StatusError`` 413 if it is vast.
+    """Decode one JSON value; raises ``MalformedManifest``, or ``StatusError`` 413 if too large.
 
-    At most ``STRICT_ERRORS_MAX`` duplicates are told.
+    At most ``STRICT_ERRORS_MAX`` duplicates are reported.
     """
     check_nodes(data)
     try:
@@ -154,9 +154,9 @@ def decode_json(data: bytes, *, find_duplicates: bool = True) -> Decoded:
 
 
 def _is_canonical(data: bytes, value: Any) -> bool:
-    """Whether this is the text that we would write for ``value``, so that no key came twice.
+    """Check whether ``value`` serializes back to the input, which rules out duplicate keys.
 
-    What programs send is, as a rule, and writing it costs a twentieth of looking for duplicates.
+    This usually holds for generated JSON, and costs a twentieth of searching for duplicates.
     """
     try:
         return orjson.dumps(value) == data.strip()

@@ -1,4 +1,4 @@
-"""JSON for who keeps it: orjson leaves the shortest text in a buffer of four kilobytes or more."""
+"""JSON encoding for long-lived values: orjson's output occupies at least 4 KB, however short."""
 
 from typing import Any
 
@@ -13,7 +13,7 @@ def kept_json(value: Any, option: int = 0) -> bytes:
 
 
 def go_json(value: Any) -> bytes:
-    """Encode as Go does a map, for who compares bytes: keys in order, HTML's characters escaped."""
+    """Encode byte for byte as Go encodes a map: keys sorted, HTML characters escaped."""
     text = kept_json(value, orjson.OPT_SORT_KEYS)
     for plain, escaped in _ESCAPED:
         text = text.replace(plain, escaped)

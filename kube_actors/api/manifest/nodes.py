@@ -1,9 +1,8 @@
-"""How many values a JSON text makes, counted before any is made.
+"""Limit on the number of values in a JSON document, checked before parsing.
 
-A parser written in C keeps the whole process from doing anything else until it is done, and what it
-made is walked again by every garbage collection: the bytes of a text say little of that, the number
-of its values nearly all. Only texts that are long enough to break a bound are counted, piece by
-piece, so that counting itself never takes long at a stretch.
+A C parser blocks the whole process until it is done, and every garbage collection traverses its
+result. Both costs depend on the number of values far more than on bytes. Only input long enough to
+exceed a limit is counted, in chunks, so that counting never blocks for long.
 """
 
 from kube_actors.api.errors import StatusError, too_large
@@ -20,9 +19,9 @@ def too_many_nodes() -> StatusError:
 
 
 def check_nodes(data: bytes) -> None:
-    """Raise ``StatusError`` 413 if the JSON text makes too many values.
+    """Raise ``StatusError`` 413 if the JSON has too many values.
 
-    What is no JSON is counted as if it were; ``{}`` and ``[]`` count as holding a value.
+    Invalid JSON is counted as if it were valid; ``{}`` and ``[]`` count as holding a value.
     """
     if len(data) <= CONTAINERS_MAX:
         return

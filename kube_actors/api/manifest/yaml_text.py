@@ -18,9 +18,9 @@ _FRACTIONS = [re.compile(start + rb"\s*-?[0-9]+[.eE]") for start in (rb":(?<=\":
 
 
 def decode_yaml(data: bytes | str) -> Decoded:
-    """Decode the first document, as the API does with a YAML body; empty text is None.
+    """Decode the first document, as the API does with a YAML body; empty input is None.
 
-    JSON is YAML, which clients write who apply: it is read as such, at a twentieth of the cost.
+    Clients often send JSON for server-side apply. It is parsed as JSON, at a twentieth of the cost.
     """
     text = data.encode(errors="surrogatepass") if isinstance(data, str) else data
     if text.startswith(b"{") and not any(each.search(text) for each in _FRACTIONS):
@@ -39,7 +39,7 @@ def decode_yaml(data: bytes | str) -> Decoded:
 
 
 class _Dumper(yaml.CSafeDumper):
-    """Writes text so that Kubernetes' rules read it back as text, and shares nothing by alias."""
+    """YAML dumper that quotes strings so Kubernetes reads them as strings, and uses no aliases."""
 
     def ignore_aliases(self, data: Any) -> bool:
         return True

@@ -66,7 +66,7 @@ _CONNECT = {
     "portforward": ("ports",),
     "proxy": ("path",),
 }
-"""What those subresources take that open a connection."""
+"""Parameters of the connect subresources."""
 _TYPES = {
     **dict.fromkeys(
         (
@@ -112,7 +112,7 @@ _SAID = {
 }
 _WATCHED = "watch objects of kind {kind}. deprecated: use the 'watch' parameter of a list instead."
 _NAMES = {"deletecollection": "delete", "get": "read", "post": "create", "put": "replace"}
-"""What an action is called in an operation's id."""
+"""The name of each action in an ``operationId``."""
 _METHODS = {"create": "post", "update": "put"}
 _EVERYWHERE = "ForAllNamespaces"
 _NO_TYPE = "io.k8s.apimachinery.pkg.runtime.RawExtension"
@@ -142,7 +142,7 @@ def of_kind(kind: Kind) -> Document:
 
 
 def watches_of(kind: Kind) -> Document:
-    """Return the deprecated paths below ``/watch``, which clients that are made from v2 take."""
+    """Return the deprecated ``/watch`` paths, which clients generated from v2 use."""
     found: Document = {}
     for path in of_kind(kind) if "watch" in kind.verbs else ():
         if "/{name}/" in path:
@@ -226,7 +226,7 @@ def _operation(
     suffix: str = "",
     by: str = "",
 ) -> Document:
-    """Describe one; ``by`` is the method of one that connects, which its id names."""
+    """Build an operation; ``by`` is a connect operation's HTTP method, part of its id."""
     answer = answer or {
         "list": f"{component_name(kind)}List",
         "delete": component_name(kind) if kind.answers_deleted else STATUS,
@@ -273,7 +273,7 @@ def _body(kind: Kind, name: str) -> Document:
 
 
 def tag_of(group: str) -> str:
-    """Return what operations of a group are marked with: its name in camel case."""
+    """Return the OpenAPI tag of a group: its name in camel case."""
     first, *rest = re.split(r"[^A-Za-z0-9_]+", group.removesuffix(".k8s.io") or "core")
     return first + "".join(map(_title, rest))
 

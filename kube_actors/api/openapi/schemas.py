@@ -121,7 +121,7 @@ def _custom(kind: Kind, definition: Mapping[str, Any]) -> Schema:
 
 
 def _unfolded(schema: Mapping[str, Any]) -> Schema:
-    """Return a custom schema with what its extensions imply said in OpenAPI's own words."""
+    """Return a custom schema with its Kubernetes extensions expanded to plain OpenAPI."""
     made = dict(schema)
     if "properties" in made:
         made["properties"] = {key: _unfolded(each) for key, each in made["properties"].items()}

@@ -1,8 +1,8 @@
-"""OpenAPI v2 (Swagger 2.0): one document of all that is served, made from what v3 says.
+"""OpenAPI v2 (Swagger 2.0): one document for the whole API, converted from v3.
 
-Older clients read it, as ``kubectl explain --output plaintext-openapiv2`` does. What v2 cannot say
-of custom kinds is left out as apiextensions-apiserver leaves it out (``ToStructuralOpenAPIV2``):
-its clients would refuse objects that are right.
+Older clients read it, such as ``kubectl explain --output plaintext-openapiv2``. Parts of custom
+schemas that v2 cannot express are omitted, as in apiextensions-apiserver
+(``ToStructuralOpenAPIV2``): its clients would otherwise reject valid objects.
 """
 
 from collections.abc import Iterable, Mapping
@@ -83,7 +83,7 @@ def _builtin() -> tuple[bytes, bytes, frozenset[str]]:
 
 
 def _discovery_pages() -> Document:
-    """Return the paths by which clients learn what there is."""
+    """Return the paths of the discovery endpoints."""
     said = "get available API versions"
     found = {
         "/api/": _page("core", "getCoreAPIVersions", _VERSIONS, said),
@@ -161,7 +161,7 @@ def _parameter(told: Document) -> Document:
 
 
 def _custom(told: Mapping[str, Any]) -> Document:
-    """Return a custom kind's schema; of one that keeps any field only that it is an object."""
+    """Return a custom kind's v2 schema: a bare object if it preserves unknown fields."""
     if told.get(_PRESERVE):
         return {"type": "object", _KIND: told[_KIND]}
     return _schema(undefaulted(told))

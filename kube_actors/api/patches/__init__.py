@@ -1,7 +1,7 @@
-"""The three ways to change an object without sending all of it.
+"""JSON Patch, JSON Merge Patch and strategic merge patch.
 
-Nothing is changed in place: a result shares with the document whatever the patch did not touch.
-A malformed patch is a 400 ``StatusError``, one that does not fit this document a 422.
+Nothing is modified in place: a result shares its untouched parts with the document. A malformed
+patch is a 400 ``StatusError``, one that cannot be applied to this document a 422.
 """
 
 from kube_actors.api.patches.equality import same

@@ -1,4 +1,4 @@
-"""When two JSON values are the same: numbers by value, but a boolean is never a number."""
+"""Equality of JSON values: numbers compare by value, but a boolean never equals a number."""
 
 from collections.abc import Hashable
 from typing import Any
@@ -24,12 +24,12 @@ def same(left: Any, right: Any) -> bool:
 
 
 def same_type(left: Any, right: Any) -> bool:
-    """Whether both are objects, both lists, both text … integers and floats are two types."""
+    """Check whether both have the same type; integers and floats are different types."""
     return type(left) is type(right)
 
 
 def identity(value: Any) -> Hashable:
-    """Give what two values have in common exactly if they are the same, for sets and dicts."""
+    """Return a hashable key that is equal exactly for equal JSON values."""
     if isinstance(value, dict):
         return (dict, frozenset((key, identity(child)) for key, child in value.items()))
     if isinstance(value, list):

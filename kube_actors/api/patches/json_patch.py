@@ -154,7 +154,7 @@ def _test(doc: Any, path: Path, operation: dict[str, Any]) -> None:
 
 
 def check_operations(operations: Any) -> None:
-    """Raise ``StatusError`` 400 for what is no list of objects."""
+    """Raise ``StatusError`` 400 unless ``operations`` is a list of objects."""
     if not isinstance(operations, list):
         raise _unfit(operations, "Patch")
     for each in operations[: OPERATIONS_MAX + 1]:

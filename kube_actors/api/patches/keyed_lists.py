@@ -1,7 +1,7 @@
-"""The order of a merged list: what the patch says, then what the server had, interleaved.
+"""List ordering for strategic merge patch: interleaves the patch's order with the live order.
 
-Elements are matched by a merge key, or by their own value when they are no objects. The places of
-elements that only the server has follow their neighbours in the live list, as far as that can be.
+Elements are matched by merge key, or by value if they are not objects. Elements that only the
+server has stay next to their neighbours in the live list where possible.
 """
 
 from collections.abc import Hashable
@@ -30,7 +30,7 @@ def element_key(element: Any, merge_key: str) -> Any:
 
 
 def position(elements: list[Any], key: Any, merge_key: str) -> int:
-    """Where the element with this key is, -1 if nowhere."""
+    """Return the index of the element with this key, or -1."""
     for index, element in enumerate(elements):
         if not merge_key:
             if same(element, key):
@@ -43,7 +43,7 @@ def position(elements: list[Any], key: Any, merge_key: str) -> int:
 
 
 class Positions:
-    """Where each key stands first in a list: found once, for as many questions as elements."""
+    """Index from merge key to first position in a list, built once for many lookups."""
 
     def __init__(self, elements: list[Any], merge_key: str) -> None:
         self._merge_key = merge_key
@@ -56,14 +56,14 @@ class Positions:
             self.add(element, index)
 
     def add(self, element: Any, index: int) -> None:
-        """Take in an element that stands after all others."""
+        """Index an element appended to the list."""
         if not self._merge_key:
             self._first.setdefault(identity(element), index)
         elif self._merge_key in element:
             self._first.setdefault(identity(element[self._merge_key]), index)
 
     def of(self, key: Any) -> int:
-        """Answer as ``position`` does, raising what it raises."""
+        """Look up a key, with the same result and errors as ``position``."""
         found = self._first.get(identity(key), -1)
         if found < 0 and self._no_map >= 0:
             raise unexpected(f"value for key {self._no_map} is not a map")

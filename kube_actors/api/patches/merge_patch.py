@@ -4,7 +4,7 @@ from typing import Any
 
 
 def _without_nulls(value: Any) -> Any:
-    """In lists too, which the RFC takes as they are: Kubernetes' library does so."""
+    """Drop null fields, also inside lists: Kubernetes' library does, unlike the RFC."""
     if isinstance(value, list):
         return [_without_nulls(each) for each in value]
     if not isinstance(value, dict):

@@ -1,8 +1,8 @@
-"""Regular expressions that strangers write, in time that grows with the text and no faster.
+"""Linear-time regular expressions (RE2) for untrusted patterns.
 
-The syntax is that of RE2, as Go has it and Kubernetes' schemas and rules use it: no back references
-and no looking around. Patterns run on automata that are built while they are needed; what would
-still take too long ends with ``TooMuchWork``.
+The syntax is Go's, as used in Kubernetes schemas and rules: no backreferences and no lookaround.
+Patterns run on lazily built automata; a match that would still take too long raises
+``TooMuchWork``.
 """
 
 from kube_actors.api.patterns.automaton import TooMuchWork

@@ -1,8 +1,7 @@
-"""Runs a pattern over a text: every way it can go at once, one character after another.
+"""Regex matching with a lazy DFA over a Thompson NFA.
 
-A state is the list of places where the pattern may be, the most wanted first; where each character
-leads from it is worked out once (Thompson's construction, with states made when they are first
-met). A text is so gone through in one pass, whatever the pattern.
+A DFA state is a list of NFA states in priority order. States are built when first reached and each
+transition is computed once, so any pattern is matched in one pass over the input.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -22,11 +21,11 @@ _STEPS_MAX = 20_000
 
 
 class TooMuchWork(Exception):
-    """The pattern goes more ways over this text than may be followed."""
+    """Matching this pattern against this input exceeds the work limit."""
 
 
 class _Place(NamedTuple):
-    """What a pattern wants next: a character, an assertion, or to go on in one of several ways."""
+    """An NFA state: consumes a character, checks an assertion, or branches."""
 
     next: tuple[int, ...]
     takes: Characters | None = None
@@ -34,11 +33,10 @@ class _Place(NamedTuple):
 
 
 class _State(dict[str, "_State"]):
-    """Where each character leads, worked out when it is first asked for.
+    """A DFA state, with transitions computed on first use.
 
-    ``places`` are in order; ``before`` is the last character, as far as assertions care;
-    ``complete`` says that the pattern was complete before it; ``met_in`` is the last run that
-    came by.
+    ``places`` are NFA states by priority; ``before`` is the last character, as far as assertions
+    need it; ``complete`` means a match ended before it; ``met_in`` is the last run to visit.
     """
 
     __slots__ = ("automaton", "before", "complete", "met_in", "places")
@@ -62,9 +60,9 @@ _MATCH = 0
 
 
 class Automaton:
-    """A pattern made to run. With ``searches`` it may begin anywhere, earlier rather than later.
+    """A compiled pattern. With ``searches`` it is unanchored and prefers the leftmost match.
 
-    ``reverse`` takes the text from its end, and looks for the longest way back.
+    ``reverse`` scans the input backwards for the longest match.
     """
 
     def __init__(self, tree: Node, *, searches: bool = False, reverse: bool = False) -> None:
@@ -87,7 +85,7 @@ class Automaton:
         return len(self._places) - 1
 
     def _build(self, node: Node, after: int) -> int:
-        """Add the places of ``node``, which go on at ``after``; return the first."""
+        """Add the NFA states of ``node``, continuing at ``after``; return the first."""
         if isinstance(node, Take):
             return self._add(_Place((after,), takes=node.characters))
         if isinstance(node, Assert):
@@ -130,7 +128,7 @@ class Automaton:
         return beside == "" or (kind in "^$" and beside == "\n")
 
     def _reached(self, places: Sequence[int], before: str, after: str) -> list[int]:
-        """Follow everything that takes no character; stop after a match, which beats the rest."""
+        """Compute the epsilon closure; stop at a match, which outranks the rest."""
         found: list[int] = []
         seen: set[int] = set()
         stack = list(reversed(places))
@@ -191,7 +189,7 @@ class Automaton:
             yield state
 
     def is_in(self, text: str) -> bool:
-        """Whether the pattern is ever complete; raises ``TooMuchWork``."""
+        """Check whether the pattern matches; raises ``TooMuchWork``."""
         if len(text) * len(self._places) > _WORK_MAX:
             return any(state.complete for state in self._over(chain(text, ("",)), ""))
         # Nothing that is so short need be watched.

@@ -1,4 +1,4 @@
-"""Sets of characters: what one step of a pattern takes."""
+"""Character classes of regular expressions."""
 
 import re
 import unicodedata
@@ -72,7 +72,7 @@ _CATEGORY = re.compile("C[cfos]?|L[lmotu]?|M[cen]?|N[dlo]?|P[cdefios]?|S[ckmo]?|
 
 
 def is_word(char: str) -> bool:
-    """Whether ``\\b`` stands between this character and one that is none of a word."""
+    r"""Check whether this is a word character for ``\b``."""
     return char in CLASSES["w"]
 
 

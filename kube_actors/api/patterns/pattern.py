@@ -1,4 +1,4 @@
-"""Patterns as they are used: whether one is in a text, and where."""
+"""Compiled regular expressions: match, find and find all."""
 
 from functools import cached_property, lru_cache
 from itertools import islice

@@ -1,7 +1,7 @@
-"""Reads the syntax of RE2 (https://github.com/google/re2/wiki/Syntax) into a tree.
+r"""Parser for RE2 syntax (https://github.com/google/re2/wiki/Syntax).
 
-Errors are worded as by Go's ``regexp/syntax``. Not taken are scripts such as ``\\p{Greek}``, of
-which Python knows nothing.
+Errors are worded as in Go's ``regexp/syntax``. Unicode scripts such as ``\p{Greek}`` are not
+supported, because Python has no data on them.
 """
 
 import re
@@ -24,7 +24,7 @@ DEPTH_MAX = 100
 
 
 class MalformedPattern(ValueError):
-    """The text is no pattern; the message says which part of it is wrong."""
+    """The regular expression is invalid; the message quotes the wrong part."""
 
     def __init__(self, reason: str, part: str) -> None:
         super().__init__(f"error parsing regexp: {reason}: `{part}`")
@@ -43,7 +43,7 @@ class Take(Node):
 
 @frozen
 class Assert(Node):
-    """A place between two characters: ``^ $ A z b B``; the first two are those of lines."""
+    """A zero-width assertion: ``^ $ A z b B``; the first two match at line boundaries."""
 
     kind: str
 
@@ -57,7 +57,7 @@ class Sequence(Node):
 
 @frozen
 class Choice(Node):
-    """One of several parts; the first that leads anywhere is taken."""
+    """An alternation; the first alternative that matches wins."""
 
     parts: tuple[Node, ...]
 
@@ -74,7 +74,7 @@ class Repeat(Node):
 
 @frozen
 class _Flags:
-    """``i`` both cases, ``m`` lines, ``s`` a dot takes a newline, ``U`` as few as possible."""
+    """Flags: ``i`` ignore case, ``m`` multiline, ``s`` dot matches newline, ``U`` ungreedy."""
 
     fold: bool = False
     lines: bool = False

@@ -1,8 +1,8 @@
-"""What the objects of a namespace use, and what its quotas say to one more.
+"""ResourceQuota evaluation: the usage of objects, and quota admission.
 
-``charged`` judges a write by the quotas' status and returns what they are charged; ``recounted``
-counts everything anew. Both see an object through the ``Meter`` of its resource. Words and rules
-are those of ``apiserver/pkg/admission/plugin/resourcequota`` and ``pkg/quota/v1``.
+``charged`` checks a write against the quotas' status and returns the updated quotas; ``recounted``
+recomputes usage from scratch. Both measure an object with its resource's ``Meter``. Messages and
+rules follow ``apiserver/pkg/admission/plugin/resourcequota`` and ``pkg/quota/v1``.
 """
 
 from kube_actors.api.quotas.charging import charged

@@ -1,4 +1,4 @@
-"""What quotas say to one write, and how much of each it uses up."""
+"""ResourceQuota admission: checks one write against quotas and adds its usage."""
 
 from collections.abc import Iterable
 
@@ -13,7 +13,7 @@ from kube_actors.api.quotas.scopes import scopes_of
 
 @frozen
 class _Account:
-    """A quota that is about an object; ``names`` are those of its limits that are."""
+    """A quota that matches an object; ``names`` are the limits that apply to it."""
 
     quota: Object
     hard: Amounts
@@ -30,10 +30,10 @@ def charged(
     subresource: str = "",
     now_s: float = 0.0,
 ) -> list[Object]:
-    """Return the quotas to write in the transaction that stores ``new``, with what they then count.
+    """Return the quotas, with updated usage, to write in the transaction that stores ``new``.
 
-    One that has not counted yet what it is to limit comes back as it is: writing it has whoever
-    counts at this moment begin anew. ``old`` is None for a new object. Raises ``StatusError`` 403.
+    A quota whose usage is not computed yet is returned unchanged: writing it restarts any recount
+    in progress. ``old`` is None for a new object. Raises ``StatusError`` 403.
     """
     measure = meter(kind.group_resource)
     if old is not None and not measure.raised(new, old, subresource):

@@ -1,4 +1,4 @@
-"""Counts anew what the objects of a namespace use of one quota."""
+"""Recomputes a ResourceQuota's usage from the objects of its namespace."""
 
 from collections.abc import Mapping, Sequence
 
@@ -36,7 +36,7 @@ def recounted(
 
 
 def counted_as(group_resource: str, obj: Object) -> str:
-    """Return a text that changes when quotas have to count an object differently."""
+    """Return a fingerprint that changes when an object's quota usage or scope changes."""
     measure = meter(group_resource)
     if measure.plain:
         return ""

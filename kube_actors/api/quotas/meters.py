@@ -1,4 +1,4 @@
-"""How the objects of each resource are counted: most of them by one, some by what they ask for."""
+"""Quota evaluators: most resources use an object count, some also what they request."""
 
 from collections.abc import Callable, Iterable
 from functools import lru_cache
@@ -24,12 +24,12 @@ _ALL_DEVICES = Quantity.of(32)
 
 @frozen
 class Meter:
-    """What the objects of one resource are to quotas.
+    """The quota evaluator of one resource.
 
-    ``covers`` says whether a limit of that name is about them, ``usage`` what one uses (at a unix
-    time in seconds), ``in_scope`` whether a scope takes it in. ``missing`` says what it fails to
-    say, and ``raised`` whether an update (new, old, subresource) may make it use more. Those that
-    are ``plain`` use one of each name, whatever they are like.
+    ``covers`` checks whether a limit name applies, ``usage`` measures an object (at a unix time in
+    seconds), ``in_scope`` matches it against a scope. ``missing`` names required values that it
+    omits, and ``raised`` checks whether an update (new, old, subresource) may increase usage. With
+    ``plain``, every object uses one of each name, whatever its content.
     """
 
     covers: Callable[[str], bool]
@@ -42,7 +42,7 @@ class Meter:
 
 @lru_cache(maxsize=4096)
 def is_counted(kind: Kind) -> bool:
-    """Say whether quotas know a kind: its objects lie in namespaces and are no events."""
+    """Check whether quotas track a kind: it is namespaced and is not Event."""
     listed = all(verb in kind.verbs for verb in _NEEDED_VERBS)
     return kind.namespaced and listed and kind.plural != _EVENTS
 

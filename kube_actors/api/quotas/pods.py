@@ -1,4 +1,4 @@
-"""What pods use of a quota, as long as they have not ended, and in which scopes they are."""
+"""Quota evaluator for pods: the usage of non-terminal pods, and scope matching."""
 
 from collections.abc import Iterable
 from datetime import datetime
@@ -27,13 +27,13 @@ _ENDED = ("Succeeded", "Failed")
 
 
 def covers(name: str) -> bool:
-    """Say whether a limit of this name is about pods."""
+    """Check whether a limit of this name applies to pods."""
     vendors = name.startswith("requests.") and not is_native(name)
     return name in _NAMES or name.startswith(("hugepages-", "requests.hugepages-")) or vendors
 
 
 def usage(pod: Object, now_s: float) -> Amounts:
-    """Return what a pod uses: nothing but its place among the objects once it has ended."""
+    """Return a pod's quota usage: only ``count/pods`` once it has terminated."""
     counted = {"count/pods": ONE}
     if _is_over(pod, now_s):
         return counted
@@ -67,7 +67,7 @@ def _is_over(pod: Object, now_s: float) -> bool:
 
 
 def missing(pod: Object, names: Iterable[str]) -> str:
-    """Return what a pod must say because it is limited: "" if it says it."""
+    """Name the requests and limits that a quota requires and the pod omits; "" if none."""
     spec = pod.get("spec") or {}
     whole = spec.get("resources") or {}
     if any(of_pod(name) for side in ("requests", "limits") for name in whole.get(side) or ()):
@@ -90,7 +90,7 @@ def has_deadline(pod: Object) -> bool:
 
 
 def in_scope(pod: Object, term: Term) -> bool:
-    """Say whether one scope of a quota takes a pod in."""
+    """Check whether a pod matches a quota scope."""
     spec = pod.get("spec") or {}
     best_effort = (pod.get("status") or {}).get("qosClass") == "BestEffort"
     if term.scope == "PriorityClass":

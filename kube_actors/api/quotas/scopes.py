@@ -30,7 +30,7 @@ def scopes_of(quota: Object) -> tuple[Term, ...]:
 
 
 def selects(term: Term, names: Collection[str]) -> bool:
-    """Say whether a term takes in what belongs to the classes of these names, maybe to none."""
+    """Check whether a term matches an object with these class names, possibly none."""
     if term.operator == "Exists":
         return bool(names)
     if term.operator == "DoesNotExist":

@@ -1,8 +1,8 @@
-"""When a CronJob is due: its expression is read, then asked for times in a time zone.
+"""Cron schedules for CronJobs: parsing, and due times in a time zone.
 
-Both do what Kubernetes' parser (robfig/cron) does. Libraries for Python follow Debian's cron, which
-reads more and runs a time that clocks skip or repeat once; one of them judges ours in the tests.
-Time zones are the machine's, or else the package tzdata's.
+Both follow Kubernetes' parser (robfig/cron). Python libraries follow Debian's cron, which accepts
+more syntax and runs a time skipped or repeated by DST once; the tests compare against one of them.
+Time zones come from the system, or else from the tzdata package.
 """
 
 from kube_actors.api.schedules.durations import duration_s

@@ -1,6 +1,6 @@
-"""Reads the expression of a schedule: five fields, ``@hourly`` and its kin, or ``@every 1h30m``.
+"""Cron expression parser: five fields, macros such as ``@hourly``, or ``@every 1h30m``.
 
-What is read, refused and said is what Kubernetes' parser (robfig/cron) does.
+Accepted syntax and error messages match Kubernetes' parser (robfig/cron).
 """
 
 from collections.abc import Mapping, Sequence
@@ -78,7 +78,7 @@ def _every_s(text: str, whole: str) -> int:
 
 
 def _field(field: str, low: int, high: int, words: Mapping[str, int]) -> tuple[set[int], bool]:
-    """Give the values of a field, and whether it says that any will do."""
+    """Return the values of a field, and whether it is a wildcard."""
     values: set[int] = set()
     free = False
     for part in field.split(","):

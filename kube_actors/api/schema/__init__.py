@@ -1,8 +1,7 @@
-"""What an object of a kind looks like: checked, pruned and defaulted in one pass.
+"""Schema-based decoding: type checks, pruning and defaulting in one pass.
 
 A schema is compiled once into closures (``compiler``), whose leaves accept what Go's decoder
-accepts (``scalars``); ``structure`` finds the schema of a kind. Values are never changed in
-place.
+accepts (``scalars``); ``structure`` finds the schema of a kind. Values are never modified in place.
 """
 
 from kube_actors.api.schema.compiler import OBJECT_META

@@ -1,10 +1,9 @@
-"""Turns a custom kind's structural schema into closures that prune and default a value.
+"""Pruning and defaulting of custom resources, compiled from a structural schema into closures.
 
-What a value's schema does not name goes, unless it is preserved; a null goes where none is
-allowed and no default takes its place; defaults are filled in, also within defaults. A value of a
-wrong type is left for the validation of values to refuse. The rules are apiextensions-apiserver's
-``pruning`` and ``defaulting``, in one pass; as for built-in kinds, a fast half says first whether
-there is anything to do.
+Unknown fields are dropped unless preserved; a null is dropped if it is not allowed and has no
+default; defaults are applied, also inside defaults. Wrong types are left for value validation to
+reject. The rules are apiextensions-apiserver's ``pruning`` and ``defaulting``, in one pass; as for
+built-in kinds, a fast path first checks whether there is anything to do.
 """
 
 from collections.abc import Callable, Mapping
@@ -37,7 +36,7 @@ def _scalar(value: Any) -> bool:
 
 
 def _bare(value: Any) -> bool:
-    """Whether there is nothing to take out of a value of which no field is known."""
+    """Check whether a value without a schema has no fields to prune."""
     if type(value) is list:
         return all(map(_bare, value))
     return type(value) is not dict or not value
@@ -74,7 +73,7 @@ def compiled(definition: Definition, builtin: Compiler) -> Node:
 
 
 def prunes(schema: Schema, value: Any) -> bool:
-    """Whether a value has fields that a structural schema does not know."""
+    """Check whether a value has fields that a structural schema would prune."""
     report, shape = Report(), _shape(schema, _METADATA)
     if not shape.clean(value):
         shape.walk(value, Place(), report)
@@ -213,7 +212,7 @@ def without_defaults(definition: Definition) -> Definition:
 
 
 def undefaulted(schema: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the same of a tree."""
+    """Return a schema tree without its defaults."""
     made = {key: value for key, value in schema.items() if key != "default"}
     if "properties" in made:
         made["properties"] = {key: undefaulted(each) for key, each in made["properties"].items()}

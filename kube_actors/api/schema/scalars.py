@@ -1,8 +1,8 @@
-"""The leaves of a schema: what Go's decoder accepts for each, and how it writes it back.
+"""Scalar schema nodes, which accept and serialize values as Go's decoder does.
 
-A leaf is two functions: ``clean`` says quickly that a value is already in its final form, and
-``walk`` (only asked when it is not) repairs or refuses it with the decoder's own words. Times
-come back in UTC, quantities in canonical form, as they do from a real server.
+A leaf has two functions: ``clean`` quickly checks that a value is already canonical, and otherwise
+``walk`` normalizes it or rejects it with the decoder's message. Times are returned in UTC and
+quantities in canonical form, as by kube-apiserver.
 """
 
 import base64
@@ -21,10 +21,10 @@ Clean = Callable[[Any], bool]
 
 
 class Place:
-    """Where a value is: the steps that lead to it, written out only when they must be told.
+    """A field path as a linked list of steps, formatted only when it is reported.
 
-    ``struct`` is the Go type whose field it is. A path that were kept as text would be copied for
-    every element below it, and its keys may be as long as the whole body.
+    ``struct`` is the Go type that has the field. A string path would be copied for every element
+    below it, and its keys may be as long as the whole body.
     """
 
     __slots__ = ("_above", "_field", "_step", "struct")
@@ -63,9 +63,9 @@ class Place:
 
 
 class Report:
-    """What a walk found, in document order: unknown field paths and decoding errors.
+    """Unknown field paths and decoding errors, in document order.
 
-    Of the paths the first ``STRICT_ERRORS_MAX`` are kept, of the errors the first: no more is told.
+    Only the first ``STRICT_ERRORS_MAX`` paths and the first error are kept.
     """
 
     __slots__ = ("errors", "unknown")
@@ -80,7 +80,7 @@ class Report:
             self.unknown.append(place.field("", key).path)
 
     def wrong(self, text: str) -> None:
-        """Note what the decoder says of a value."""
+        """Record a decoding error."""
         if not self.errors:
             self.errors.append(text)
 

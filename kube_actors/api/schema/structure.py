@@ -1,9 +1,8 @@
-"""Checks that an object has the structure of its kind, and gives it back without what it may not.
+"""Structural decoding: checks an object against its kind's schema and prunes it.
 
-This is decoding, not validation: it answers what kube-apiserver's decoder answers. Unknown
-fields are pruned and listed, nulls and zeros that Go omits are unset, times and quantities take
-their canonical form and the defaults that a schema states are filled in. What is structurally right
-may still be invalid.
+This is decoding, not validation: the results match kube-apiserver's decoder. Unknown fields are
+pruned and listed, nulls and zeros that Go omits are unset, times and quantities are canonicalized
+and schema defaults are applied. An object that decodes may still be invalid.
 """
 
 from collections.abc import Iterable
@@ -22,7 +21,7 @@ _ROOT = Place()
 
 
 class Structure(NamedTuple):
-    """``unknown`` holds the first hundred field paths, ``errors`` the decoder's first words."""
+    """A decoded object, its first 100 ``unknown`` field paths and the first decoding error."""
 
     obj: Object
     unknown: list[str]
@@ -50,7 +49,7 @@ def validate_structure(kind: Kind, obj: Any, *, strict: bool | str = "Warn") -> 
 
 
 def validate_definition(name: str, obj: Any, *, strict: bool | str = "Warn") -> Structure:
-    """Do the same for a definition that is no kind, e.g. ``…meta.v1.DeleteOptions``."""
+    """Like ``validate_structure`` for a type that is not a kind, e.g. ``DeleteOptions``."""
     return _checked(_builtin().named(name), obj, strict)
 
 

@@ -1,7 +1,7 @@
-"""Which objects a list, a watch or a controller means: label selectors and field selectors.
+"""Label selectors and field selectors.
 
-Parsing, matching and error texts are those of apimachinery's ``labels`` and ``fields``; what cannot
-be parsed is a 400 ``StatusError`` whose message names what was found and what was expected.
+Parsing, matching and error messages follow apimachinery's ``labels`` and ``fields``. A parse error
+is a 400 ``StatusError`` whose message names what was found and what was expected.
 """
 
 from kube_actors.api.selectors.aggregation import aggregated_rules

@@ -1,4 +1,4 @@
-"""What a ClusterRole with an aggregationRule allows: the rules of all that its selectors choose."""
+"""ClusterRole aggregation: collects the rules of the roles that an aggregationRule selects."""
 
 from collections.abc import Iterable, Mapping
 

@@ -51,7 +51,7 @@ class Requirement:
     values: tuple[str, ...] = ()
 
     def matches(self, labels: Mapping[str, str]) -> bool:
-        """Whether labels meet it; a missing label meets NotIn, and no comparison."""
+        """Check whether labels match; a missing label satisfies NotIn but no comparison."""
         value = labels.get(self.key)
         operator = self.operator
         if operator in _POSITIVE:
@@ -94,7 +94,9 @@ class LabelSelector:
 
     @property
     def demands(self) -> list[Requirement]:
-        """Those that only a label with one of their ``values`` meets: what an index can answer."""
+        """The requirements that need a label with one of their ``values``; an index can
+        serve them.
+        """
         return [each for each in self.requirements if each.operator in _POSITIVE]
 
     @property

@@ -1,7 +1,7 @@
-"""Which nodes a pod may be on by their labels and name: node selector and required node affinity.
+"""Matching of ``nodeSelector`` and required node affinity against a node's labels and name.
 
-The rules are core/v1's (``nodeaffinity`` in k8s.io/component-helpers): everything in a term must
-hold, one term is enough, and a term that is empty or cannot be read matches no node.
+The rules are core/v1's (``nodeaffinity`` in k8s.io/component-helpers): a term's requirements are
+ANDed, terms are ORed, and an empty or invalid term matches no node.
 """
 
 from collections.abc import Mapping, Sequence
@@ -31,14 +31,14 @@ _OPERATORS = {
 
 @frozen
 class NodeTerm:
-    """``weight`` is that of a preference, 0 for what is required."""
+    """A parsed NodeSelectorTerm; ``weight`` is 0 for a required term."""
 
     expressions: LabelSelector
     fields: tuple[Requirement, ...] = ()
     weight: int = 0
 
     def matches(self, labels: Mapping[str, str], name: str) -> bool:
-        """Whether a node with these labels and this name is meant."""
+        """Check whether a node with these labels and this name matches."""
         if not self.expressions.matches(labels):
             return False
         return all(field.matches({NAME_FIELD: name}) for field in self.fields)
@@ -79,7 +79,7 @@ def allows(
     labels: Mapping[str, str],
     name: str,
 ) -> bool:
-    """Tell whether node selector and required terms let a pod be on this node."""
+    """Check whether the node selector and required terms allow a pod on this node."""
     if any(labels.get(key) != value for key, value in node_selector.items()):
         return False
     return terms is None or any(term.matches(labels, name) for term in terms)

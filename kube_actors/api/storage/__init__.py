@@ -1,6 +1,6 @@
-"""Which volume a claim may have, and where that is: what scheduler and volume controller both ask.
+"""Matching of claims to volumes, shared by the scheduler and the volume controller.
 
-Frozen projections of PersistentVolumeClaim, PersistentVolume and StorageClass; a volume that
+Holds frozen projections of PersistentVolumeClaim, PersistentVolume and StorageClass. A volume that
 ``suits`` a claim may still be on the wrong node.
 """
 

@@ -1,4 +1,4 @@
-"""What a PersistentVolumeClaim asks for, and what it has."""
+"""Projection of a PersistentVolumeClaim: its request and its binding."""
 
 from collections.abc import Mapping
 
@@ -73,7 +73,7 @@ def size_of(amounts: Mapping[str, str] | None) -> int:
 
 
 def capacity_of(size: int) -> dict[str, str]:
-    """Say, as a volume's capacity does, that there are ``size`` bytes."""
+    """Return a volume ``capacity`` map for ``size`` bytes."""
     return {"storage": str(Quantity.of(size, Format.BINARY_SI))}
 
 

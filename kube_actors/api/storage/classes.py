@@ -1,4 +1,4 @@
-"""How a StorageClass makes volumes, where, and when."""
+"""Projection of a StorageClass: provisioner, allowed topologies and binding mode."""
 
 from attrs import frozen
 
@@ -7,7 +7,7 @@ from kube_actors.api.selectors import NodeTerm, node_term
 
 NO_PROVISIONER = "kubernetes.io/no-provisioner"
 LOCAL_PROVISIONER = "kube-actors.io/local"
-"""Our own: a directory on the node of the first pod."""
+"""The built-in provisioner: a directory on the first consumer's node."""
 PROVISIONED_BY = "pv.kubernetes.io/provisioned-by"
 
 

@@ -1,4 +1,4 @@
-"""What a PersistentVolume offers, to whom and where."""
+"""Projection of a PersistentVolume, and matching against claims and nodes."""
 
 from collections.abc import Iterable, Mapping
 
@@ -36,9 +36,9 @@ class Volume:
         return "/".join(self.claimed[:2]) if self.claimed else ""
 
     def suits(self, claim: Claim) -> bool:
-        """Say whether a claim could have it, wherever it is.
+        """Check whether the volume can bind to a claim, ignoring node affinity.
 
-        What is kept for a claim suits nobody else, and needs neither its class nor its labels.
+        A pre-bound volume suits only its own claim, regardless of class and labels.
         """
         if self.claimed is not None:
             return self.is_kept_for(claim) and not self.mismatch(claim, of_any_class=True)
@@ -49,11 +49,11 @@ class Volume:
         )
 
     def is_kept_for(self, claim: Claim) -> bool:
-        """Say whether it names a claim as its own."""
+        """Check whether the volume's ``claimRef`` names this claim."""
         return self.claimed in [(claim.namespace, claim.name, uid) for uid in ("", claim.uid)]
 
     def mismatch(self, claim: Claim, *, of_any_class: bool = False) -> str:
-        """Say in Kubernetes' words how it is not what a claim asks for; "" if it is."""
+        """Return Kubernetes' message for why the volume does not fit a claim; "" if it fits."""
         if self.size < claim.size:
             return "requested PV is too small"
         if self.storage_class != claim.storage_class and not of_any_class:

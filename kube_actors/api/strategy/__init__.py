@@ -1,7 +1,7 @@
-"""What the server itself decides about an object before it is validated and stored.
+"""Registry strategies: the server's changes to an object before validation and storage.
 
-Generation, status, and the fields that an update may not touch are settled here, kind by kind,
-as upstream's registry strategies do. Pure: time and identity are arguments.
+Generation, status and the fields that an update may not touch are set here for each kind, as
+upstream does. Pure: time and identity are arguments.
 """
 
 from kube_actors.api.strategy.normal_form import normalized

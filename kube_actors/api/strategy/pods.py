@@ -1,4 +1,4 @@
-"""What the server decides about pods: how they begin, and what partial updates take."""
+"""Registry strategy for pods: initial status, and updates through subresources."""
 
 from kube_actors.api.amounts import quality_of_service
 from kube_actors.api.copy_on_write import Tree, edited, edited_at, edited_each, filled, replaced
@@ -19,7 +19,7 @@ def fresh(pod: Object) -> Object:
 
 
 def _with_app_armor(spec: Tree, notes: dict[str, str]) -> Tree:
-    """Say in each container's field what its annotation says, unless the pod's field does."""
+    """Copy AppArmor annotations to container fields, unless the pod's profile is the same."""
     shared = (spec.get("securityContext") or {}).get("appArmorProfile")
 
     def confined(container: Tree) -> Tree:
@@ -56,7 +56,7 @@ def _with_label_keys(spec: Tree, labels: dict[str, str]) -> Tree:
 
 
 def _with_gated_condition(pod: Object) -> Object:
-    """Say in the status that scheduling gates hold the pod back, if any do."""
+    """Add the SchedulingGated condition if the pod has scheduling gates."""
     if not (pod.get("spec") or {}).get("schedulingGates"):
         return pod
     condition = {

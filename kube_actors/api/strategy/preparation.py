@@ -1,9 +1,8 @@
-"""What the server itself decides about an object before it is validated and stored.
+"""The ``PrepareForCreate`` and ``PrepareForUpdate`` strategies of kube-apiserver's registry.
 
-A client proposes; some parts are not its to propose. Creating drops a proposed status, updating
-through the main resource keeps the old status, updating through ``status`` keeps everything
-else, and ``metadata.generation`` counts the changes of what was asked for. These are the
-``PrepareForCreate`` and ``PrepareForUpdate`` strategies of kube-apiserver's registry.
+A create drops the client's status, an update of the main resource keeps the old status, an update
+of ``status`` keeps everything else, and ``metadata.generation`` counts changes of the desired
+state.
 """
 
 from collections.abc import Callable
@@ -165,7 +164,7 @@ def _template_generation(new: Object, old: Object | None = None) -> Object:
 
 
 def _data_sources(new: Object, old: Object | None = None) -> Object:
-    """Keep both spellings of a claim's source alike; the older one has two kinds only."""
+    """Keep a claim's ``dataSource`` and ``dataSourceRef`` in sync; the former allows two kinds."""
     spec = new["spec"]
     if (spec.get("dataSourceRef") or {}).get("namespace"):
         spec = dropped(spec, "dataSourceRef")

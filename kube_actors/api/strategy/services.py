@@ -1,4 +1,4 @@
-"""A Service's families of addresses, and what an update keeps of what the server gave it."""
+"""Registry strategy for Services: IP families, and allocated values that survive an update."""
 
 from kube_actors.api.copy_on_write import Tree, dropped, filled, only, replaced
 from kube_actors.api.kinds import Object
@@ -6,7 +6,7 @@ from kube_actors.api.validation import is_exposed
 
 
 def with_families(new: Object) -> Object:
-    """Return it with its families; they are no defaults, for an update keeps the old ones."""
+    """Fill in a Service's IP families. Not part of defaulting: an update keeps the old ones."""
     spec = new.get("spec") or {}
     if spec.get("type") == "ExternalName":
         # It has no use for one; what is no policy at all is left to be refused.
@@ -16,7 +16,7 @@ def with_families(new: Object) -> Object:
 
 
 def _ip_families(spec: Tree) -> Tree:
-    """Fill in the policy, and both families for who keeps addresses of his own."""
+    """Fill in ``ipFamilyPolicy``, and both families for a headless Service without a selector."""
     addresses, given = spec.get("clusterIPs") or [], spec.get("ipFamilies") or []
     own = addresses == ["None"] and not spec.get("selector")
     spec = filled(spec, {"ipFamilyPolicy": "RequireDualStack" if own else "SingleStack"})
@@ -29,7 +29,9 @@ def _ip_families(spec: Tree) -> Tree:
 
 
 def kept_allocations(new: Object, old: Object) -> Object:
-    """Return ``new`` with what it leaves out of the old one's, and without what it has outgrown."""
+    """Return ``new`` with omitted allocations carried over, and those it no longer needs
+    dropped.
+    """
     spec, before = new.get("spec") or {}, old.get("spec") or {}
     spec = _without_fields_of_old_type(spec, before)
     new = replaced(new, "spec", spec)

@@ -1,6 +1,6 @@
-"""What ``kubectl get`` prints: a ``meta.k8s.io/v1`` Table per kind, with Kubernetes' own columns.
+"""Table output for ``kubectl get``: a ``meta.k8s.io/v1`` Table with Kubernetes' columns.
 
-Pure: objects and a time in, a Table out. A family of kinds is one file of printers.
+Pure: objects and a time in, a Table out. Each family of kinds has one file of printers.
 """
 
 from kube_actors.api.tables.durations import human_duration

@@ -1,4 +1,4 @@
-"""Columns of the cluster itself: nodes, namespaces, events, leases, and what bounds its use."""
+"""Table columns of nodes, namespaces, events, leases and resource limits."""
 
 from typing import Any
 

@@ -1,6 +1,6 @@
-"""How a pod stands, in one word: the column that everyone looks at first.
+"""Table columns of pods, including the STATUS column.
 
-The word is the most telling reason among the pod's phase, its gates, its init containers and its
+The status is the most significant reason among the pod's phase, gates, init containers and
 containers, as kubectl shows it: ``Init:0/1``, ``CrashLoopBackOff``, ``Completed``, ``Terminating``.
 """
 

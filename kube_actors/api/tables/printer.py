@@ -1,4 +1,4 @@
-"""How one kind is printed: its columns, and a function that gives an object's cells."""
+"""Table printer of one kind: its columns, and a function that returns an object's cells."""
 
 from collections.abc import Callable, Sequence
 from typing import Any

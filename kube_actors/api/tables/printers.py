@@ -1,4 +1,4 @@
-"""Which printer a kind has."""
+"""Registry of table printers by kind."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""Columns of what leads traffic: services, endpoints, slices, ingresses, network policies."""
+"""Table columns of Services, Endpoints, EndpointSlices, Ingresses and NetworkPolicies."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""Words that many printers share: selectors, labels, containers, lists cut short."""
+"""Cell formatting shared by printers: selectors, labels, containers, truncated lists."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any

@@ -1,4 +1,4 @@
-"""Columns of what makes pods: deployments, replica sets, stateful sets, daemon sets, jobs."""
+"""Table columns of workloads: Deployments, ReplicaSets, StatefulSets, DaemonSets, Jobs."""
 
 from itertools import chain, repeat
 from typing import Any
@@ -147,7 +147,7 @@ def _controller_revision(obj: Object, now_s: float) -> list[Any]:
 
 
 def _metric(metric: Object, measured: Object) -> str:
-    """Say what is measured and what is wanted; a status stands in the place of its metric."""
+    """Format an autoscaler metric's current and target values; statuses match by position."""
     type_ = str(metric.get("type", ""))
     source = type_[:1].lower() + type_[1:]
     inner = metric.get(source) or {}
