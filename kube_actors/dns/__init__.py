@@ -1,8 +1,7 @@
-"""Cluster DNS: names for Services, their endpoints and pods, by Kubernetes' specification 1.1.0.
+"""Cluster DNS for Services, endpoints and pods, following Kubernetes' DNS specification 1.1.0.
 
-``Zone`` decides, purely, what a question's answer is; ``run_dns`` is the actor that watches what
-has names and answers on UDP and TCP. Other names are asked of the machine's own servers. Nothing
-else of ours imports this package but the wiring.
+``Zone`` resolves queries and is pure; ``run_dns`` is the actor that watches the API and serves UDP
+and TCP. Other names are forwarded to the host's name servers. Only the wiring imports this package.
 """
 
 from kube_actors.dns.actor import DnsConfig, Resolve, run_dns

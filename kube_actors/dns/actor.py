@@ -1,4 +1,4 @@
-"""The actor ``dns``: watches what has names, and answers on its sockets and to other actors."""
+"""The ``dns`` actor: watches Services and endpoints, and serves sockets and other actors."""
 
 from collections.abc import Sequence
 from functools import partial
@@ -36,7 +36,7 @@ GROUPS = ("system:serviceaccounts", "system:serviceaccounts:kube-system", "syste
 
 @message("dns.resolve")
 class Resolve:
-    """A question of an actor about a name of the cluster; ``kind`` is A, AAAA, SRV, PTR …"""
+    """A DNS query from an actor for a cluster name; ``kind`` is A, AAAA, SRV, PTR …"""
 
     name: str
     kind: str = "A"
@@ -44,14 +44,14 @@ class Resolve:
 
 @message("dns.resolved")
 class Resolved:
-    """The data of each record, aliases on the way included."""
+    """The reply to ``Resolve``: each record's data, including CNAMEs that were followed."""
 
     records: tuple[str, ...]
 
 
 @frozen
 class DnsConfig:
-    """``upstreams`` are (address, port) of the servers that know all other names."""
+    """DNS server settings; ``upstreams`` are the (address, port) to forward other names to."""
 
     sockets: DnsSockets | None
     apiservers: tuple[Address, ...]
@@ -60,7 +60,7 @@ class DnsConfig:
 
 
 class Views:
-    """The ``Records`` that informers keep."""
+    """An implementation of ``Records`` backed by informers."""
 
     def __init__(self, client: Client) -> None:
         self.namespaces = Informer(client, "namespaces", project=lambda each: True)
@@ -102,7 +102,7 @@ class Views:
 
 
 async def run_dns(actor: Actor, config: DnsConfig) -> None:
-    """Answer until cancelled; who asks before everything has been seen waits for it."""
+    """Serve DNS until cancelled; early queries wait until the informers have synced."""
     metrics = Metrics({**MEANINGS, **REQUEST_MEANINGS})
     client = Client(actor, config.apiservers, user=USER, groups=GROUPS, metrics=metrics)
     views = Views(client)
@@ -159,9 +159,9 @@ async def _answer_actors(actor: Actor, zone: Zone, metrics: Metrics) -> None:
 
 
 class _Answering:
-    """``Answering``, from the first question on.
+    """Loads ``Answering`` lazily, on the first query.
 
-    Most clusters are never asked, and what writes messages is long to import: a thread does it.
+    Most clusters get no queries, and dnspython is slow to import, so a thread imports it.
     """
 
     def __init__(self, zone: Zone, answers: Answers, upstreams: Upstreams) -> None:
@@ -170,7 +170,7 @@ class _Answering:
         self._loaded: Answerer | None = None
 
     async def answer(self, packet: bytes, /, *, tcp: bool) -> bytes | None:
-        """Answer a packet; None for what is no question at all."""
+        """Return the response to a packet; None if it is not a query."""
         if self._loaded is None:
             async with self._loading:
                 await run_aside(partial(import_module, "kube_actors.dns.answering"))

@@ -1,4 +1,4 @@
-"""From packet to packet: the zone decides, other servers are asked for what is not in it."""
+"""DNS query handler: resolves from the zone and forwards other names upstream."""
 
 from attrs import evolve
 
@@ -16,13 +16,13 @@ from kube_actors.dns.upstreams import Upstreams
 from kube_actors.dns.zone import Answer, Record, Zone
 
 TTL_S = 5
-"""CoreDNS' own default: so long a client may believe an endpoint that has gone."""
+"""CoreDNS' default TTL: how long a client may cache an endpoint that is gone."""
 FOREIGN_S = 30
-"""The longest that another server's answer is given again."""
+"""The longest time for which an upstream response is cached."""
 
 
 class Answering:
-    """Answers over UDP are kept in ``answers``."""
+    """Handles DNS queries; UDP responses are cached in ``answers``."""
 
     def __init__(self, zone: Zone, answers: Answers, upstreams: Upstreams) -> None:
         self._zone = zone
@@ -30,7 +30,7 @@ class Answering:
         self._upstreams = upstreams
 
     async def answer(self, packet: bytes, /, *, tcp: bool) -> bytes | None:
-        """Answer a packet; None for what is no question at all."""
+        """Return the response to a packet; None if it is not a query."""
         question = read_question(packet)
         if not isinstance(question, Question):
             return question
@@ -66,7 +66,7 @@ class Answering:
     async def _follow(
         self, packet: bytes, question: Question, found: Answer, *, tcp: bool
     ) -> bytes:
-        """Add what an alias leads to outside the zone: clients do not ask again themselves."""
+        """Resolve a CNAME target outside the zone upstream: clients do not follow it themselves."""
         changes = self._answers.changes
         foreign = await self._upstreams.ask(ask_for(found.alias, question.kind), tcp=tcp)
         answer = self._write(question, found, foreign, tcp=tcp)
@@ -97,7 +97,7 @@ def _orders(records: tuple[Record, ...]) -> int:
 
 
 def _same_kind(records: tuple[Record, ...]) -> bool:
-    """Aliases come before what they lead to: such answers keep their order."""
+    """Check whether records may be reordered; a CNAME must stay before its target."""
     return len({(record.name, record.type) for record in records}) == 1
 
 

@@ -1,7 +1,7 @@
-"""Answers as bytes by their questions' bytes: what is asked twice is written once. Pure.
+"""DNS response cache, keyed by the query's bytes. Pure.
 
-All of a question but its number is the key: name, type, the case of letters, and what the client
-takes. An answer lives until what it is about changes, or until its time has come.
+The key is the whole query except its ID: name, type, letter case and the client's options. An entry
+lasts until its object changes or it expires.
 """
 
 from collections.abc import Callable
@@ -9,7 +9,7 @@ from itertools import islice
 
 QUESTIONS_MAX = 10_000
 ORDERS_MAX = 8
-"""In so many orders an answer with several addresses is given: many clients take the first."""
+"""How many orderings of a multi-address response are served: many clients take the first."""
 
 
 class _Known:
@@ -24,7 +24,7 @@ class _Known:
 
 
 class Answers:
-    """Bounded; who was asked for the first time longest ago goes first."""
+    """A bounded cache of encoded responses; the oldest entries are evicted first."""
 
     def __init__(self, clock: Callable[[], float]) -> None:
         self._clock = clock
@@ -33,13 +33,13 @@ class Answers:
         self.asked = 0
         self.found = 0
         self.changes = 0
-        """How often something was forgotten: what was read before may be out of date."""
+        """Count of invalidations: data read before one may be stale."""
 
     def __len__(self) -> int:
         return len(self._known)
 
     def find(self, question: bytes) -> bytes | None:
-        """Return the answer to a packet; None when it is to be written, in its next order."""
+        """Return the cached response; None if it must be encoded, in its next ordering."""
         self.asked += 1
         known = self._known.get(question[2:])
         if known is None or len(known.wires) < known.orders:
@@ -52,14 +52,14 @@ class Answers:
         return question[:2] + known.wires[turn]
 
     def next_order(self, question: bytes) -> int:
-        """Say in which order the answer is to be written, from 0."""
+        """Return the index of the next ordering to encode, from 0."""
         known = self._known.get(question[2:])
         return len(known.wires) if known is not None else 0
 
     def keep(
         self, question: bytes, answer: bytes, about: str, *, orders: int = 1, for_s: float = 0.0
     ) -> None:
-        """Keep an answer; ``for_s`` 0: as long as nothing changes."""
+        """Cache a response; with ``for_s`` 0, until it is invalidated."""
         key = question[2:]
         known = self._known.get(key)
         if known is None:
@@ -73,7 +73,7 @@ class Answers:
             known.wires.append(answer[2:])
 
     def forget(self, about: str) -> None:
-        """Forget what was said of an object, and all that may depend on any."""
+        """Invalidate the responses about an object, and those that may depend on any object."""
         self.changes += 1
         for each in (about, ""):
             for key in self._about.pop(each, ()):

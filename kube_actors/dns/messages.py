@@ -1,6 +1,6 @@
-"""DNS messages as bytes, by dnspython: what is asked, and answers that fit where they go.
+"""DNS wire format, using dnspython: parses queries and encodes size-limited responses.
 
-It takes tens of milliseconds to import: only the first question brings it in.
+dnspython takes tens of milliseconds to import, so this module is loaded on the first query.
 """
 
 import dns.exception
@@ -16,7 +16,7 @@ from attrs import frozen
 from kube_actors.dns.zone import Record
 
 UDP_MAX = 1232
-"""What no common network splits (DNS flag day 2020); an answer beyond that is had over TCP."""
+"""A size that common networks do not fragment (DNS flag day 2020); larger responses need TCP."""
 PLAIN_MAX = 512
 """The most that a client without EDNS takes in one datagram (RFC 1035, 4.2.1)."""
 TCP_MAX = 65535
@@ -25,7 +25,7 @@ _HEADER = 12
 
 @frozen
 class Question:
-    """``name`` is lower case without last dot, ``kind`` a record type's mnemonic."""
+    """A parsed query; ``name`` is lower case without trailing dot, ``kind`` a record type."""
 
     message: dns.message.Message
     name: str
@@ -33,9 +33,9 @@ class Question:
 
 
 def read_question(packet: bytes) -> Question | bytes | None:
-    """Read a query: the question, or the refusal that it gets, or None when it gets nothing.
+    """Parse a query; return the question, an error response, or None to send nothing.
 
-    A message that is itself an answer gets none: two servers would talk for ever.
+    A response gets no reply, or two servers could loop forever.
     """
     if len(packet) < _HEADER or packet[2] & 0x80:
         return None
@@ -64,17 +64,17 @@ def read_question(packet: bytes) -> Question | bytes | None:
 
 
 def refused_bytes(packet: bytes, code: int) -> bytes:
-    """Refuse what may be no message: a bare header with the packet's number and opcode."""
+    """Reject a possibly malformed packet with a bare header that has its ID and opcode."""
     return packet[:2] + bytes((0x80 | packet[2] & 0x79, code)) + bytes(8)
 
 
 def failed(question: Question) -> bytes:
-    """Say that there is no answer now (SERVFAIL)."""
+    """Encode a SERVFAIL response."""
     return _refused(question.message, dns.rcode.SERVFAIL)
 
 
 def refused(question: Question) -> bytes:
-    """Say that such questions are not answered here (REFUSED)."""
+    """Encode a REFUSED response."""
     return _refused(question.message, dns.rcode.REFUSED)
 
 
@@ -96,10 +96,10 @@ def write_answer(
     tcp: bool,
     foreign: "list[dns.rrset.RRset] | None" = None,
 ) -> bytes:
-    """Write the zone's own answer; what does not fit is cut, and said to be (TC).
+    """Encode an authoritative response, truncated and flagged TC if it does not fit.
 
-    ``authority`` is the zone's SOA, in an answer without records. ``foreign`` are another server's
-    records, which an alias leads to.
+    ``authority`` is the zone's SOA, for a response without records. ``foreign`` are the upstream
+    records of a CNAME target.
     """
     response = dns.message.make_response(
         question.message, recursion_available=recursive, our_payload=UDP_MAX
@@ -145,14 +145,14 @@ def _sets(question: Question, records: tuple[Record, ...], ttl_s: int) -> list[d
 
 
 def ask_for(name: str, kind: str) -> bytes:
-    """Write a question of our own, for what an alias leads to."""
+    """Encode an upstream query for a CNAME target."""
     return dns.message.make_query(name, kind, use_edns=0, payload=UDP_MAX).to_wire()
 
 
 def read_foreign(packet: bytes) -> tuple[list[dns.rrset.RRset], int] | None:
-    """Read another server's answer: its records and how long they hold, in seconds; None: junk.
+    """Parse an upstream response into its records and TTL in seconds; None if malformed.
 
-    That is 0 where it says nothing of it, and for failures.
+    The TTL is 0 for failures and if the response has none.
     """
     try:
         message = dns.message.from_wire(packet)

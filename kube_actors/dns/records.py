@@ -1,4 +1,4 @@
-"""What DNS keeps of Services and EndpointSlices, and how a question finds it. Pure."""
+"""DNS projections of Services and EndpointSlices, and their lookup interface. Pure."""
 
 from collections.abc import Sequence
 from typing import Protocol
@@ -27,7 +27,7 @@ class Host:
 
 @frozen
 class ServiceRecord:
-    """``addresses`` is empty for headless Services; ``external_name`` "" for all but those."""
+    """A Service for DNS; ``addresses`` is empty if headless, ``external_name`` "" if unset."""
 
     namespace: str
     name: str
@@ -37,7 +37,7 @@ class ServiceRecord:
 
     @property
     def headless(self) -> bool:
-        """Whether its endpoints stand for it."""
+        """Whether the Service is headless, so that its name resolves to its endpoints."""
         return not self.addresses and not self.external_name
 
 
@@ -52,10 +52,10 @@ class SliceRecord:
 
 
 class Records(Protocol):
-    """Where a question is looked up; names are lower case."""
+    """Lookup interface for the objects that DNS serves; names are lower case."""
 
     def has_namespace(self, name: str) -> bool:
-        """Say whether the namespace exists."""
+        """Check whether the namespace exists."""
 
     def service(self, namespace: str, name: str) -> ServiceRecord | None:
         """Find a Service."""
@@ -71,7 +71,7 @@ class Records(Protocol):
 
 
 def record_service(service: Object) -> ServiceRecord:
-    """Keep of a core/v1 Service what it is called and where it is."""
+    """Project a core/v1 Service to its name, addresses and ports."""
     metadata, spec = service["metadata"], service.get("spec") or {}
     external = spec.get("externalName") or "" if spec.get("type") == "ExternalName" else ""
     addresses = () if external else spec.get("clusterIPs") or (spec.get("clusterIP") or "",)
@@ -85,7 +85,7 @@ def record_service(service: Object) -> ServiceRecord:
 
 
 def record_slice(endpoint_slice: Object) -> SliceRecord:
-    """Keep of a discovery.k8s.io/v1 EndpointSlice its ready endpoints."""
+    """Project a discovery.k8s.io/v1 EndpointSlice to its ready endpoints."""
     metadata = endpoint_slice["metadata"]
     hosts = [
         Host((endpoint.get("hostname") or dashed(address)).lower(), address)

@@ -1,7 +1,6 @@
-"""DNS over UDP and TCP (RFC 7766) on one address; what was answered before costs no task.
+"""DNS listeners for UDP and TCP (RFC 7766) on one address; a cache hit starts no task.
 
-The sockets belong to whoever opened them: an actor that starts again finds them, and what clients
-have asked meanwhile.
+The caller owns the sockets, so a restarted actor finds them and the queries queued meanwhile.
 """
 
 import logging
@@ -21,9 +20,9 @@ PORT = 53
 UNPRIVILEGED_PORT = 10053
 QUERY_MAX = 4096
 BATCH = 64
-"""So many packets are answered before others have their turn."""
+"""Packets handled before yielding to other tasks."""
 NEW = 8
-"""So many of them may be new questions, which cost twenty times as much."""
+"""Cache misses allowed per batch; each costs twenty times as much as a hit."""
 ASKED_MAX = 512
 CONNECTIONS_MAX = 128
 IDLE_S = 10.0
@@ -31,15 +30,15 @@ logger = logging.getLogger(__name__)
 
 
 class Answerer(Protocol):
-    """Answers a packet; None for what gets none."""
+    """A query handler: returns the response to a packet, or None to send nothing."""
 
     def __call__(self, packet: bytes, /, *, tcp: bool) -> Awaitable[bytes | None]:
-        """Take as long as it needs."""
+        """Handle one packet; may wait as long as needed."""
 
 
 @frozen
 class DnsSockets:
-    """One address, one port, both protocols."""
+    """The UDP and TCP sockets of one address and port."""
 
     address: str
     port: int
@@ -47,7 +46,7 @@ class DnsSockets:
     tcp: socket.socket
 
     def close(self) -> None:
-        """Give the port back."""
+        """Close both sockets."""
         self.udp.close()
         self.tcp.close()
 
@@ -86,7 +85,7 @@ def _open(address: str, port: int, make: Callable[[int], socket.socket] | None) 
 async def serve_udp(
     sock: socket.socket, find: Callable[[bytes], bytes | None], answer: Answerer
 ) -> None:
-    """Answer until cancelled; over ``ASKED_MAX`` at once a question is lost, as UDP may lose it."""
+    """Serve UDP until cancelled; queries beyond ``ASKED_MAX`` in flight are dropped."""
     asked = 0
 
     async def reply(packet: bytes, client: tuple[Any, ...]) -> None:
@@ -127,7 +126,7 @@ def _send(sock: socket.socket, packet: bytes, client: tuple[Any, ...]) -> None:
 
 
 async def serve_tcp(listener: socket.socket, answer: Answerer, connections: TaskGroup) -> None:
-    """Take connections in until cancelled; one that says nothing for a while is closed."""
+    """Accept TCP connections until cancelled; idle ones are closed."""
     room = anyio.Semaphore(CONNECTIONS_MAX)
 
     @seldom

@@ -1,6 +1,6 @@
-"""Asking other servers: with a number and a port that nobody guesses, for a bounded time.
+"""DNS forwarding to upstream servers, with an unpredictable ID and port and a timeout.
 
-Of what comes back only the answer to the very question is believed.
+Only a response that matches the query is accepted.
 """
 
 import socket
@@ -18,7 +18,7 @@ _HEADER = 12
 
 
 class Upstreams:
-    """``servers`` are (address, port); without any nothing is asked."""
+    """A DNS forwarder; ``servers`` are (address, port), and may be empty."""
 
     def __init__(self, servers: tuple[tuple[str, int], ...], random: Random) -> None:
         self.servers = servers
@@ -26,7 +26,7 @@ class Upstreams:
         self._asking = 0
 
     async def ask(self, question: bytes, *, tcp: bool) -> bytes | None:
-        """Return a server's answer under the question's own number; None: nobody had one."""
+        """Return an upstream response with the query's original ID; None if there is none."""
         if self._asking >= AT_ONCE:
             return None
         self._asking += 1
@@ -55,7 +55,7 @@ class Upstreams:
 
 
 def answers(answer: bytes, question: bytes) -> bool:
-    """Say whether a packet answers a question: its number, and the same question in it."""
+    """Check whether a response matches a query: same ID and same question."""
     end = question_end(question)
     return (
         len(answer) >= end
@@ -76,7 +76,7 @@ def question_end(packet: bytes) -> int:
 async def _over_udp(
     server: tuple[str, int], asked: bytes, belongs: Callable[[bytes], bool]
 ) -> bytes:
-    """Ask with a socket of its own, which on either loop hears at once that nobody listens."""
+    """Query from a new connected socket, which on either backend reports a closed port at once."""
     family = socket.AF_INET6 if ":" in server[0] else socket.AF_INET
     with socket.socket(family, socket.SOCK_DGRAM) as sock:
         sock.setblocking(False)
@@ -102,7 +102,7 @@ async def _over_tcp(
 
 
 def machine_servers(own: str, path: Path = Path("/etc/resolv.conf")) -> tuple[tuple[str, int], ...]:
-    """Return the servers that the machine itself asks, but not ``own``; none without the file."""
+    """Return the host's name servers except ``own``; none if the file cannot be read."""
     try:
         lines = path.read_text(encoding="utf-8", errors="replace").splitlines()
     except OSError:

@@ -1,8 +1,8 @@
-"""Question and records in, answer out, by Kubernetes' DNS specification 1.1.0. Pure.
+"""The cluster's DNS zone: resolves queries by Kubernetes' DNS specification 1.1.0. Pure.
 
-Where the specification leaves a choice it is that of CoreDNS' ``kubernetes`` plugin: an endpoint
-without a hostname is called by its address, ``1-2-3-4.<namespace>.pod`` exists for every address in
-a namespace that does, and a name that exists without such a record is no NXDOMAIN.
+Where the specification leaves a choice, this follows CoreDNS' ``kubernetes`` plugin: an endpoint
+without a hostname is named by its address, ``1-2-3-4.<namespace>.pod`` exists for every address in
+an existing namespace, and an existing name without the requested type is not NXDOMAIN.
 """
 
 import ipaddress
@@ -28,10 +28,10 @@ class Record:
 
 @frozen
 class Answer:
-    """``exists`` False is NXDOMAIN; no records of a name that exists are NODATA.
+    """A lookup result: NXDOMAIN if not ``exists``, NODATA if it exists without records.
 
-    ``alias`` is a name outside the zone that the last record leads to. ``about`` names the objects
-    whose change makes another answer: ``namespace/service``, or "" when it may be any.
+    ``alias`` is the last record's CNAME target outside the zone. ``about`` names the objects whose
+    change invalidates the result: ``namespace/service``, or "" for any.
     """
 
     exists: bool = True
@@ -51,9 +51,9 @@ class Zone:
         self._records = records
 
     def answer(self, name: str, kind: str) -> Answer | None:
-        """Answer for a lower case ``name`` without last dot; None: the zone knows nothing of it.
+        """Resolve a lower-case ``name`` without trailing dot; None if it is not in the zone.
 
-        Aliases inside the zone are followed, as stub resolvers expect of their server.
+        CNAMEs inside the zone are followed, as stub resolvers expect.
         """
         found = self._one(name, kind)
         if found is None:
@@ -109,7 +109,7 @@ class Zone:
             yield self.authority(1)
 
     def authority(self, serial: int) -> Record:
-        """Return the SOA record, which says how long a "no" may be believed."""
+        """Return the SOA record, which sets the TTL for negative caching."""
         data = f"ns.dns.{self.domain}. hostmaster.{self.domain}. {serial} 7200 1800 86400 5"
         return Record(self.domain, "SOA", data)
 
@@ -156,7 +156,9 @@ class Zone:
     def _ports(
         self, name: str, kind: str, service: ServiceRecord, port: str, protocol: str
     ) -> Answer:
-        """Tell where a port is served, "" for every named one, and the addresses there."""
+        """Return the SRV records of a port ("" for all named ports) and their targets'
+        addresses.
+        """
         full = f"{service.name}.{service.namespace}.svc.{self.domain}"
         places: list[tuple[str, Port, tuple[str, ...]]]
         if service.headless:
@@ -192,7 +194,7 @@ class Zone:
         return [(host, each.ports) for each in found for host in each.hosts]
 
     def _reverse(self, name: str, labels: list[str], kind: str) -> Answer | None:
-        """Name an address; one of no Service may be somebody else's to name."""
+        """Resolve a reverse (PTR) lookup; an address of no Service may be known upstream."""
         address = _address_of(labels)
         if address is None:
             return None

@@ -1,9 +1,9 @@
-"""KWOK's ``Stage`` objects, played as kwok plays them; the extra ``kwok``.
+"""Runs KWOK ``Stage`` objects as kwok does; needs the ``kwok`` extra.
 
-A stage says what is done to an object some time after it has come to match. Nodes with the
-annotation ``kwok.x-k8s.io/node: fake`` have no kubelet: they and their pods live by stages alone,
-and no other node or pod is touched. Stages are configuration and as trusted as code: a query of jq
-need not end. Source: KWOK's "Stages Configuration", ``kwok.x-k8s.io/v1alpha1``.
+A stage specifies what happens to an object some time after it matches. Nodes annotated
+``kwok.x-k8s.io/node: fake`` have no kubelet: only stages drive them and their pods, and no other
+node or pod is touched. Stages are configuration and are trusted like code: a jq query may never
+terminate. Source: KWOK's "Stages Configuration", ``kwok.x-k8s.io/v1alpha1``.
 """
 
 from kube_actors._dependencies import require_extra

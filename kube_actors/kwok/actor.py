@@ -1,6 +1,6 @@
-"""The actor ``kwok``: watches what stages are about, waits as they say, and renews nodes' Leases.
+"""The ``kwok`` actor: watches objects, runs their stages after a delay, and renews node Leases.
 
-Whatever changes an object has its next stage drawn anew; one that changes nothing is not repeated.
+Each change of an object selects its next stage again; a stage that changes nothing is not repeated.
 """
 
 import math
@@ -28,7 +28,7 @@ Key = tuple[ResourceRef, str, str]
 
 @frozen
 class _Seen:
-    """``fake`` is of a node; ``node`` and ``address`` are of a pod."""
+    """Projection of a watched object; ``fake`` is for nodes, ``node`` and ``address`` for pods."""
 
     namespace: str
     name: str
@@ -41,7 +41,7 @@ class _Seen:
 
 @frozen
 class _Cue:
-    """What is due, and when, for an object up to ``version``."""
+    """The pending stage of an object up to ``version``, and its due time."""
 
     version: int
     stage: Stage | None = None
@@ -64,7 +64,7 @@ def _seen(obj: Object) -> _Seen:
 async def run_stages(
     actor: Actor, apiservers: Sequence[Address], stages: Mapping[str, StageSpec], heartbeat_s: float
 ) -> None:
-    """Play until cancelled, as an administrator: a stage may be about any kind."""
+    """Run stages until cancelled, as an administrator: a stage may target any kind."""
     client = Client(actor, apiservers, user=MANAGER, groups=("system:masters",))
     await _Player(client, stages, heartbeat_s).run()
 
@@ -140,7 +140,7 @@ class _Player:
                 self._queue.done(key)
 
     def _tell(self, key: Key, error: Exception) -> None:
-        """Say on the object what may be the stage's own fault."""
+        """Report an error on the object if the stage itself may have caused it."""
         cue = self._cues.get(key)
         replaced = any(each.field == "metadata.uid" for each in getattr(error, "causes", ()))
         raced = replaced or getattr(error, "code", 0) in (404, 409)

@@ -1,4 +1,4 @@
-"""What templates may call: Sprig's functions and KWOK's, on the cluster's time and chance. Pure."""
+"""Template functions of Sprig and KWOK, using the cluster's clock and random source. Pure."""
 
 from collections.abc import Callable
 from datetime import UTC, datetime
@@ -15,7 +15,7 @@ from kube_actors.api.manifest import dump_yaml
 
 FAKE = KWOK_NODE
 _NODE_IP, _NODE_PORT = "192.0.2.1", 10250
-"""Nothing answers there (RFC 5737)."""
+"""A documentation address at which nothing listens (RFC 5737)."""
 _CONDITIONS = [
     dict(zip(("type", "status", "reason", "message"), row, strict=True))
     for row in (
@@ -26,7 +26,7 @@ _CONDITIONS = [
 
 
 class Scene:
-    """``addresses`` are by node and by pod's uid; who knows the pods keeps them true."""
+    """Template functions; the caller keeps ``addresses`` (by node, then pod uid) up to date."""
 
     def __init__(
         self, now: Callable[[], float], random: Random, node: Callable[[str], Object | None]

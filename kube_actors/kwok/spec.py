@@ -1,4 +1,4 @@
-"""What a Stage says: the older way (``next``, ``key``) and the newer (``steps``, ``jq``)."""
+"""The Stage schema, in its older form (``next``, ``key``) and newer form (``steps``, ``jq``)."""
 
 from typing import Literal
 
@@ -34,7 +34,7 @@ class Requirement:
 
 @frozen
 class Match(Requirement):
-    """One condition; itself a requirement if it has neither of these."""
+    """One selector condition: ``cel``, ``jq``, or else its own ``Requirement`` fields."""
 
     cel: Source | None = None
     jq: Requirement | None = None
@@ -42,7 +42,7 @@ class Match(Requirement):
 
 @frozen
 class Selector:
-    """All of it must hold."""
+    """A stage's selector; all conditions must hold."""
 
     match_labels: dict[str, str] = Factory(dict)
     match_annotations: dict[str, str] = Factory(dict)
@@ -51,7 +51,7 @@ class Selector:
 
 @frozen
 class Delay:
-    """Between the duration and the jitter; the jitter, if that is less."""
+    """A random delay between the duration and the jitter; the jitter if that is smaller."""
 
     duration_milliseconds: int = 0
     duration_from: ValueFrom | None = None
@@ -61,7 +61,7 @@ class Delay:
 
 @frozen
 class Impersonation:
-    """Who writes."""
+    """The user to impersonate for a write."""
 
     username: str
 
@@ -79,7 +79,7 @@ class Patch:
 
 @frozen
 class Event:
-    """What is told about the object."""
+    """An Event to record for the object."""
 
     type: str = "Normal"
     reason: str = ""
@@ -88,28 +88,28 @@ class Event:
 
 @frozen
 class Finalizer:
-    """One, by its name."""
+    """A finalizer name."""
 
     value: str
 
 
 @frozen
 class Finalizers:
-    """Which go, all if ``empty``, and which come then."""
+    """Finalizer changes of a Stage: drop ``remove`` (all if ``empty``), then append ``add``."""
 
     add: tuple[Finalizer, ...] = ()
     remove: tuple[Finalizer, ...] = ()
     empty: bool = False
 
     def after(self, found: list[str]) -> list[str]:
-        """Return what becomes of those that an object has."""
+        """Apply the changes to an object's finalizers."""
         kept = [] if self.empty else [name for name in found if Finalizer(name) not in self.remove]
         return list(dict.fromkeys([*kept, *(each.value for each in self.add)]))
 
 
 @frozen
 class Step:
-    """What is done, in this order; ``apply`` makes another object."""
+    """One step's actions, run in field order; ``apply`` creates another object."""
 
     event: Event | None = None
     finalizers: Finalizers | None = None
@@ -120,7 +120,7 @@ class Step:
 
 @frozen
 class Next:
-    """The older way to say steps."""
+    """The older form of ``steps``."""
 
     event: Event | None = None
     finalizers: Finalizers | None = None
@@ -131,7 +131,7 @@ class Next:
     status_patch_as: Impersonation | None = None
 
     def steps(self) -> tuple[Step, ...]:
-        """Say it the newer way."""
+        """Convert to the newer form."""
         status = Patch(
             self.status_template, self.status_subresource, "status", None, self.status_patch_as
         )
@@ -142,7 +142,7 @@ class Next:
 
 @frozen
 class ResourceRef:
-    """``api_group`` is an apiVersion."""
+    """The kind that a stage applies to; ``api_group`` is an apiVersion."""
 
     kind: str
     api_group: str = "v1"
@@ -150,7 +150,7 @@ class ResourceRef:
 
 @frozen
 class StageSpec:
-    """Without a selector it is never played. What follows a stage always does so at once."""
+    """A Stage's spec. It never runs without a selector; the next stage is always immediate."""
 
     resource_ref: ResourceRef
     selector: Selector | None = None

@@ -1,4 +1,4 @@
-"""A stage, compiled: whether it is next for an object, when, and what it writes. Pure."""
+"""Compiled KWOK stages: matching, weight, delay and patch rendering. Pure."""
 
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -20,7 +20,7 @@ from kube_actors.kwok.scene import Scene
 from kube_actors.kwok.spec import Match, Patch, StageSpec, ValueFrom
 
 Query = Callable[[Object], list[Any]]
-"""Gives the results that are not null; none where the object has no such place."""
+"""Returns the non-null results; none if the object lacks the path."""
 
 _TYPE = ("kwok.x-k8s.io/v1alpha1", "Stage")
 _BOUNDARY = Boundary(camel=True)
@@ -51,7 +51,7 @@ def read_stages(objects: Iterable[Object]) -> dict[str, StageSpec]:
 
 
 class Stage:
-    """Raises ValueError or TemplateError for what does not compile."""
+    """A compiled stage; raises ValueError or TemplateError if it does not compile."""
 
     def __init__(self, name: str, spec: StageSpec, scene: Scene) -> None:
         self.name = name
@@ -70,7 +70,7 @@ class Stage:
         }
 
     def matches(self, obj: Object) -> bool:
-        """Say whether it may be next."""
+        """Check whether the selector matches an object."""
         selector, metadata = self._spec.selector, obj["metadata"]
         return (
             selector is not None
@@ -80,13 +80,13 @@ class Stage:
         )
 
     def weight(self, obj: Object) -> int:
-        """Say how likely it is beside others that match."""
+        """Return the stage's weight in the random choice among matching stages."""
         with suppress(IndexError, OverflowError, TypeError, ValueError):
             return min(max(0, int(self._weight(obj)[0])), 1 << 62)
         return max(0, self._spec.weight)
 
     def delay_s(self, obj: Object, now_s: float, random: Random) -> float:
-        """Draw how long it waits."""
+        """Pick a random delay in seconds."""
         delay = self._spec.delay
         least_s = _seconds(self._duration(obj), now_s, delay.duration_milliseconds) or 0.0
         most_s = _seconds(self._jitter(obj), now_s, delay.jitter_duration_milliseconds)
@@ -103,7 +103,7 @@ class Stage:
 
 
 def choose(stages: Sequence[Stage], obj: Object, random: Random) -> Stage | None:
-    """Draw one of those that match, by their weights."""
+    """Pick one of the matching stages at random, by weight."""
     matching = [stage for stage in stages if stage.matches(obj)]
     if len(matching) < 2:
         return matching[0] if matching else None
@@ -166,7 +166,7 @@ def _cel(text: str) -> Query:
 
 
 def _seconds(found: list[Any], now_s: float, otherwise_ms: int | None) -> float | None:
-    """Read a duration of Go's, or a time as how long it is until then."""
+    """Parse a Go duration, or a timestamp as the seconds until then."""
     for text in map(str, found[:1]):
         if len(text) < 64 and re.fullmatch(f"0|(?>({_AMOUNT})+)", text):
             return sum(float(number) * _UNITS[unit] for number, unit in re.findall(_AMOUNT, text))

@@ -11,7 +11,10 @@ MANAGER = "kwok"
 
 
 async def play(client: Client, events: EventRecorder, stage: Stage, obj: Object) -> Object:
-    """Return the object as they leave it; raises what the client and ``Stage.written`` raise."""
+    """Run a stage's steps and return the resulting object.
+
+    Raises the errors of the client and of ``Stage.written``.
+    """
     kind, metadata = await client.kind_of(obj), obj["metadata"]
     name, namespace = metadata["name"], metadata.get("namespace")
     for step in stage.steps:
@@ -39,7 +42,7 @@ async def play(client: Client, events: EventRecorder, stage: Stage, obj: Object)
 
 
 def reference_to(obj: Object) -> dict[str, str]:
-    """Name an object as events do."""
+    """Return the object reference for an Event."""
     named = {key: obj["metadata"].get(key, "") for key in ("namespace", "name", "uid")}
     return {"apiVersion": obj["apiVersion"], "kind": obj["kind"], **named}
 

@@ -1,7 +1,7 @@
-"""How traffic reaches pods: pod addresses, service virtual IPs, load balancing.
+"""The kube-proxy equivalent: pod addresses (IPAM), Service virtual IPs and load balancing.
 
-``make_routes`` and ``Balancer`` are pure; ``run_proxy`` is the actor ``proxy/<node>``. Nothing else
-of ours imports this package but the wiring.
+``make_routes`` and ``Balancer`` are pure; ``run_proxy`` is the actor ``proxy/<node>``. Only the
+wiring imports this package.
 """
 
 from kube_actors.proxy.actor import ProxyConfig, run_proxy

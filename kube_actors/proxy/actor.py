@@ -1,9 +1,9 @@
-"""The proxy's actor, one per node: pod addresses for its kubelet, sockets for the services.
+"""The proxy actor, one per node: assigns pod addresses and opens Service frontends.
 
-It answers ``AssignAddress`` from the node's pod CIDR, watches Services and EndpointSlices, and
-keeps the frontends equal to the routes they give. Without ``bind`` (simulated nodes, whose
-addresses exist nowhere) it only gives addresses and watches nothing. Either way it first learns
-which addresses one before it gave, so that none is given twice.
+It serves ``AssignAddress`` from the node's pod CIDR, watches Services and EndpointSlices, and syncs
+the frontends with their routes. Without ``bind`` (simulated nodes, whose addresses are not real) it
+only assigns addresses and watches nothing. In both cases it first recovers its predecessor's
+assignments, so that no address is assigned twice.
 """
 
 import socket
@@ -62,7 +62,7 @@ class ProxyConfig:
 
 
 async def run_proxy(actor: Actor, config: ProxyConfig) -> None:
-    """Serve addresses and services of one node; never returns. It may rest."""
+    """Serve one node's addresses and Services; never returns. The actor may hibernate."""
     await _Proxy(actor, config).run()
 
 
@@ -85,9 +85,9 @@ class _Proxy:
             self._answer(await self._actor.receive())
 
     async def _recover(self) -> None:
-        """Learn what a proxy before this one gave out, so that no address is given twice.
+        """Recover the previous proxy's assignments, so that no address is assigned twice.
 
-        Asked as the node, who may see its own pods only: a proxy may see none.
+        Lists pods as the node, which may read its own pods; a proxy may read none.
         """
         node = self._config.node
         client = self._client(f"system:node:{node}", NODE_GROUPS)

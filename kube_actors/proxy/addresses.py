@@ -1,15 +1,15 @@
-"""A node's pod addresses: which are given, to whom, which comes next. Pure.
+"""Pod IP address allocation (IPAM) for one node. Pure.
 
-Addresses of the node's pod CIDR are given in turn, so that one just released is not reused at
-once: a peer that still remembers it must not reach another pod. The network's first two addresses
-(network, node) and its last are never given.
+Addresses of the pod CIDR are assigned round robin, so that a released one is not reused at once: a
+peer that still remembers it must not reach another pod. The first two addresses (network, node) and
+the last are never assigned.
 """
 
 import ipaddress
 
 
 class AddressesExhausted(Exception):
-    """Every address of the CIDR is given."""
+    """Every address of the CIDR is assigned."""
 
     def __init__(self, cidr: str) -> None:
         super().__init__(f"no free pod address left in {cidr}: delete pods or give a wider CIDR")
@@ -17,7 +17,7 @@ class AddressesExhausted(Exception):
 
 
 class PodAddresses:
-    """Owned by one proxy; ``assign`` is idempotent per pod uid."""
+    """One proxy's pod address allocator; ``assign`` is idempotent per pod uid."""
 
     def __init__(self, cidr: str) -> None:
         network = ipaddress.ip_network(cidr)
@@ -33,7 +33,7 @@ class PodAddresses:
         return len(self._by_pod)
 
     def assign(self, pod_uid: str) -> str:
-        """Give the pod its address; raises AddressesExhausted."""
+        """Return the pod its address; raises AddressesExhausted."""
         known = self._by_pod.get(pod_uid)
         if known is not None:
             return known
@@ -66,10 +66,10 @@ class PodAddresses:
                 self._next = 2
 
     def skip(self) -> None:
-        """Go on half the range ahead, away from what was given last but never reported.
+        """Advance by half the range, past addresses that were assigned but never reported.
 
-        A pod's address is known to the API only once its kubelet has said so: the few given just
-        before a restart may be in use without a trace.
+        The API learns a pod's address only when its kubelet reports it, so the last few assigned
+        before a restart may be in use without a record.
         """
         if self._by_pod:
             usable = self._size - 3

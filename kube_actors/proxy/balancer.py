@@ -1,9 +1,9 @@
-"""Which backend takes the next connection: round robin from a random start, or the client's last.
+"""Backend selection: round robin from a random start, or ClientIP session affinity.
 
-Session affinity follows kube-proxy's ClientIP: a client keeps its backend until it has been idle
-for the timeout or the backend has left. The memory of clients is bounded: the longest idle go.
-A client not remembered gets the backend that its address picks among them: the kernel may bring it
-to another node's proxy next time, and all of them pick alike without a word to each other.
+As in kube-proxy, a client keeps its backend until it has been idle for the timeout or the backend
+is gone. The client table is bounded and evicts the longest idle. An unknown client's backend is
+chosen by hashing its address: the kernel may send it to another node's proxy next time, and all
+proxies then choose alike without coordination.
 """
 
 from collections import OrderedDict

@@ -24,7 +24,7 @@ Refused = Callable[[Frontend, Route, OSError], None]
 
 
 def tell_refused(events: EventRecorder, frontend: Frontend, route: Route, error: OSError) -> None:
-    """Tell a Service that its port cannot be opened; but for the API's, which only root can."""
+    """Report that a Service's port cannot be bound; no Event for the API's, which needs root."""
     text = (
         f"cannot open {frontend.protocol} {with_port(frontend.address, frontend.port)} "
         f"for service {route.service}: {error.strerror or error}"
@@ -36,7 +36,7 @@ def tell_refused(events: EventRecorder, frontend: Frontend, route: Route, error:
 
 
 class Frontends:
-    """Owned by one proxy; ``apply`` is synchronous and level-triggered."""
+    """The listening sockets of one proxy; ``apply`` is synchronous and level-triggered."""
 
     def __init__(
         self,

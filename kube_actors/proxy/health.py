@@ -1,6 +1,6 @@
-"""Tells load balancers whether this node has pods of a Service whose external traffic is Local.
+"""``healthCheckNodePort`` server for Services with ``externalTrafficPolicy: Local``.
 
-As kube-proxy does at the ``healthCheckNodePort``: 200 or 503 to any request, and how many they are.
+Like kube-proxy, it responds to any request with 200 or 503 and the number of local endpoints.
 """
 
 import logging
@@ -29,7 +29,7 @@ class Health(NamedTuple):
     endpoints: int
 
     def response(self) -> bytes:
-        """Return the whole answer in HTTP."""
+        """Return the complete HTTP response."""
         service = {"namespace": self.namespace, "name": self.name}
         said = {"service": service, "localEndpoints": self.endpoints, "serviceProxyHealthy": True}
         status, body = "200 OK" if self.endpoints else "503 Service Unavailable", orjson.dumps(said)

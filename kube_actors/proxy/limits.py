@@ -1,4 +1,4 @@
-"""What one frontend may hold and how long it waits, in one frozen value."""
+"""Connection limits and timeouts of a proxy frontend."""
 
 import attrs
 

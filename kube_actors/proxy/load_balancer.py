@@ -1,8 +1,8 @@
-"""The way from this machine to Services: an address for each of type LoadBalancer, and node ports.
+"""Load balancer that exposes LoadBalancer Services and node ports to the host.
 
-The pool is the cluster's block of loopback addresses, and nothing has to be allocated: the way to
-240.N.x.y is 127.N.x.y. Where Services have loopback addresses anyway, these are the way.
-Loopback has a single IPv6 address, so the way to IPv6 begins in IPv4 too.
+The pool is the cluster's block of loopback addresses and needs no allocation: 240.N.x.y is reached
+at 127.N.x.y. Services that already have loopback addresses are reached at those. Loopback has a
+single IPv6 address, so IPv6 Services are also reached over IPv4.
 """
 
 import math
@@ -34,7 +34,7 @@ _AGAIN_S = 5.0
 
 
 def on_loopback(address: str) -> str:
-    """Return where this machine's programs find an address of the cluster."""
+    """Return the loopback address at which host programs reach a cluster address."""
     return f"127.{untwinned(address).partition('.')[2]}"
 
 
@@ -74,7 +74,7 @@ def _routes(service: Object, nodes: Sequence[str]) -> Iterator[tuple[Frontend, R
 async def run_load_balancer(
     actor: Actor, apiservers: Sequence[Address], nodes: Sequence[str]
 ) -> None:
-    """Never returns; ``nodes`` are the addresses of those that are not on loopback."""
+    """Run the load balancer forever; ``nodes`` are the addresses of nodes not on loopback."""
     client = Client(actor, apiservers, user=_USER, groups=("system:authenticated",))
     services, news = Informer(client, "services", project=_exposed), anyio.Event()
     services.subscribe(lambda old, new: news.set() if old or new else None)

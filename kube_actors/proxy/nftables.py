@@ -1,4 +1,4 @@
-"""Keeps a node's nftables equal to its routes: one transaction a sync, of what has changed."""
+"""Syncs a node's nftables with its routes: one transaction per sync, with only the changes."""
 
 from itertools import chain
 
@@ -9,14 +9,14 @@ from kube_actors.proxy.routing import Frontend, Route
 
 
 class Nftables:
-    """Owned by one proxy; the first sync replaces what one before it has left."""
+    """One proxy's nftables state; the first sync replaces the previous proxy's rules."""
 
     def __init__(self, network: NodeNetwork) -> None:
         self._network = network
         self._routes: rules.Routes | None = None
 
     async def apply(self, routes: rules.Routes) -> None:
-        """Raises OSError, after which only a new proxy knows what is there."""
+        """Apply the routes. Raises OSError, after which only a new proxy can resync."""
         old = self._routes or {}
         families = set(map(family_of, self._network.pod_cidrs))
         frontends = [f for f in rules.changed(old, routes) if family_of(f.address) in families]
@@ -39,9 +39,10 @@ class Nftables:
 
 
 async def try_nftables(node: NodeNetwork) -> None:
-    """Give a node's kinds of rules to a namespace that nobody uses. Raises NoNetwork, OSError.
+    """Probe kernel support by loading sample rules into an unused network namespace.
 
-    Else a kernel that lacks some would begin a cluster without Services, and without its policies.
+    Otherwise a kernel that lacks a feature would start a cluster without Services or network
+    policies. Raises NoNetwork or OSError.
     """
     commands = ["add table inet faults"]
     for cidr in node.pod_cidrs:

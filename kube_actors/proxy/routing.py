@@ -86,7 +86,7 @@ class Frontend:
 
 @attrs.frozen
 class Route:
-    """Where a frontend leads; ``affinity_s`` 0 means every connection is balanced alone."""
+    """A frontend's backends; ``affinity_s`` 0 means no session affinity."""
 
     service: str
     port_name: str
@@ -95,7 +95,7 @@ class Route:
 
 
 def project_service(service: Object) -> ServiceInfo:
-    """Keep of a core/v1 Service what routes need."""
+    """Project a core/v1 Service to the fields that routing needs."""
     metadata, spec = service["metadata"], service.get("spec") or {}
     addresses = spec.get("clusterIPs") or [spec.get("clusterIP") or ""]
     routed = spec.get("type") != "ExternalName"
@@ -123,7 +123,7 @@ def project_service(service: Object) -> ServiceInfo:
 
 
 def project_slice(endpoint_slice: Object) -> SliceInfo:
-    """Keep of a discovery.k8s.io/v1 EndpointSlice what routes need."""
+    """Project a discovery.k8s.io/v1 EndpointSlice to the fields that routing needs."""
     metadata = endpoint_slice["metadata"]
     endpoints: list[EndpointInfo] = []
     for endpoint in endpoint_slice.get("endpoints") or ():

@@ -1,6 +1,6 @@
-"""Routes as nftables: one look into a map finds a frontend's chain, and that draws a backend. Pure.
+"""nftables rules for Services: a map lookup finds a frontend's chain, which picks a backend.
 
-Addresses and ports are all that is written here, and each address is parsed first.
+Pure. Only addresses and ports are written into rules, and each address is parsed first.
 """
 
 from collections.abc import Iterator, Mapping
@@ -43,7 +43,7 @@ def empty(pod_cidr: str) -> list[str]:
 
 
 def changed(old: Routes, new: Routes) -> list[Frontend]:
-    """Return the frontends that lead elsewhere now."""
+    """Return the frontends whose route has changed."""
     # Thousands are the very same at the same place, and to hash a frontend is a call.
     pairs = zip_longest(old.items(), new.items(), fillvalue=(None, None))
     moved = [(f, g, now) for (f, was), (g, now) in pairs if f is not g or was is not now]
@@ -53,7 +53,7 @@ def changed(old: Routes, new: Routes) -> list[Frontend]:
 
 
 def change(frontend: Frontend, old: Route | None, new: Route | None) -> Iterator[str]:
-    """Give the commands that bring one frontend from a route to another."""
+    """Return the commands that bring one frontend from a route to another."""
     protocol, ip = frontend.protocol.lower(), family_of(frontend.address)
     ours = f"{ip} kube-proxy"
     key = f"{frontend.address} . {protocol} . {frontend.port}"
@@ -94,7 +94,7 @@ def change(frontend: Frontend, old: Route | None, new: Route | None) -> Iterator
 
 
 def is_address(address: str) -> bool:
-    """Say whether it is one as nftables reads it, in the one way to spell it."""
+    """Check whether a string is a canonical IP address that nftables accepts."""
     with suppress(ValueError):
         return "%" not in address and str(ip_address(address)) == address
     return False

@@ -1,4 +1,4 @@
-"""A node's routes as the API has them: only those of a Service that has changed are made anew."""
+"""A node's routing table, fed by informers; only a changed Service's routes are rebuilt."""
 
 from typing import Any
 
@@ -29,9 +29,9 @@ def _zone(node: Object) -> tuple[str, str]:
 
 
 class RoutingTable:
-    """``start`` it, then take ``routes`` and wait until it has ``changed``, again and again.
+    """A node's routes: call ``start``, then alternate ``routes`` and ``changed``.
 
-    Zones and load balancers matter to a node that is ``apart``, with a network of its own.
+    Zones and load balancers matter only if the node is ``apart``, with its own network.
     """
 
     def __init__(self, client: Client, node: str, node_address: str, *, apart: bool) -> None:
@@ -58,7 +58,7 @@ class RoutingTable:
         self._news = anyio.Event()
 
     async def start(self, tasks: TaskGroup) -> None:
-        """Watch, and wait until all is known."""
+        """Start the informers and wait until they have synced."""
         views: list[Informer[Any]] = [self._services, self._slices, self._cni_nodes]
         views += [self._nodes] * self._apart
         for view in views:
@@ -68,12 +68,12 @@ class RoutingTable:
             await view.wait_synced()
 
     async def changed(self) -> None:
-        """Wait for news since ``routes``; a rollout brings them in bursts, and one table serves."""
+        """Wait for a change since ``routes``, then briefly more to batch a rollout's bursts."""
         await self._news.wait()
         await anyio.sleep(SETTLE_S)
 
     def routes(self) -> dict[Frontend, Route]:
-        """Return all; the first Service by name wins a disputed frontend."""
+        """Return all routes; the first Service by name wins a conflicting frontend."""
         self._news, zone = anyio.Event(), dict(self._nodes.values()).get(self._node, "")
         cni_nodes = dict(self._cni_nodes.values())
         for service in self._services.values():
@@ -94,7 +94,7 @@ class RoutingTable:
         return routes
 
     def health(self) -> dict[int, Health]:
-        """Return what is to be said at each ``healthCheckNodePort``."""
+        """Return the health to report at each ``healthCheckNodePort``."""
         found = {}
         for service in self._services.indexed("checked", ""):
             slices = self._slices.indexed("service", f"{service.namespace}/{service.name}")

@@ -1,9 +1,9 @@
-"""One TCP frontend: accepts, picks a backend, carries bytes both ways with half-close.
+"""Userspace TCP proxy for one frontend: accepts, picks a backend and relays with half-close.
 
-A backend that refuses is skipped for the next one: nothing has been sent yet, so the client does
-not notice. Connections outlive a route's change (as with kube-proxy) and, bounded by the drain
-time, the frontend itself. A connection that ends otherwise than by both ends' own closing is reset,
-so that no client takes half an answer for a whole one.
+If a backend refuses, the next is tried: nothing has been sent yet, so the client does not notice.
+Connections outlive a route change (as with kube-proxy) and, up to the drain time, the frontend. A
+connection that both ends did not close cleanly is reset, so that no client mistakes a partial
+response for a complete one.
 """
 
 import logging

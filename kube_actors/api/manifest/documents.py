@@ -101,7 +101,7 @@ def flatten_manifest(value: Any) -> list[ManifestObject]:
 
 
 def parse_manifest(text: str | bytes) -> list[Object]:
-    """Give the objects of all documents in order; raises ``MalformedManifest``."""
+    """Return the objects of all documents in order; raises ``MalformedManifest``."""
     with _as_malformed():
         return [each.value for each in _objects(parse_documents(text, allow_duplicates=True))]
 

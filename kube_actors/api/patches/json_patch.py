@@ -85,7 +85,7 @@ class _Document:
         return made
 
     def _container(self, path: Path, operation: str) -> Any:
-        """Give the container that ``path`` leads into, ready to be changed."""
+        """Return the container that ``path`` leads into, ready to be changed."""
         if not isinstance(self.root, dict | list):
             raise _missing(path, operation)
         self.root = doc = self._own(self.root)
@@ -168,7 +168,7 @@ def _unfit(value: Any, wanted: str) -> StatusError:
 
 
 def json_patch(doc: Any, operations: Any) -> Any:
-    """Give ``doc`` with ``operations`` applied in order; ``doc`` itself is not changed."""
+    """Return ``doc`` with ``operations`` applied in order; ``doc`` itself is not changed."""
     check_operations(operations)
     if len(operations) > OPERATIONS_MAX:
         raise too_large(

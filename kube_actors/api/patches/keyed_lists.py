@@ -71,7 +71,7 @@ class Positions:
 
 
 def check_elements(*lists: list[Any]) -> type | None:
-    """Give the one type that all elements have; raises on mixed types and on lists of lists."""
+    """Return the one type that all elements have; raises on mixed types and on lists of lists."""
     kind: type | None = None
     for elements in lists:
         for element in elements:

@@ -13,7 +13,7 @@ def _without_nulls(value: Any) -> Any:
 
 
 def merge_patch(doc: Any, patch: Any) -> Any:
-    """Give ``doc`` with ``patch`` merged in; ``doc`` itself is not changed."""
+    """Return ``doc`` with ``patch`` merged in; ``doc`` itself is not changed."""
     if not isinstance(patch, dict) or not isinstance(doc, dict):
         return _without_nulls(patch)
     made = dict(doc)

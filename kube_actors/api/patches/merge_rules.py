@@ -70,5 +70,5 @@ def _rules(schema: str) -> MergeRules:
 
 
 def merge_rules(kind: Kind) -> MergeRules | None:
-    """Give the rules of a built-in kind, None for a custom one."""
+    """Return the rules of a built-in kind, None for a custom one."""
     return None if kind.definition is not None else _rules(kind.schema)

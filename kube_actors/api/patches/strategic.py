@@ -253,7 +253,7 @@ def _check_order(patch: list[Any], order: list[Any], merge_key: str) -> None:
 
 
 def strategic_merge_patch(doc: Json, patch: Any, kind: Kind | MergeRules) -> Json:
-    """Give ``doc`` with ``patch`` merged in by the rules of its kind; ``doc`` is not changed.
+    """Return ``doc`` with ``patch`` merged in by the rules of its kind; ``doc`` is not changed.
 
     Raises a 400 ``StatusError`` for a malformed patch or a custom kind, 422 where a merge key is
     missing.

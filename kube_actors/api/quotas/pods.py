@@ -84,7 +84,7 @@ def missing(pod: Object, names: Iterable[str]) -> str:
 
 
 def has_deadline(pod: Object) -> bool:
-    """Say whether a pod is in scope ``Terminating``."""
+    """Check whether a pod is in scope ``Terminating``."""
     deadline = (pod.get("spec") or {}).get("activeDeadlineSeconds")
     return deadline is not None and deadline >= 0
 

@@ -19,11 +19,11 @@ class Every:
     delay_s: int
 
     def next_after(self, since_s: float, zone: tzinfo) -> float | None:
-        """Give the first due time later than ``since_s``, in unix seconds."""
+        """Return the first due time later than ``since_s``, in unix seconds."""
         return float(int(since_s) + self.delay_s)
 
     def latest_between(self, since_s: float, until_s: float, zone: tzinfo) -> float | None:
-        """Give the last due time in (since, until], None without one."""
+        """Return the last due time in (since, until], None without one."""
         times = int((until_s - int(since_s)) // self.delay_s)
         return float(int(since_s) + times * self.delay_s) if times > 0 else None
 
@@ -49,7 +49,7 @@ class Schedule:
         return (in_month or in_week) if self.either_day else (in_month and in_week)
 
     def next_after(self, since_s: float, zone: tzinfo) -> float | None:
-        """Give the first due time later than ``since_s``; None if there is none in five years."""
+        """Return the first due time later than ``since_s``; None if there is none in five years."""
         day = datetime.fromtimestamp(since_s, zone).date()
         for _ in range(366 * _YEARS_MAX):
             if self._on(day):
@@ -64,7 +64,7 @@ class Schedule:
         return None
 
     def _times(self, day: date, hour: int, zone: tzinfo) -> Iterator[float]:
-        """Give the due times of an hour: none twice, none that the clock jumps over."""
+        """Return the due times of an hour: none twice, none that the clock jumps over."""
         for minute in self.minutes:
             last = None
             for fold in (0, 1):
@@ -76,7 +76,7 @@ class Schedule:
                 last = unix_s
 
     def latest_between(self, since_s: float, until_s: float, zone: tzinfo) -> float | None:
-        """Give the last due time in (since, until], however many were missed."""
+        """Return the last due time in (since, until], however many were missed."""
         first_s = self.next_after(since_s, zone)
         if first_s is None or first_s > until_s:
             return None

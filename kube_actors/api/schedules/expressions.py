@@ -36,7 +36,7 @@ class BadSchedule(ValueError):
 
 
 def zone_of(name: str | None) -> tzinfo:
-    """Give the time zone of an IANA name, UTC for none; raises BadSchedule."""
+    """Return the time zone of an IANA name, UTC for none; raises BadSchedule."""
     if not name:
         return UTC
     try:

@@ -210,7 +210,7 @@ def _readers(group: str, plural: str, declared: tuple[str, ...]) -> tuple[tuple[
 def fields_of(
     kind: Named, obj: Mapping[str, Any], *, declared: tuple[str, ...] = ()
 ) -> dict[str, str]:
-    """Give every selectable field of ``obj`` as text."""
+    """Return every selectable field of ``obj`` as text."""
     meta = obj.get("metadata") or {}
     found = {
         "metadata.name": str(meta.get("name", "")),

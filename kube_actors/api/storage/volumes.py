@@ -65,7 +65,7 @@ class Volume:
         return "" if set(claim.modes) <= set(self.modes) else "incompatible accessMode"
 
     def reaches(self, labels: Mapping[str, str], node_name: str) -> bool:
-        """Say whether a node can mount it."""
+        """Check whether a node can mount it."""
         return self.terms is None or any(term.matches(labels, node_name) for term in self.terms)
 
 

@@ -67,7 +67,7 @@ _METADATA_KEPT = {
 
 
 def counts_generation(kind: Kind) -> bool:
-    """Whether ``metadata.generation`` is kept for this kind."""
+    """Check whether ``metadata.generation`` is kept for this kind."""
     if kind.definition is not None:
         return True
     return (kind.group, kind.kind) in _GENERATION or (kind.group, "*") in _GENERATION

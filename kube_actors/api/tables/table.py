@@ -32,7 +32,7 @@ def to_table(
     *,
     printer: Printer | None = None,
 ) -> Object:
-    """Give the Table of one object, several, or a List.
+    """Return the Table of one object, several, or a List.
 
     ``now_s`` is unix time for ages; ``include_object`` what each row carries: Metadata, Object or
     None. ``printer`` is for custom kinds with columns of their own.

@@ -77,7 +77,7 @@ def cut_short(listed: Sequence[str], most: int, empty: str = NONE) -> str:
 
 
 def has_condition(obj: Object, type_: str) -> bool:
-    """Whether the status says that a condition is True."""
+    """Check whether the status says that a condition is True."""
     return any(
         each.get("type") == type_ and each.get("status") == "True"
         for each in status(obj).get("conditions") or ()

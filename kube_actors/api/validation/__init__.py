@@ -1,7 +1,7 @@
-"""Says what is wrong with an object, in Kubernetes' words, before anything is stored.
+"""Validation of API objects before they are stored, with Kubernetes' error messages.
 
-Validation never raises and never changes anything: it returns causes, and an empty list means
-valid. A kind is one small function in the file of its family; ``objects`` finds it.
+Validation never raises and never modifies anything: it returns causes, and an empty list means
+valid. Each kind has a small function in the file of its family; ``objects`` dispatches to it.
 """
 
 from kube_actors.api.validation.access import access_review

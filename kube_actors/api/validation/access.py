@@ -1,4 +1,4 @@
-"""Checks of roles and role bindings."""
+"""Validation of roles and role bindings."""
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause
@@ -98,7 +98,7 @@ def _subject(subject: Tree, path: str, cluster_wide: bool) -> Causes:
 
 
 def binding_update(new: Tree, old: Tree) -> Causes:
-    """Refuse another ``roleRef``: who may bind a role must not get at others by an update."""
+    """Reject a changed ``roleRef``: an update must not grant access to another role."""
     if new.get("roleRef") != old.get("roleRef"):
         yield Cause.invalid("roleRef", new.get("roleRef"), "cannot change roleRef")
 

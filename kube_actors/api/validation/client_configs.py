@@ -1,4 +1,4 @@
-"""Where a webhook is, as three kinds of objects say it: exactly one URL or Service.
+"""Validation of a webhook ``clientConfig``, used by three kinds: exactly one URL or Service.
 
 Source: apiserver's ``pkg/util/webhook/validation.go``.
 """
@@ -32,7 +32,7 @@ def client_config(config: Tree, path: str, *, checked_bundle: bool = True) -> Ca
 
 
 def is_bundle(encoded: str) -> bool:
-    """Whether base64 text is a bundle of certificates, or as good as empty."""
+    """Check whether base64 text is a bundle of certificates, or as good as empty."""
     try:
         data = base64.b64decode(encoded)
         return not data.strip() or bool(x509.load_pem_x509_certificates(data))

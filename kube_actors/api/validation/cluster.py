@@ -1,7 +1,4 @@
-"""Checks of the kinds that describe the cluster itself and what happens in it.
-
-Namespaces, nodes, priorities, leases and events.
-"""
+"""Validation of cluster-level kinds: Namespaces, Nodes, PriorityClasses, Leases and Events."""
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause
@@ -101,7 +98,7 @@ def priority_class_update(new: Tree, old: Tree) -> Causes:
 
 
 def lease(obj: Tree) -> Causes:
-    """Apply ``ValidateLease``: a duration above zero. Who gives one up leaves an empty holder."""
+    """Apply ``ValidateLease``: a positive duration. A released Lease has an empty holder."""
     spec = obj.get("spec") or {}
     duration, transitions = spec.get("leaseDurationSeconds"), spec.get("leaseTransitions")
     if duration is not None and duration <= 0:
@@ -122,7 +119,7 @@ def event(obj: Tree) -> Causes:
 
 
 def runtime_class(obj: Tree) -> Causes:
-    """Apply ``ValidateRuntimeClass``: a DNS label, and what pods could say themselves."""
+    """Apply ``ValidateRuntimeClass``: the handler is a DNS label; pod rules apply to the rest."""
     handler = obj.get("handler") or ""
     for fault in names.dns1123_label(handler):
         yield Cause.invalid("handler", handler, fault)

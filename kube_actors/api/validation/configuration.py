@@ -1,4 +1,4 @@
-"""Checks of ConfigMaps and Secrets: keys, size, what each type must hold, immutability."""
+"""Validation of ConfigMaps and Secrets: keys, size, what each type must hold, immutability."""
 
 import base64
 

@@ -1,4 +1,4 @@
-"""Checks of what drivers of storage register."""
+"""Validation of CSI kinds: drivers, nodes, capacities, attachments and attribute classes."""
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause
@@ -126,5 +126,5 @@ def attributes_class_update(new: Tree, old: Tree) -> Causes:
 
 
 def spec_update(new: Tree, old: Tree) -> Causes:
-    """Refuse any change of a spec that is settled for good."""
+    """Reject any change to an immutable spec."""
     yield from unchanged(_spec(new), _spec(old), "spec")

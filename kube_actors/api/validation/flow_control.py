@@ -1,4 +1,4 @@
-"""Checks of FlowSchemas and priority levels."""
+"""Validation of FlowSchemas and priority levels."""
 
 import math
 from collections.abc import Callable, Iterator, Sequence
@@ -161,7 +161,7 @@ def _url_rule(rule: Tree, path: str) -> Causes:
 
 
 def _url_faults(url: str) -> Iterator[str]:
-    """Give the first thing that is wrong with a path that may end in a wildcard."""
+    """Return the first thing that is wrong with a path that may end in a wildcard."""
     if url == "/":
         return
     stars = url.count("*")

@@ -1,6 +1,6 @@
-"""Checks of what every object has: names, labels, annotations, owners, finalizers.
+"""Validation of ObjectMeta: names, labels, annotations, owner references and finalizers.
 
-The rules and words are those of apimachinery's ``api/validation`` (ObjectMeta).
+Rules and messages are those of apimachinery's ``api/validation``.
 """
 
 from collections.abc import Callable
@@ -83,7 +83,7 @@ def _namespace(kind: Kind, namespace: str | None) -> Causes:
 
 
 def _content(metadata: Tree, before: Tree) -> Causes:
-    """Check what is not as it was ``before``: that has been checked."""
+    """Check only the fields that differ from ``before``, which is already validated."""
     if "labels" in metadata and metadata["labels"] != before.get("labels"):
         yield from labels(metadata["labels"], "metadata.labels")
     if "annotations" in metadata and metadata["annotations"] != before.get("annotations"):
@@ -177,13 +177,13 @@ def _finalizers(finalizers: list[str]) -> Causes:
 
 
 def known_finalizers(metadata: Tree) -> Causes:
-    """Check that a built-in kind's finalizers are Kubernetes' own or say whose they are."""
+    """Check that a built-in kind's finalizers are standard or domain-qualified."""
     for index, finalizer in enumerate(metadata.get("finalizers") or ()):
         yield from known_finalizer(finalizer, f"metadata.finalizers[{index}]")
 
 
 def known_finalizer(finalizer: str, path: str) -> Causes:
-    """Check one of them."""
+    """Check that a finalizer is standard or domain-qualified."""
     if "/" not in finalizer and finalizer not in _STANDARD_FINALIZERS:
         detail = "name is neither a standard finalizer name nor is it fully qualified"
         yield Cause.invalid(path, finalizer, detail)
@@ -222,7 +222,7 @@ def _requirement(expression: Tree, path: str) -> Causes:
 
 
 def is_empty_selector(selector: Tree) -> bool:
-    """Whether the selector has no requirement, and so would match everything."""
+    """Check whether the selector has no requirement, and so would match everything."""
     return not selector.get("matchLabels") and not selector.get("matchExpressions")
 
 

@@ -1,4 +1,4 @@
-"""Checks of numbers, quantities, names and lists that many kinds have in common."""
+"""Validation of numbers, quantities, names and lists that many kinds have in common."""
 
 from collections.abc import Hashable, Iterable, Iterator
 from typing import Any
@@ -44,13 +44,13 @@ def named(value: str | None, path: str, rule: names.NameRule, *, required: bool 
 
 
 def each_at(tree: Tree, key: str, path: str) -> Iterator[tuple[Any, str]]:
-    """Give the items of a list, if it is there, with their paths; ``path`` is the tree's."""
+    """Return the items of a list, if it is there, with their paths; ``path`` is the tree's."""
     for index, item in enumerate(tree.get(key) or ()):
         yield item, f"{path}.{key}[{index}]"
 
 
 def repeated(values: Iterable[Hashable]) -> Iterator[int]:
-    """Give the places of the values that came before."""
+    """Yield the indexes of duplicate values."""
     seen: set[Hashable] = set()
     for index, value in enumerate(values):
         if value in seen:

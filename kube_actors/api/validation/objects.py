@@ -1,7 +1,7 @@
-"""Finds the checks of a kind, for an object that is made and for one that is changed.
+"""Entry points of validation: dispatch by kind for creates and updates.
 
-Objects have the structure of their kind and are defaulted. Each kind is a small function in this
-package; causes come in the order in which Kubernetes lists them, and an empty list means valid.
+Objects must be structurally valid and defaulted. Each kind has a small function in this package;
+causes come in Kubernetes' order, and an empty list means valid.
 """
 
 from collections.abc import Callable

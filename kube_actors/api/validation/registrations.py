@@ -1,4 +1,4 @@
-"""Checks of what extends the API: API services, storage migrations, events."""
+"""Validation of APIServices, StorageVersionMigrations and events.k8s.io Events."""
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause
@@ -30,7 +30,7 @@ def migration(obj: Tree) -> Causes:
 
 
 def migration_update(new: Tree, old: Tree) -> Causes:
-    """Keep a migration to its resource."""
+    """Check that a migration's spec is unchanged."""
     yield from unchanged(_spec(new), _spec(old), "spec")
 
 

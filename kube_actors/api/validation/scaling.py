@@ -1,4 +1,4 @@
-"""Checks of HorizontalPodAutoscalers and PodDisruptionBudgets."""
+"""Validation of HorizontalPodAutoscalers and PodDisruptionBudgets."""
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause

@@ -1,4 +1,4 @@
-"""Checks of what controllers report: counts that can be, addresses that are some."""
+"""Validation of status updates: consistent counts and valid addresses."""
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause
@@ -39,7 +39,7 @@ def counts(new: Tree, old: Tree) -> Causes:
 
 
 def replicas(new: Tree, old: Tree) -> Causes:
-    """Check a workload's status: no part is more than all, and who is available is ready."""
+    """Check a workload's status: no count exceeds ``replicas``, nor available exceeds ready."""
     yield from counts(new, old)
     status = new["status"]
     for key in _OF_ALL_REPLICAS:
@@ -99,7 +99,7 @@ def migration(new: Tree, old: Tree) -> Causes:
 
 
 def load_balancer(new: Tree, old: Tree) -> Causes:
-    """Check where a Service or an Ingress is said to be reached."""
+    """Check the ``status.loadBalancer`` of a Service or an Ingress."""
     balancer, path = new["status"]["loadBalancer"], "status.loadBalancer"
     if balancer and new["spec"].get("type", "LoadBalancer") != "LoadBalancer":
         yield Cause.forbidden(

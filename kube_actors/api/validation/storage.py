@@ -1,4 +1,4 @@
-"""Checks of persistent volumes, claims and storage classes."""
+"""Validation of persistent volumes, claims and storage classes."""
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause
@@ -129,7 +129,7 @@ def claim_update(new: Tree, old: Tree) -> Causes:
 
 
 def _no_less(new: Tree, old: Tree) -> Causes:
-    """A request that was raised in vain may be lowered again, but not to what there is."""
+    """Check that a lowered storage request, after a failed expansion, stays above the capacity."""
     asked, was = (_storage(each["spec"]["resources"].get("requests")) for each in (new, old))
     if asked < was and asked <= _storage((old.get("status") or {}).get("capacity")):
         path = "spec.resources.requests.storage"

@@ -1,4 +1,4 @@
-"""Checks of the kinds in the apps group and of ReplicationControllers."""
+"""Validation of the kinds in the apps group and of ReplicationControllers."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""NetworkPolicy, by each node's nftables. ``rules`` is pure; one actor serves all nodes."""
+"""NetworkPolicy enforcement with nftables. ``rules`` is pure; one actor serves all nodes."""
 
 from kube_actors.proxy.policies.actor import USER, run_network_policies
 from kube_actors.proxy.policies.rules import Peer

@@ -26,7 +26,7 @@ async def run_network_policies(
     nodes: Sequence[NodeNetwork],
     others: Sequence[Peer],
 ) -> None:
-    """Never returns; ``others`` are no pods here, and are selected as if they were."""
+    """Enforce NetworkPolicies forever; ``others`` are peers selected as if they were pods."""
     client = Client(actor, apiservers, user=USER, groups=("system:authenticated",))
     policies: Informer[Object] = Informer(client, "networkpolicies", project=dict)
     pods = Informer(client, "pods", project=peer_of)

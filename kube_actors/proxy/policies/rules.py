@@ -1,8 +1,8 @@
-"""What a node lets through to and from its pods, after Services have been resolved. Pure.
+"""Translates NetworkPolicies to a node's nftables rules, applied after Service DNAT. Pure.
 
-A pod that a policy selects is isolated in that direction, and all rules of all such policies add
-up. Answers pass, and so does all between a pod and its own node. See the documentation, "Network
-Policies".
+A pod that a policy selects is isolated in that direction, and the rules of all such policies are
+additive. Reply traffic is allowed, as is all traffic between a pod and its own node. See the
+Kubernetes documentation, "Network Policies".
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -31,7 +31,7 @@ class Peer:
 
 
 def peer_of(pod: Object) -> Peer:
-    """Keep what policies ask; one that has ended or is on its node's network has no address."""
+    """Project a pod for policies; terminated and host-network pods have no address."""
     spec, status, address = pod["spec"], pod.get("status") or {}, None
     if not spec.get("hostNetwork") and status.get("phase") not in ("Succeeded", "Failed"):
         with suppress(ValueError):
@@ -43,7 +43,7 @@ def peer_of(pod: Object) -> Peer:
 
 @frozen
 class Policies:
-    """``peers`` are those with an address, ``namespaces`` the labels of each."""
+    """Input of rule generation: policies, peers with an address, and namespace labels."""
 
     policies: Sequence[Object]
     peers: Sequence[Peer]

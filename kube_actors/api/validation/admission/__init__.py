@@ -1,4 +1,4 @@
-"""Checks of what intervenes in writes: every expression must compile, every rule name something."""
+"""Validation of admission webhooks and policies. Expressions must compile and rules be complete."""
 
 from kube_actors.api.validation.admission.policies import (
     mutating_policy,

@@ -1,4 +1,4 @@
-"""Checks of admission policies and their bindings; every expression must compile.
+"""Validation of admission policies and their bindings; every expression must compile.
 
 Source: ``pkg/apis/admissionregistration/validation``.
 """

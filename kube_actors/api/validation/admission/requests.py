@@ -1,4 +1,4 @@
-"""Checks of what says which requests a webhook or a policy is about."""
+"""Validation of the rules and match conditions of webhooks and admission policies."""
 
 from collections.abc import Iterable, Sequence
 

@@ -1,4 +1,4 @@
-"""Checks of webhook configurations.
+"""Validation of webhook configurations.
 
 Source: ``pkg/apis/admissionregistration/validation`` of Kubernetes.
 """

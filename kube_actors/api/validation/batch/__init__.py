@@ -1,6 +1,6 @@
-"""Checks of Jobs, of the policies in them, and of CronJobs.
+"""Validation of Jobs, their failure and success policies, and CronJobs.
 
-A CronJob's schedule and time zone must be readable here: nobody could tell its owner later.
+A CronJob's schedule and time zone must parse here: the error could not reach its author later.
 """
 
 from kube_actors.api.validation.batch.cronjobs import cron_job

@@ -1,4 +1,4 @@
-"""Checks of CronJobs: schedule, time zone, and a job that selects nothing."""
+"""Validation of CronJobs: schedule, time zone, and a job that selects nothing."""
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause

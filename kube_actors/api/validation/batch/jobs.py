@@ -1,4 +1,4 @@
-"""Checks of Jobs."""
+"""Validation of Jobs."""
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause
@@ -61,7 +61,7 @@ def job(obj: Tree) -> Causes:
 
 
 def own_labels(metadata: Tree) -> dict[str, str]:
-    """Return the labels by which a Job knows its pods, unless it has a selector of its author's."""
+    """Return the labels that select a Job's pods, unless it has a manual selector."""
     own = {"controller-uid": metadata["uid"], "job-name": metadata.get("name", "")}
     return {**{f"batch.kubernetes.io/{key}": value for key, value in own.items()}, **own}
 
@@ -167,7 +167,9 @@ def job_update(new: Tree, old: Tree) -> Causes:
 
 
 def _rests(obj: Tree) -> bool:
-    """It is suspended and has no pod: it never started, or its controller has stopped it."""
+    """Check whether a Job is suspended without pods: never started, or stopped by its
+    controller.
+    """
     status = obj.get("status") or {}
     held = {each.get("type"): each.get("status") for each in status.get("conditions") or ()}
     stopped = not status.get("startTime") or held.get("Suspended") == "True"

@@ -1,4 +1,4 @@
-"""Checks of what a Job's policies say about failed pods and about success.
+"""Validation of a Job's ``podFailurePolicy`` and ``successPolicy``.
 
 The rules are ``validatePodFailurePolicy`` and ``validateSuccessPolicy`` in pkg/apis/batch.
 """

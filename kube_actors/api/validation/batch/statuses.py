@@ -1,4 +1,4 @@
-"""Checks of a Job's status, which a controller of somebody else's may write (KEP-4368)."""
+"""Validation of a Job's status, which an external controller may write (KEP-4368)."""
 
 from collections.abc import Iterator
 
@@ -16,9 +16,9 @@ _HERALDS = {"Failed": "FailureTarget", "Complete": "SuccessCriteriaMet"}
 
 
 def job_status(new: Tree, old: Tree) -> Causes:
-    """Apply ``ValidateJobStatusUpdate``: what was counted stays so, and a Job ends once.
+    """Apply ``ValidateJobStatusUpdate``: counters never decrease, and a Job finishes once.
 
-    What was wrong before is no reason to refuse: an earlier version may have written it.
+    Existing errors are tolerated: an earlier version may have written them.
     """
     spec, status, before = new["spec"], new["status"], old.get("status") or {}
     if faults := list(_whole(spec, status)):

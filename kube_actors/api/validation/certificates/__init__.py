@@ -1,4 +1,4 @@
-"""Checks of certificates.k8s.io: requests to signers, and the anchors that they publish."""
+"""Validation of certificates.k8s.io. Covers CertificateSigningRequests and ClusterTrustBundles."""
 
 from kube_actors.api.validation.certificates.bundles import (
     anchors_of,

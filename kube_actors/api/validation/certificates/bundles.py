@@ -1,4 +1,4 @@
-"""Checks of ClusterTrustBundles and of volumes that show them (KEP-3257)."""
+"""Validation of ClusterTrustBundles and of volumes that show them (KEP-3257)."""
 
 import base64
 import re
@@ -39,7 +39,7 @@ def trust_bundle(obj: Tree) -> Causes:
 
 
 def trust_bundle_update(new: Tree, old: Tree) -> Causes:
-    """Keep a bundle to its signer."""
+    """Check that ``signerName`` is unchanged."""
     now, was = (each["spec"].get("signerName", "") for each in (new, old))
     yield from unchanged(now, was, "spec.signerName")
 

@@ -1,4 +1,4 @@
-"""Checks of CertificateSigningRequests, and of signers' names."""
+"""Validation of CertificateSigningRequests, and of signers' names."""
 
 import base64
 import binascii

@@ -1,7 +1,7 @@
-"""Checks of custom objects by their own schema, and of the definitions that bring the schemas.
+"""Validation of custom resources against their schema, and of CustomResourceDefinitions.
 
-Everything is said in the words of apiextensions-apiserver, in its order. Objects are pruned and
-defaulted before; of an update only what it changes is refused.
+Messages and their order are those of apiextensions-apiserver. Objects are already pruned and
+defaulted; an update is rejected only for what it changes (ratcheting).
 """
 
 from kube_actors.api.validation.custom.definitions import (

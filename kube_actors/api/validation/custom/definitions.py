@@ -1,7 +1,7 @@
-"""Checks of a CustomResourceDefinition, in apiextensions-apiserver's order and words.
+"""Validation of a CustomResourceDefinition, with apiextensions-apiserver's order and messages.
 
-What all versions have alike (their schema, subresources, columns, selectable fields) is told once,
-at the place where the API had it before there were versions: ``spec.validation`` and its like.
+Errors in parts that all versions share (schema, subresources, columns, selectable fields) are
+reported once, at the legacy top-level path such as ``spec.validation``.
 """
 
 from typing import Any

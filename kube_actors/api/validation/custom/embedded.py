@@ -1,4 +1,4 @@
-"""Objects within custom objects: each says what it is, and has metadata that an object may have."""
+"""Validation of embedded resources in custom objects: apiVersion, kind and metadata."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -11,7 +11,7 @@ from kube_actors.api.validation.numbers import Causes
 
 Schema = Mapping[str, Any]
 _ANY = Kind(group="rbac.authorization.k8s.io", version="v1", kind="Role", plural="", singular="")
-"""Its names only have to survive in a URL: so may an embedded object's."""
+"""A kind whose names need only be valid URL path segments, like an embedded object's."""
 
 
 def embedded_objects(schema: Schema, value: Any, path: str = "") -> Causes:

@@ -158,19 +158,19 @@ _CHECKS: dict[str, Check] = {
 
 
 def known_format(type_: str, format_: str) -> bool:
-    """Whether a schema's format is checked for values of its type."""
+    """Check whether a schema's format is checked for values of its type."""
     if type_ in ("", "string"):
         return format_.replace("-", "") in _CHECKS
     return format_ in _NUMBERS.get(type_, ())
 
 
 def has_format(format_: str, text: str) -> bool:
-    """Whether a text has a format that is known for strings."""
+    """Check whether a text has a format that is known for strings."""
     return _CHECKS[format_.replace("-", "")](text)
 
 
 def in_range(format_: str, value: float) -> bool:
-    """Whether a number fits its format."""
+    """Check whether a number fits its format."""
     if format_ == "int32":
         return -_INT32 <= value < _INT32
     return abs(value) <= _FLOAT if format_ == "float" else True

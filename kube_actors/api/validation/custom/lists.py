@@ -1,4 +1,4 @@
-"""Lists that a custom kind's schema calls sets or maps: no item, or key, twice."""
+"""Uniqueness checks for ``x-kubernetes-list-type`` set and map in custom resources."""
 
 from collections.abc import Iterator, Mapping
 from typing import Any

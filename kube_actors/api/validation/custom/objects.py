@@ -1,4 +1,4 @@
-"""Checks of a whole custom object, in the order in which apiextensions-apiserver makes them."""
+"""Validation of a whole custom object, in the order in which apiextensions-apiserver makes them."""
 
 from collections.abc import Iterable, Mapping
 from typing import Any
@@ -72,7 +72,7 @@ def _changed_status(schema: Mapping[str, Any], new: Object, old: Object) -> list
 def _rules(
     kind: Kind, new: Object, old: Object | None, causes: Iterable[Cause], warnings: list[str]
 ) -> Causes:
-    """Check the rules in CEL, unless the object is not even of the types that they are about."""
+    """Check the CEL validation rules, unless the object has the wrong types for them."""
     assert kind.definition is not None
     rules: Validations | None = kind.definition.derived.get("rules")
     if rules is None:
@@ -124,7 +124,7 @@ def _shown(value: Any) -> str:
 
 
 def at_path(obj: Any, path: tuple[str, ...]) -> Any:
-    """Return what field names lead to, None if it is not there."""
+    """Return the value at a path of field names, or None."""
     for name in path:
         obj = obj.get(name) if isinstance(obj, dict) else None
     return obj

@@ -1,7 +1,7 @@
-"""A quick answer to whether a custom object is valid: yes, or not known.
+"""Fast path of custom resource validation: reports either valid or unknown.
 
-The schema is compiled once into closures that only say yes when nothing can be wrong with a value;
-the checks that tell what is wrong then need not run. Nearly every object that is written is valid.
+The schema is compiled once into closures that return true only if a value is certainly valid; the
+detailed checks are then skipped. Nearly every written object is valid.
 """
 
 from collections.abc import Callable, Mapping
@@ -20,7 +20,7 @@ _OTHERS = ("anyOf", "oneOf", "allOf", "not", "x-kubernetes-embedded-resource", "
 
 
 def obviously_valid(definition: Definition, obj: Object) -> bool:
-    """Whether the schema's checks would surely find nothing wrong with ``obj``."""
+    """Check whether the schema's checks would surely find nothing wrong with ``obj``."""
     fits: Fits | None = definition.derived.get("valid")
     if fits is None:
         fits = definition.derived["valid"] = _fits(definition.tree)

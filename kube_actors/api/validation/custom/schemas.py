@@ -1,4 +1,4 @@
-"""What a custom kind's schema may say at all, beside being structural.
+"""Validation of a CRD's OpenAPI schema, apart from the structural rules.
 
 Source: ``ValidateCustomResourceDefinitionOpenAPISchema`` of apiextensions-apiserver.
 """
@@ -21,7 +21,7 @@ _MAP, _EMBEDDED = "x-kubernetes-map-type", "x-kubernetes-embedded-resource"
 
 @frozen
 class _Place:
-    """``no_defaults`` says why there may be none, "" if there may; ``own`` is within metadata."""
+    """Position in a schema; ``no_defaults`` is why defaults are forbidden, ``own`` in metadata."""
 
     path: str
     no_defaults: str = ""

@@ -1,8 +1,8 @@
-"""Checks of a value against the values that a custom kind's schema allows.
+"""OpenAPI value validation of custom resources, with ratcheting.
 
-Order and words are those of kube-openapi's validators, which apiextensions-apiserver uses. Of an
-update only what it changes is refused (ratcheting): a part that is invalid and equal to what was
-stored passes. Rules in CEL are another room's.
+Order and messages are those of kube-openapi's validators, which apiextensions-apiserver uses. An
+update is rejected only for what it changes: an invalid part equal to the stored one passes. CEL
+rules are checked in another package.
 """
 
 from collections.abc import Iterable, Mapping
@@ -17,24 +17,24 @@ from kube_actors.api.validation.custom.formats import INT64, has_format, in_rang
 
 Schema = Mapping[str, Any]
 NOTHING = object()
-"""Stands for an old value that there is none of."""
+"""Sentinel for a missing old value."""
 _NO_PLACE = "<nil>"
 _NAMES = {dict: "object", list: "array", str: "string", int: "integer", float: "number"}
 
 
 @define
 class Result:
-    """What is wrong with a value; ``matches`` counts what was right: the nearest is told."""
+    """A value's errors; ``matches`` counts passed checks, to report the closest alternative."""
 
     causes: list[Cause] = field(factory=list)
     matches: int = 0
 
     def add(self, *causes: Cause) -> None:
-        """Note what is wrong, once."""
+        """Add causes, skipping duplicates."""
         self.causes += [cause for cause in causes if cause not in self.causes]
 
     def merge(self, other: "Result") -> None:
-        """Take in what was found of a part, or by an alternative."""
+        """Merge the result of a child value or of an alternative."""
         self.add(*other.causes)
         self.matches += other.matches
 
@@ -270,7 +270,7 @@ def _is_multiple(value: float, step: float) -> bool:
 
 
 def _go(value: float, bound: float) -> str:
-    """Write a bound as Go does beside a whole or a broken number."""
+    """Format a bound as Go does for an integer or a float value."""
     if isinstance(value, int):
         return str(int(bound))
     return str(int(bound)) if float(bound).is_integer() and abs(bound) < 1e21 else str(bound)

@@ -1,4 +1,4 @@
-"""Checks of what a CustomResourceDefinition says of one version: schema, subresources, columns."""
+"""Validation of one CustomResourceDefinition version: schema, subresources and columns."""
 
 from collections.abc import Iterator, Mapping
 from typing import Any
@@ -39,7 +39,7 @@ def parts_of(versions: list[Tree]) -> frozenset[str]:
 
 
 def has_defaults(version: Tree) -> bool:
-    """Whether a version's schema has a default anywhere."""
+    """Check whether a version's schema has a default anywhere."""
     schema = (version.get("schema") or {}).get("openAPIV3Schema") or {}
     return any("default" in each for each in _all(schema))
 
@@ -56,7 +56,7 @@ def _all(schema: Schema) -> Iterator[Schema]:
 def version_faults(
     version: Tree, path: str, elsewhere: frozenset[str], *, only: frozenset[str] | None = None
 ) -> Causes:
-    """Check a version at ``path`` but for what is told ``elsewhere``, or ``only`` some parts."""
+    """Check a version at ``path``, except parts reported ``elsewhere``, or ``only`` some parts."""
     told = frozenset(_PARTS) - elsewhere if only is None else only
     if only is None:
         yield from _deprecation(version, f"{path}.deprecationWarning")

@@ -1,4 +1,4 @@
-"""What a writer of definitions or custom objects is warned of, though it is taken."""
+"""API warnings for accepted writes of CustomResourceDefinitions and custom resources."""
 
 from collections.abc import Iterator, Mapping
 from typing import Any

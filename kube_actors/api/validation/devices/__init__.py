@@ -1,7 +1,7 @@
-"""Checks of resource.k8s.io: which devices there are, and what is claimed of them.
+"""Validation of resource.k8s.io (Dynamic Resource Allocation): slices, classes and claims.
 
-What the scheduler here would not follow is refused by the name of its feature in Kubernetes:
-devices that are parts of others, shared by amounts, tainted, or ready only later.
+Features that this scheduler does not implement are rejected by their Kubernetes feature name:
+devices that are partitions of others, shared by capacity, tainted, or ready only later.
 """
 
 from kube_actors.api.validation.devices.claims import (

@@ -1,4 +1,4 @@
-"""Checks of ResourceClaims, of what they were given, and of the classes that they name."""
+"""Validation of ResourceClaims, their allocations, and DeviceClasses."""
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause

@@ -1,4 +1,4 @@
-"""Checks of ResourceSlices: a driver's pool, where it can be reached, and its devices."""
+"""Validation of ResourceSlices: a driver's pool, where it can be reached, and its devices."""
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause
@@ -34,7 +34,9 @@ _FEATURES = {
 
 
 def unserved(tree: Tree, path: str, *served: str) -> Causes:
-    """Refuse the fields of features that are not here; ``served`` ones only have such a name."""
+    """Reject fields of unsupported features; ``served`` lists same-named fields that are
+    allowed.
+    """
     for key, value in tree.items():
         if key in _FEATURES and key not in served and value is not False:
             yield Cause.forbidden(

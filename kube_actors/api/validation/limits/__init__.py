@@ -1,6 +1,6 @@
-"""Checks of what a namespace may use: quotas, ranges of limits, and the names of what is counted.
+"""Validation of ResourceQuotas, LimitRanges and resource names.
 
-A resource without a domain in its name is Kubernetes' own, any other one a vendor's.
+A resource name without a domain is native to Kubernetes; any other belongs to a vendor.
 """
 
 from kube_actors.api.validation.limits.quotas import (

@@ -1,4 +1,4 @@
-"""Checks of a ResourceQuota: names and amounts, and which scopes go with which resources."""
+"""Validation of a ResourceQuota: names and amounts, and which scopes go with which resources."""
 
 from collections.abc import Iterable
 

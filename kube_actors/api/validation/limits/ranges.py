@@ -1,4 +1,4 @@
-"""Checks of a LimitRange: what is limited, and min ≤ default request ≤ default ≤ max."""
+"""Validation of a LimitRange: what is limited, and min ≤ default request ≤ default ≤ max."""
 
 from collections.abc import Iterator
 

@@ -1,7 +1,7 @@
-"""What resources are called: by containers, by quotas, and by vendors.
+"""Validation of resource names in containers and quotas, including extended resources.
 
-A name without a domain is Kubernetes' own. Source: ``pkg/apis/core/helper`` and the functions
-``validateResourceName`` and following in ``pkg/apis/core/validation``.
+A name without a domain is native to Kubernetes. Source: ``pkg/apis/core/helper``, and
+``validateResourceName`` and the following functions in ``pkg/apis/core/validation``.
 """
 
 from kube_actors.api import names
@@ -36,28 +36,28 @@ _MEASURED = frozenset(
 
 
 def is_native(name: str) -> bool:
-    """Say whether a resource is Kubernetes' own."""
+    """Check whether a resource is native to Kubernetes."""
     return "/" not in name or "kubernetes.io/" in name
 
 
 def is_extended(name: str) -> bool:
-    """Say whether a container may ask for a resource that a vendor defines; it has whole units."""
+    """Check whether a name is a valid extended (vendor) resource, which has integer amounts."""
     own = is_native(name) or name.startswith(REQUESTS)
     return not own and not names.qualified_name(REQUESTS + name)
 
 
 def may_overcommit(name: str) -> bool:
-    """Say whether containers may ask for less of a resource than they are limited to."""
+    """Check whether a resource's request may be below its limit."""
     return is_native(name) and not name.startswith(HUGE_PAGES)
 
 
 def is_whole(name: str) -> bool:
-    """Say whether there are only whole units of a resource."""
+    """Check whether a resource's amounts must be integers."""
     return name in _COUNTED or is_extended(name)
 
 
 def known_to_quotas(name: str) -> bool:
-    """Say whether quotas know a name without a domain."""
+    """Check whether a name without a domain is a standard quota resource."""
     huge = name.startswith((HUGE_PAGES, REQUESTS + HUGE_PAGES))
     return name in _COUNTED or name in _MEASURED or huge
 
@@ -79,7 +79,7 @@ def quota_name(name: str, path: str) -> Causes:
 
 
 def container_name(name: str, path: str) -> Causes:
-    """Check the name of what containers ask for."""
+    """Check a resource name in a container's requests or limits."""
     if name in _CONTAINERS:
         return
     yield from any_name(name, path)

@@ -1,7 +1,7 @@
-"""Checks of what carries traffic: services, ingresses, network policies, and their addresses.
+"""Validation of Services, Ingresses, NetworkPolicies and their addresses.
 
-The words are those of ``pkg/apis/core``, ``networking`` and ``discovery``. Whether an address is
-free, or a backend exists, is not asked here: allocation and routing find that out.
+Messages are those of ``pkg/apis/core``, ``networking`` and ``discovery``. Allocation and routing,
+not validation, check whether an address is free or a backend exists.
 """
 
 from kube_actors.api.validation.networking import addresses, ingresses, policies, services

@@ -1,4 +1,4 @@
-"""Checks of who holds which address: IPAddresses and ServiceCIDRs."""
+"""Validation of IPAddresses and ServiceCIDRs."""
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause
@@ -38,5 +38,5 @@ def service_cidr(obj: Tree) -> Causes:
 
 
 def service_cidr_update(new: Tree, old: Tree) -> Causes:
-    """Refuse other blocks: addresses have been given from these."""
+    """Reject changed CIDRs: addresses have been allocated from them."""
     yield from unchanged(_spec(new).get("cidrs"), _spec(old).get("cidrs"), "spec.cidrs")

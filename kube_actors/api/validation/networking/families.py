@@ -1,7 +1,7 @@
-"""Which addresses and IP families a Service may ask for; the allocator knows which there are.
+"""Validation of a Service's cluster IPs and IP families; the allocator checks availability.
 
-The rules are those of ``ValidateServiceClusterIPsRelatedFields`` and of the allocator's
-``initIPFamilyFields``, which refuse before anything else is looked at, each for itself.
+The rules are those of ``ValidateServiceClusterIPsRelatedFields`` and the allocator's
+``initIPFamilyFields``; each rejects on its own, before any other check.
 """
 
 from kube_actors.api import names
@@ -14,7 +14,7 @@ _POLICIES = ("PreferDualStack", "RequireDualStack", "SingleStack")
 
 
 def headless(spec: Tree) -> bool:
-    """Whether a Service wants no address."""
+    """Check whether a Service is headless."""
     return spec.get("clusterIPs") == ["None"] or spec.get("clusterIP") == "None"
 
 

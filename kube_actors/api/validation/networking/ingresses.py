@@ -1,4 +1,4 @@
-"""Checks of Ingresses and IngressClasses: hosts, paths by their type, backends."""
+"""Validation of Ingresses and IngressClasses: hosts, paths by their type, backends."""
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause
@@ -38,7 +38,7 @@ def ingress(obj: Tree) -> Causes:
 
 
 def new_ingress(obj: Tree) -> Causes:
-    """Check that its class is said alike twice; later one may be changed before the other."""
+    """Check that the class annotation and ``ingressClassName`` agree; only on create."""
     noted = (obj["metadata"].get("annotations") or {}).get(_CLASS)
     if noted is not None and (obj.get("spec") or {}).get("ingressClassName", noted) != noted:
         detail = "must match `ingressClassName` when both are specified"

@@ -1,4 +1,4 @@
-"""Checks of NetworkPolicies: who may talk to whom, on which ports."""
+"""Validation of NetworkPolicies: who may talk to whom, on which ports."""
 
 import ipaddress
 from typing import Any

@@ -1,4 +1,4 @@
-"""Checks of Services and of what they lead to: Endpoints and EndpointSlices."""
+"""Validation of Services, Endpoints and EndpointSlices."""
 
 import ipaddress
 from typing import Any
@@ -32,7 +32,7 @@ _DISTRIBUTIONS = ("PreferClose", "PreferSameZone", "PreferSameNode")
 
 
 def service(obj: Tree) -> Causes:
-    """Apply ``ValidateService``, behind what the allocation of addresses refuses first."""
+    """Apply ``ValidateService``, after the IP allocator's checks."""
     spec = obj.get("spec") or {}
     refused = list(families(spec))
     yield from refused
@@ -156,7 +156,7 @@ def _load_balancer(spec: Tree, notes: Tree) -> Causes:
 
 
 def is_exposed(spec: Tree) -> bool:
-    """Say whether a Service is reached from outside, and so has a policy for that traffic."""
+    """Check whether a Service is externally accessible, and so has an external traffic policy."""
     kind = spec.get("type")
     return kind in _OUTSIDE or (kind == "ClusterIP" and bool(spec.get("externalIPs")))
 

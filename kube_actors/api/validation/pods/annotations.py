@@ -46,7 +46,7 @@ def as_their_fields(notes: Tree, spec: Tree, path: str) -> Causes:
 
 
 def pod_annotations(notes: Tree, spec: Tree, path: str) -> Causes:
-    """Check those of a pod or a template; ``path`` is theirs."""
+    """Check the annotations, at ``path``, of a pod or a template."""
     if MIRROR in notes and not spec.get("nodeName"):
         detail = "must set spec.nodeName if mirror pod annotation is set"
         yield Cause.invalid(f"{path}[{MIRROR}]", notes[MIRROR], detail)
@@ -73,7 +73,7 @@ def _seccomp(value: str, path: str) -> Causes:
 
 
 def annotations_update(new: Tree, old: Tree) -> Causes:
-    """Check a change: whether a pod is a mirror, and how it is confined, is said once."""
+    """Check an update: the mirror pod and security profile annotations are immutable."""
     notes, before = (each["metadata"].get("annotations") or {} for each in (new, old))
     if notes == before:
         return

@@ -1,4 +1,4 @@
-"""Checks of what is asked of a persistent volume: by a claim, or by a template for one."""
+"""Validation of the spec of a PersistentVolumeClaim or of a claim template."""
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause

@@ -1,4 +1,4 @@
-"""Checks of containers: names, images, ports, environment, probes, restarts."""
+"""Validation of containers: names, images, ports, environment, probes, restarts."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""Checks of where a container finds its volumes: mounts, block devices, paths inside of them."""
+"""Validation of a container's volume mounts, block devices and subpaths."""
 
 from collections.abc import Mapping
 

@@ -1,4 +1,4 @@
-"""Checks of what a pod asks of names and networks: DNS, host aliases, ports of its node."""
+"""Validation of a pod's DNS configuration, host aliases and host ports."""
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause

@@ -1,4 +1,4 @@
-"""Checks of pods and pod templates, in the words of ``pkg/apis/core/validation``."""
+"""Validation of pods and pod templates, in the words of ``pkg/apis/core/validation``."""
 
 from kube_actors.api import names
 from kube_actors.api.causes import Cause

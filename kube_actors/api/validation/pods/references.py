@@ -1,4 +1,4 @@
-"""Checks of how a pod refers to its own fields, to ConfigMaps and to Secrets."""
+"""Validation of how a pod refers to its own fields, to ConfigMaps and to Secrets."""
 
 import re
 

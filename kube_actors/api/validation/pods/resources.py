@@ -1,4 +1,4 @@
-"""Checks of what a pod and its containers ask for: requests, limits, devices, and their changes."""
+"""Validation of pod and container resources: requests, limits, device claims and resizes."""
 
 from kube_actors.api import names
 from kube_actors.api.amounts import of_pod, pod_amounts, quality_of_service, read_amounts

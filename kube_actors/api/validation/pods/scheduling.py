@@ -1,4 +1,4 @@
-"""Checks of where a pod may run: tolerations, affinity, spreading, taints."""
+"""Validation of scheduling constraints: tolerations, affinity, topology spread and taints."""
 
 from collections import Counter
 
@@ -99,7 +99,7 @@ def _pod_term(term: Tree, path: str) -> Causes:
 
 
 def _label_keys(term: Tree, path: str) -> Causes:
-    """Check the keys whose values a pod gives to its own selector, where each stands once."""
+    """Check ``matchLabelKeys`` and ``mismatchLabelKeys``; each key may occur only once."""
     selector = term.get("labelSelector")
     for field in ("matchLabelKeys", "mismatchLabelKeys"):
         if field in term and selector is None:

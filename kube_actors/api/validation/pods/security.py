@@ -1,4 +1,4 @@
-"""Checks of security contexts: of a pod, of a container, and what both may say."""
+"""Validation of security contexts: of a pod, of a container, and what both may say."""
 
 import re
 

@@ -1,4 +1,4 @@
-"""What may change in a pod that exists: images, deadlines, added tolerations, little else."""
+"""Validation of pod updates: images, deadlines, added tolerations and little else may change."""
 
 import json
 from typing import Any
@@ -74,7 +74,7 @@ def _munged(spec: Tree, before: Tree) -> Tree:
 
 
 def _narrowed(spec: Tree, before: Tree) -> Causes:
-    """A pod that is held back by gates may still be told more narrowly where to run."""
+    """Check that a pod with scheduling gates only narrows its node selection."""
     selector, only = (
         spec.get("nodeSelector"),
         "only additions{} are allowed (no mutations or deletions)",

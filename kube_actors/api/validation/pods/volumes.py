@@ -1,4 +1,4 @@
-"""Checks of a pod's volumes: one source each, complete and with sane modes and paths."""
+"""Validation of a pod's volumes: one source each, complete and with sane modes and paths."""
 
 from collections.abc import Iterable
 
@@ -74,7 +74,7 @@ def volumes(spec: Tree, path: str, valid: dict[str, Tree], *, of_pod: bool) -> C
 
 
 def one_source(volume: Tree, kinds: Iterable[str], path: str) -> Causes:
-    """Check that the fields ``kinds`` of a pod's or a persistent volume are one, and that one."""
+    """Check that ``kinds`` names exactly one volume source, and validate that source."""
     ranked = sorted(kinds, key=lambda kind: (_RANKS.get(kind, len(_RANKS)), kind))
     if not ranked:
         yield Cause.required(path, "must specify a volume type")
@@ -211,7 +211,7 @@ def _projection(kind: str, source: Tree, path: str, volume_path: str) -> Causes:
 
 
 def token_lifetime(asking: Tree, path: str) -> Causes:
-    """Check the ``expirationSeconds`` of who asks for a token, if they are said."""
+    """Check a token request's ``expirationSeconds``, if set."""
     seconds = asking.get("expirationSeconds", 600)
     if not 600 <= seconds <= 1 << 32:
         bound = "less than 10 minutes" if seconds < 600 else "larger than 2^32 seconds"

@@ -1,4 +1,4 @@
-"""Checks of what a pod says about Windows; a real node of that system may be joined."""
+"""Validation of a pod's Windows settings; a real Windows node may join the cluster."""
 
 import re
 from collections.abc import Iterator

@@ -1,6 +1,6 @@
-"""What a writer is warned of, though it is taken: mistakes that Kubernetes has always allowed.
+"""API warnings for accepted writes: mistakes that Kubernetes has always allowed.
 
-The words are those of ``WarningsOnCreate`` and ``WarningsOnUpdate`` in kube-apiserver's registry.
+Messages are those of ``WarningsOnCreate`` and ``WarningsOnUpdate`` in kube-apiserver's registry.
 """
 
 from kube_actors.api.validation.warnings.objects import warnings_on_write

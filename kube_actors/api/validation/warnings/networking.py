@@ -1,4 +1,4 @@
-"""Addresses in an unusual spelling, and fields that a Service of its type ignores."""
+"""Warnings for non-canonical IP addresses, and for fields that a Service's type ignores."""
 
 import ipaddress
 import re
@@ -41,7 +41,7 @@ def addresses(tree: Tree, key: str, path: str) -> Iterator[str]:
 
 
 def service(obj: Object) -> Iterator[str]:
-    """Warn of what has no effect."""
+    """Warn of Service settings that have no effect."""
     spec = obj["spec"]
     if _HINTS in (obj["metadata"].get("annotations") or {}):
         yield f"annotation {_HINTS} is deprecated, please use {_MODE} instead"
@@ -96,7 +96,7 @@ def policy(obj: Object) -> Iterator[str]:
 
 
 def node(obj: Object) -> Iterator[str]:
-    """Warn of what nobody reads any more, and of its blocks."""
+    """Warn of a Node's deprecated fields and non-canonical CIDRs."""
     spec = obj.get("spec") or {}
     if "externalID" in spec:
         yield "spec.externalID: this field is deprecated, and is unused by Kubernetes"

@@ -1,4 +1,4 @@
-"""Labels of nodes that have successors."""
+"""Warnings for deprecated node labels."""
 
 from collections.abc import Iterator
 

@@ -1,4 +1,4 @@
-"""Which kind is warned of what."""
+"""Entry point of API warnings: dispatch by kind."""
 
 from collections.abc import Callable, Iterator
 from itertools import islice

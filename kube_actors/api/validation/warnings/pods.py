@@ -1,4 +1,4 @@
-"""Pods and their templates (``pkg/api/pod/warnings.go``)."""
+"""Warnings for pods and pod templates (``pkg/api/pod/warnings.go``)."""
 
 from collections.abc import Iterator
 
@@ -22,7 +22,7 @@ _DEAD = {
     "security.alpha.kubernetes.io/unsafe-sysctls": _SYSCTLS,
 }
 _COMPARED_MAX = 16
-"""A port is held against so many before it of the same number: the work stays linear."""
+"""How many earlier ports with the same number a port is compared to; keeps the work linear."""
 
 
 def pod(tree: Tree, prefix: str) -> Iterator[str]:

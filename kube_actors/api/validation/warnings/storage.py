@@ -1,4 +1,4 @@
-"""Volumes, claims and what is mounted: parts of bytes, old ways, keys that are none."""
+"""Warnings for storage and Secrets: fractional bytes, deprecated settings, invalid TLS keys."""
 
 import base64
 from collections.abc import Iterator

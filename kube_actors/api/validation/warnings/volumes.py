@@ -1,4 +1,4 @@
-"""A pod's volumes: files that hide each other."""
+"""Warnings for a pod's volumes: overlapping file paths."""
 
 from collections.abc import Iterator
 
@@ -14,7 +14,7 @@ _NOUNS = {
     "clusterTrustBundle": "ClusterTrustBundle",
 }
 _COMPARED_MAX = 64
-"""Files are held against each other up to so many: the work stays linear."""
+"""The most files that are compared with each other; keeps the work linear."""
 
 
 def volume(tree: Tree, path: str) -> Iterator[str]:
@@ -35,7 +35,7 @@ def volume(tree: Tree, path: str) -> Iterator[str]:
 
 
 def _files(holder: Tree) -> Iterator[tuple[str, str]]:
-    """Give the paths that a volume or a projection names, each with where it is from."""
+    """Return the paths that a volume or a projection names, each with where it is from."""
     for key, source in holder.items():
         if key in _NOUNS:
             name = source.get("name") or source.get("secretName")
