@@ -1,4 +1,4 @@
-"""Bringing the cache to where a read wants it: newest, at least N, or whatever it has."""
+"""resourceVersion semantics of reads: wait until the cache is current, at least at N, or not."""
 
 import anyio
 

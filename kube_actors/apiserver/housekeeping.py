@@ -1,4 +1,4 @@
-"""What an apiserver does by itself now and then: bookmarks for watchers, compaction of history."""
+"""The apiserver's periodic tasks: watch bookmarks and store compaction."""
 
 import logging
 
@@ -12,7 +12,7 @@ _log = logging.getLogger(__name__)
 
 
 async def run_bookmarks(server: Server) -> None:
-    """Tell watchers how far they are, so that they can resume after a quiet time."""
+    """Send periodic bookmarks, so that watchers can resume after a quiet period."""
     while True:
         await anyio.sleep(server.config.bookmark_interval_s)
         server.cache.bookmark_all()

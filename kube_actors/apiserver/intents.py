@@ -1,8 +1,8 @@
-"""Configurations that changed nothing when they were applied: they change nothing again.
+"""Cache of no-op server-side applies.
 
-Controllers apply what they want again and again, mostly to an object that has it all. Of such a
-request a digest is kept beside the revision of that object; what it says is neither read nor merged
-again until somebody writes the object or its kind. Admission is asked all the same.
+Controllers apply the same configuration repeatedly, mostly without effect. Such a request's digest
+is kept with the object's revision, and the request is neither decoded nor merged again until the
+object or its CRD changes. Admission still runs.
 """
 
 from collections import OrderedDict
@@ -15,22 +15,24 @@ _State = tuple[int, tuple[Compare, ...]]
 
 
 def digest(body: bytes, *terms: str) -> bytes:
-    """Return what stands for a configuration and the terms on which it is applied."""
+    """Return a digest of an applied configuration and its request parameters."""
     return blake2b(body, digest_size=16, key=blake2b("\0".join(terms).encode()).digest()).digest()
 
 
 class Intents:
-    """The last ``INTENTS_MAX`` of one apiserver, each with the state that had it all."""
+    """An apiserver's last ``INTENTS_MAX`` no-op applies, each with the state that it matched."""
 
     def __init__(self) -> None:
         self._met: OrderedDict[bytes, _State] = OrderedDict()
 
     def knows(self, intent: bytes) -> bool:
-        """Whether it was met once, so that nothing is wrong with it."""
+        """Check whether this apply was a no-op before, which shows that it is valid."""
         return intent in self._met
 
     def is_met(self, intent: bytes, revision: int, pins: tuple[Compare, ...]) -> bool:
-        """Whether an object has it all that was written at ``revision``, its kind as ``pins``."""
+        """Check whether the apply is a no-op for the object at ``revision`` and its CRD at
+        ``pins``.
+        """
         return self._met.get(intent) == (revision, pins)
 
     def meet(self, intent: bytes, revision: int, pins: tuple[Compare, ...]) -> None:

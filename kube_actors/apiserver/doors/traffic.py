@@ -1,8 +1,8 @@
-"""What all requests of one HTTP door may cost together: bytes brought, work, bytes carried away.
+"""In-flight limits of one HTTP listener: request bytes, concurrency and response bytes.
 
-A body is counted once the pipeline knows whose it is and that he may, before anything of it is
-read. When it is whole the request waits for its turn. One that may last, such as a watch, keeps no
-seat but a connection: those are counted too. What is too much is a 429 that asks to come again.
+A body is read and counted only after authentication and authorization. Once it is complete, the
+request queues for seats. A long-running request, such as a watch, holds no seat but is counted
+against its own limit. The excess gets a 429 that asks the client to retry.
 """
 
 from collections.abc import Awaitable, Callable, Mapping
@@ -26,7 +26,7 @@ _STALLED = "the server holds too many bytes of answers, please try again later"
 
 
 class Traffic:
-    """One for each door."""
+    """The in-flight limiters shared by all requests of one listener."""
 
     def __init__(self, server: Server) -> None:
         self.config = config = server.config
@@ -38,7 +38,7 @@ class Traffic:
 
 
 class Visit:
-    """One request's part of the traffic; ``leave`` gives everything back."""
+    """One request's reservations in ``Traffic``; ``leave`` releases them all."""
 
     __slots__ = (
         "_answer",
@@ -72,9 +72,7 @@ class Visit:
         self.headers: tuple[tuple[bytes, bytes], ...] = ()
 
     async def bring(self, request: Request, user: User, target: Target) -> Request:
-        """Return the request with its body once it is its turn; raises ``StatusError`` 400, 413 or
-        429.
-        """
+        """Read the body and wait for seats; raises ``StatusError`` 400, 413 or 429."""
         traffic = self._traffic
         self.who = user.name
         flow = traffic.reception.flow(user, target)
@@ -116,9 +114,10 @@ class Visit:
                 return chunks[0] if len(chunks) == 1 else b"".join(chunks)
 
     def answered(self, *, unfinished: bool = False) -> None:
-        """Give the body and the seats back: whatever was made of them is made.
+        """Release the body's bytes and the seats, once the response is built.
 
-        An ``unfinished`` answer is made while it is sent, and counts for its flow's pace till then.
+        An ``unfinished`` response is built while it is sent, and counts for its flow's pacing until
+        then.
         """
         if self._turn is not None:
             self._traffic.reception.leave(self._turn)
@@ -131,9 +130,9 @@ class Visit:
             self._body = 0
 
     def hold(self, size: int) -> None:
-        """Count an answer's bytes until ``leave``; raises ``StatusError`` 429.
+        """Reserve a response's bytes until ``leave``; raises ``StatusError`` 429.
 
-        The answer to a write is owed: it happened.
+        The response to a write is never rejected, because the write has happened.
         """
         owed = self._method not in ("GET", "HEAD")
         if not self._traffic.answers.take(self.who, size, owed=owed):

@@ -1,8 +1,8 @@
-"""A WebSocket through ``proxy``: whole messages both ways, for that is how ASGI has them.
+"""WebSocket tunnel for the ``proxy`` subresource; it relays whole messages, as ASGI does.
 
-Each side's pings are answered by us. Whoever closes or vanishes ends the other's too, and so does
-a silence of hours. Only reading says that a side has ended: one that cannot be written to any more
-may have last words on their way.
+We answer each side's pings. A close or disconnect on one side closes the other, as does the idle
+timeout. Only a read shows that a side has ended: after a write fails, its last messages may still
+be in transit.
 """
 
 import math
@@ -24,14 +24,14 @@ Send = Callable[[Message], Awaitable[None]]
 
 MESSAGE_BYTES_MAX = 16 << 20
 PARTING_S = 5.0
-"""How long a tunnel stands once a side has left: closing on unread bytes would take ours along."""
+"""Linger time after one side leaves: closing with unread bytes could discard what we sent."""
 _AWAY, _TOO_BIG, _FAILED = 1001, 1009, 1011
 _NEVER_SENT = (1005, 1006)
 _GONE = (OSError, ProtocolError, anyio.BrokenResourceError, anyio.EndOfStream)
 
 
 async def tunnel(there: Relayed, receive: Receive, send: Send) -> None:
-    """Accept the client as the other server has accepted us, and carry until either ends."""
+    """Accept the client's WebSocket as the backend accepted ours, and relay until either ends."""
     assert there.pieces is not None
     assert there.say is not None
     protocol = dict(there.headers).get(b"sec-websocket-protocol", b"").decode("latin-1")

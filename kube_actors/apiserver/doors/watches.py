@@ -1,8 +1,8 @@
-"""The watches of the channel door: one has a task only while something is being sent to it.
+"""Watches over the actor channel; a watch has a task only while events are being sent.
 
-Every node has one and nearly all are silent. Those with news stand in a line, which one task works
-off. Whenever that turns to a watch, which may have to wait for its reader, it calls another for the
-rest of the line: so none waits for another longer than a turn of the loop.
+Every node has a watch and nearly all are idle. Those with events join a queue that one task drains.
+Sending may block on the reader, so before each send that task starts another for the rest of the
+queue. No watch waits for another for more than one event loop iteration.
 """
 
 from collections import deque
@@ -20,7 +20,7 @@ from kube_actors.client import ApiRefused, WatchBatch
 
 @define(eq=False)
 class _Watch:
-    """``asleep``: it is neither in the line nor being sent to."""
+    """An open watch; ``asleep`` means that it is neither queued nor being sent to."""
 
     answer: WatchAnswer
     delivery: Delivery
@@ -29,7 +29,7 @@ class _Watch:
 
 
 class ChannelWatches:
-    """Spawn ``run``; watches end with their time, with their reader (``sweep``) and with that."""
+    """All channel watches. They end on timeout, when ``sweep`` finds no reader, or with ``run``."""
 
     def __init__(self, actor: Actor) -> None:
         # Not the system's: these die with the actor, and what they raise is its crash.
@@ -97,7 +97,7 @@ class ChannelWatches:
                 watch.asleep = True
 
     def _close(self, watch: _Watch, refusal: ApiRefused | None = None) -> None:
-        """Tell the reader too; a sender that waits for its credit is woken by that."""
+        """End a watch and close its stream, which also wakes a sender that waits for credit."""
         watch.delivery.open().close(refusal)
         self._end(watch)
 

@@ -1,8 +1,8 @@
-"""Priority and fairness: whose request is served next when more come than can be.
+"""API Priority and Fairness (flow control): decides which request runs next under overload.
 
-A FlowSchema says to which level a request belongs and whose flow it is, a
-PriorityLevelConfiguration how many seats the level has and how long its queues are. Everything
-here is pure and decides at once; a door waits for the turn that it was given. Source: KEP-1040.
+A FlowSchema assigns a request to a priority level and a flow; a PriorityLevelConfiguration sets the
+level's seats and queue lengths. Everything here is pure and decides at once; the HTTP transport
+does the waiting. Source: KEP-1040.
 """
 
 from kube_actors.apiserver.fairness.configuration import GROUP, Configured, configured

@@ -1,4 +1,4 @@
-"""What FlowSchemas and PriorityLevelConfigurations come to, read once for many requests. Pure."""
+"""Compile FlowSchemas and PriorityLevelConfigurations into a classifier and seat limits. Pure."""
 
 import math
 from collections.abc import Iterable, Mapping
@@ -18,13 +18,13 @@ from kube_actors.apiserver.target import Target
 
 GROUP = "flowcontrol.apiserver.k8s.io"
 FLOWS_KEPT = 4096
-"""So many kinds of request are remembered with their flow."""
+"""The size of the cache of classification results."""
 _WIDEST = 10
 _WIDEST_PART = 0.15
 
 
 class Configured:
-    """``limits`` by level; ``flow`` finds where a request belongs."""
+    """A compiled configuration: ``limits`` by priority level, and ``flow`` to classify requests."""
 
     def __init__(self, levels: Mapping[str, Object], schemas: list[Object], seats: int) -> None:
         self.limits = _limits(levels, seats)

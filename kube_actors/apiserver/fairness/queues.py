@@ -1,8 +1,8 @@
-"""The queues of one level: flows take turns, however much one of them asks for.
+"""Fair queuing within one priority level: flows take turns, however much one of them sends.
 
-Start-time fair queueing (Goyal, Vin and Cheng, 1996): each queue has a virtual time at which its
-next request begins, and the earliest begins first. A request costs its seats times how long it
-holds them: the least of it is counted when it begins, the rest when it ends.
+Start-time fair queueing (Goyal, Vin and Cheng, 1996): each queue has a virtual start time for its
+next request, and the earliest goes first. A request costs its seats times its duration. The minimum
+is charged when it starts, the rest when it ends.
 """
 
 from collections import deque
@@ -10,11 +10,11 @@ from collections.abc import Callable
 from typing import Any
 
 LEAST_S = 0.001
-"""Who holds his seats for less has held them for so long: clocks may stand still."""
+"""The minimum duration that a request is charged, because the clock may stand still."""
 
 
 class Turn:
-    """One request's place. It is ``seated``, or waits until ``called`` is called."""
+    """One request's queue ticket. It is ``seated``, or waits until ``called`` is invoked."""
 
     __slots__ = ("called", "level", "queue", "seated", "since_s", "width")
 
@@ -38,7 +38,7 @@ class _Queue:
 
 
 class Queues:
-    """Queues are made when they are needed: there may be millions of numbers."""
+    """The queue set of one level. Queues are created on demand: millions may be configured."""
 
     def __init__(self) -> None:
         self._queues: dict[int, _Queue] = {}
@@ -56,7 +56,9 @@ class Queues:
         return sum(len(queue.waiting) for queue in self._busy)
 
     def join(self, turn: Turn, hand: tuple[int, ...], length: int) -> bool:
-        """Let a request wait in the shortest queue of its hand; False if that is full."""
+        """Add a request to the shortest queue of its shuffle-sharding hand; False if that
+        is full.
+        """
         # Where several are as short, each has its turn.
         self._joined += 1
         first = self._joined % len(hand)
@@ -79,11 +81,11 @@ class Queues:
         return len(queue.waiting) if queue is not None else 0
 
     def next(self) -> Turn:
-        """Return whose turn it is; somebody must wait."""
+        """Return the next request to dispatch; at least one must be waiting."""
         return min(self._busy, key=_start).waiting[0]
 
     def begin(self, turn: Turn, now_s: float) -> None:
-        """Serve who is ``next``."""
+        """Dispatch the request that ``next`` returned."""
         queue = turn.queue
         assert queue is not None
         assert queue.waiting[0] is turn
@@ -94,7 +96,7 @@ class Queues:
         self._remove(turn, queue)
 
     def end(self, turn: Turn, now_s: float) -> None:
-        """Count what a request that was served cost."""
+        """Charge a finished request's cost to its queue."""
         queue = turn.queue
         assert queue is not None
         queue.start += turn.width * max(0.0, now_s - turn.since_s - LEAST_S)
@@ -102,7 +104,7 @@ class Queues:
         self._forget(queue)
 
     def give_up(self, turn: Turn) -> None:
-        """Let somebody go who still waits."""
+        """Remove a request that is still waiting."""
         assert turn.queue is not None
         self._remove(turn, turn.queue)
         self._forget(turn.queue)

@@ -1,4 +1,4 @@
-"""Which FlowSchema a request matches, and which flow of it the request belongs to. Pure."""
+"""FlowSchema matching, flow distinguishers and shuffle sharding. Pure."""
 
 import hashlib
 from collections.abc import Collection, Iterable
@@ -15,10 +15,10 @@ _ANY = ("*",)
 
 @attrs.frozen(eq=False)
 class Flow:
-    """Requests that share their part of a level's seats; ``hand`` are the queues dealt to it.
+    """A flow: requests that share a part of a level's seats. ``hand`` lists its queues.
 
-    ``headers`` name schema and level by uid in every answer: names would tell too much. ``key`` is
-    the same for all requests of a flow.
+    ``headers`` identify schema and level in every response by uid, since names would reveal too
+    much. ``key`` is the same for all requests of a flow.
     """
 
     schema: str
@@ -51,7 +51,9 @@ def distinguisher(schema: Object, user: User, target: Target) -> str:
 
 
 def deal(schema: str, distinguished: str, queues: int, hand: int) -> tuple[int, ...]:
-    """Choose ``hand`` different ones of ``queues``, the same ones for the same flow every time."""
+    """Shuffle sharding: choose ``hand`` distinct queues of ``queues``, deterministically
+    per flow.
+    """
     digest = hashlib.sha256(f"{schema}\0{distinguished}".encode()).digest()
     chance = int.from_bytes(digest, "big")
     taken: list[int] = []

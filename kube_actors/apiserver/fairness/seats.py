@@ -1,8 +1,8 @@
-"""How many requests are served at once, and how levels share and lend their seats. Pure.
+"""Concurrency limits (seats) of priority levels, with lending and borrowing. Pure.
 
-Every level has a share of all seats. A part of it is always its own; the rest is lent while it is
-not asked for, to one request at a time: a lender who wants it back is served before any borrower.
-(Kubernetes moves limits every ten seconds instead, by what was asked for lately.)
+Every level has a nominal share of all seats. Part of it is reserved; the rest is lent while unused,
+one request at a time, and a lender is served before any borrower. (Kubernetes instead adjusts the
+limits every ten seconds, by recent demand.)
 """
 
 from collections.abc import Callable, Mapping
@@ -15,10 +15,10 @@ from kube_actors.apiserver.fairness.schemas import Flow
 
 @attrs.frozen
 class Limits:
-    """Seats of one level: its share, those it always has, and how many it may ever hold.
+    """One level's seat limits: ``nominal``, reserved (``least``) and with borrowing (``most``).
 
-    One request takes at most ``widest``. ``length`` is that of each of its queues, 0 where nobody
-    waits. An exempt level has no limit; what it holds is not lent.
+    One request takes at most ``widest`` seats. ``length`` is the limit of each queue, 0 for no
+    queuing. An exempt level has no limit; the seats that it holds are not lent.
     """
 
     nominal: int
@@ -44,7 +44,7 @@ class _Level:
 
 
 class Seats:
-    """``clock`` gives seconds; it is read only while somebody waits, or did."""
+    """The seat dispatcher for all levels. ``clock`` (seconds) is read only for queued requests."""
 
     def __init__(self, clock: Callable[[], float]) -> None:
         self._clock = clock
@@ -80,9 +80,9 @@ class Seats:
         return found.used, found.queues.waiting
 
     def enter(self, flow: Flow, width: int = 1) -> Turn | None:
-        """Give a request seats or a place in a queue; None: there is neither.
+        """Seat or queue a request; return None if it is rejected.
 
-        Who waits sets ``called`` at once. Every turn ends with ``leave``.
+        For a queued request the caller sets ``called`` at once. Every turn ends with ``leave``.
         """
         level = self._levels[flow.level]
         limits = level.limits
@@ -97,7 +97,7 @@ class Seats:
         return turn
 
     def leave(self, turn: Turn) -> None:
-        """End a turn, seated or not, and call those for whom there is room now."""
+        """End a turn, seated or not, and dispatch waiting requests that now fit."""
         level: _Level = turn.level
         if not turn.seated:
             level.queues.give_up(turn)
@@ -126,7 +126,7 @@ class Seats:
         )
 
     def _call(self) -> None:
-        """Serve who waits, those levels first that have least of what is theirs."""
+        """Dispatch waiting requests, least loaded level first."""
         while self._waiting:
             waiting = [level for level in self._levels.values() if level.queues]
             for level in sorted(waiting, key=_load):

@@ -1,7 +1,7 @@
-"""What becomes of the objects that every cluster has, and what schemas are told of their level.
+"""Maintenance of the default flow control objects and of the ``Dangling`` condition. Pure.
 
-Mandatory ones are always put right. A suggested one is kept up to date until somebody takes it
-over: by the annotation, or by changing its spec where there is none. Pure.
+Mandatory objects are always restored. A suggested one is kept up to date until a user takes it
+over, through the auto-update annotation or, without one, by changing its spec.
 """
 
 from kube_actors.api import Object
@@ -13,7 +13,7 @@ DANGLING = "Dangling"
 
 
 def revised(existing: Object, wanted: Object) -> Object:
-    """Return the object as it should be; the very one that is given if it is."""
+    """Return the reconciled object, or ``existing`` itself if nothing changes."""
     metadata = existing["metadata"]
     annotations = metadata.get("annotations") or {}
     said = annotations.get(AUTO_UPDATE, "")
@@ -39,7 +39,7 @@ def _spec(existing: Object, wanted: Object) -> Object:
 
 
 def dangling(schema: Object, *, found: bool, timestamp: str) -> Object:
-    """Return a FlowSchema that says whether its level is there; the same one if it does."""
+    """Return the FlowSchema with its ``Dangling`` condition set; the same object if unchanged."""
     level = schema["spec"]["priorityLevelConfiguration"]["name"]
     ending = "it exists" if found else "there is no such object"
     joint = "and" if found else "but"

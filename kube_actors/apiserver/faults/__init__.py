@@ -1,8 +1,8 @@
-"""Faults on purpose between the API and its clients, by rules that are data (``debug.FaultRule``).
+"""Fault injection between the API and its clients, by declarative ``debug.FaultRule`` rules.
 
-A rule strikes requests of the HTTP door, in whatever language their client is written. The
-cluster's own components and ``Cluster.client`` come through the channel and are never struck. While
-no rule stands and nobody listens, a request costs a look at an empty dict and an empty list.
+Rules apply to HTTP requests, so they work for clients in any language. The cluster's own components
+and ``Cluster.client`` use the actor channel and are never affected. Without rules or trace
+listeners, the cost per request is a check of an empty dict and an empty list.
 """
 
 from kube_actors.apiserver.faults.book import RuleBook, Subject

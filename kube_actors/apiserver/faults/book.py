@@ -1,6 +1,6 @@
-"""Which rules stand, and whether one strikes what has come.
+"""The active fault injection rules, and matching them against requests and watch events.
 
-Deciding is pure, by the clock that it is given; only ``hold`` waits.
+Matching is pure, given a clock; only ``hold`` waits.
 """
 
 from collections import deque
@@ -17,14 +17,14 @@ from kube_actors.api.selectors import LabelSelector, parse_label_selector
 from kube_actors.debug import KINDS, ApiFaults, FaultHit, FaultRule, StandingRule, Traced
 
 HITS_MAX = 1000
-"""So many are remembered of all rules together; rules count their own."""
+"""The number of recent hits kept across all rules; each rule also counts its own."""
 
 
 @attrs.frozen
 class Subject:
-    """Who asks for what: of a request, or of one event of a watch.
+    """The attributes of a request or a watch event that fault rules match.
 
-    ``resource`` has its subresource behind a slash; ``labels`` is None where no object is known.
+    ``resource`` includes the subresource after a slash; ``labels`` is None if no object is known.
     ``revision`` is the store's at that moment.
     """
 
@@ -42,11 +42,11 @@ class Subject:
 
 
 Possible = Callable[[FaultRule], bool]
-"""Whether a fault can happen to what has come; what cannot is not counted."""
+"""Checks whether a rule's fault applies to the request or event; if not, it is not counted."""
 
 
 class Standing:
-    """A rule that is not healed, and what it has done."""
+    """An active fault rule and its counters."""
 
     def __init__(self, rule: FaultRule, added_s: float, labels: LabelSelector) -> None:
         self.rule = rule
@@ -60,7 +60,7 @@ class Standing:
         self._labels = labels
 
     def strikes(self, subject: Subject, now_s: float, possible: Possible) -> bool:
-        """Count ``subject`` if the rule means it, and say whether its turn has come."""
+        """Count ``subject`` if the rule matches it, and return whether to inject the fault."""
         rule, since_s = self.rule, now_s - self.added_s
         if since_s < rule.begin_s or (rule.end_s and since_s >= rule.end_s):
             return False
@@ -80,13 +80,13 @@ class Standing:
         return True
 
     def heal(self) -> None:
-        """Strike nothing any more, and let go what is held."""
+        """Deactivate the rule and release everything that it delays."""
         self.healed = True
         if self._gate is not None:
             self._gate.set()
 
     async def hold(self) -> None:
-        """Keep back whoever asks, for as long as the rule says or until it is healed."""
+        """Wait for the rule's delay, or until it is healed."""
         rule = self.rule
         wait_s = rule.delay_s + (self.random.random() * rule.jitter_s if rule.jitter_s else 0.0)
         if self._gate is None:
@@ -119,9 +119,9 @@ def _fits(patterns: tuple[str, ...], text: str) -> bool:
 
 
 class RuleBook:
-    """The rules of one cluster's HTTP doors; ``standing`` is empty while there are none.
+    """The fault rules of one cluster's HTTP listeners; ``standing`` holds the active ones.
 
-    ``now`` is a clock in seconds that never goes back. ``listeners`` hear all that passes.
+    ``now`` is a monotonic clock in seconds. ``listeners`` receive a trace of all traffic.
     """
 
     def __init__(self, now: Callable[[], float]) -> None:
@@ -133,10 +133,9 @@ class RuleBook:
         self.listeners: list[Callable[[Traced], None]] = []
 
     def add(self, *rules: FaultRule) -> tuple[str, ...]:
-        """Let rules stand until they are healed, and return their names.
+        """Activate rules until they are healed, and return their names.
 
-        Raises ValueError, and adds none, for a name that another has and for labels that are no
-        selector.
+        Raises ValueError, and adds none, for a duplicate name or an invalid label selector.
         """
         added: dict[str, Standing] = {}
         for rule in rules:
@@ -183,9 +182,9 @@ class RuleBook:
     def striking(
         self, subject: Subject, possible: Possible, *, of_events: bool = False
     ) -> Iterator[Standing]:
-        """Give the rules that strike ``subject`` in the order in which they were added.
+        """Yield the rules that fire for ``subject``, in the order in which they were added.
 
-        Each is asked when its turn comes: what an earlier one ends concerns no later one.
+        Rules are evaluated lazily, so later ones never see a request that an earlier one ended.
         """
         for each in tuple(self.standing.values()):
             now_s = self._now()
@@ -206,7 +205,7 @@ class RuleBook:
 
     @property
     def hits(self) -> tuple[FaultHit, ...]:
-        """What was struck, the oldest first, also by rules that are healed."""
+        """The injected faults, oldest first, including those of healed rules."""
         return tuple(self._hits)
 
     def describe(self) -> ApiFaults:

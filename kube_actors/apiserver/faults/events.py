@@ -1,4 +1,4 @@
-"""What becomes of events of a watch while rules stand: a plan that the door carries out. Pure."""
+"""Plan the faults to inject into a watch's events; the transport carries the plan out. Pure."""
 
 from collections.abc import Sequence
 from functools import partial
@@ -33,7 +33,7 @@ class Step:
 
 
 def watched(request: Request, user: str) -> Subject:
-    """Return whose watch it is, and of what."""
+    """Return the ``Subject`` of a watch request."""
     target = parse_target(BUILTIN, request.method, request.path, watching=True)
     return subject_of(request, user, target, name="", labels=None)
 
@@ -75,7 +75,7 @@ def plan(book: RuleBook, watch: Subject, events: Sequence[WatchEvent]) -> list[S
 def trace_events(
     book: RuleBook, cache: WatchCache, watch: Subject, events: Sequence[WatchEvent]
 ) -> None:
-    """Tell the book's listeners of events that leave now, and which are not true any more."""
+    """Report outgoing events to the trace listeners, marking those that are already stale."""
     for event in events if book.listeners else ():
         subject, newest = _about(watch, event), 0
         if event.type in ("ADDED", "MODIFIED"):

@@ -1,7 +1,7 @@
-"""Carries out what the rules say, at the HTTP door.
+"""Inject faults into HTTP requests and responses.
 
-It stands where a request's body is brought in: who asks, and that he may, is known by then, and
-nothing is done yet. What has to happen to the answer is remembered until the answer is there.
+The injector wraps the reading of the body: after authentication and authorization, and before any
+effect. Faults for the response are remembered until it is ready.
 """
 
 from collections.abc import Awaitable, Callable, Mapping
@@ -38,7 +38,7 @@ _STATUSES: Mapping[int, Callable[[str], StatusError]] = {
 
 
 class Injector:
-    """One request while rules stand or somebody listens; asked in the order of its methods."""
+    """The fault injector and tracer for one request: call ``bring``, then ``answered``."""
 
     def __init__(self, book: RuleBook, server: Server, bring: Bring) -> None:
         self._book = book
@@ -51,7 +51,7 @@ class Injector:
         self._as_of = 0
 
     async def bring(self, request: Request, user: User, target: Target) -> Request:
-        """Bring the body in, then let the rules strike; raises ``StatusError`` if one says so."""
+        """Read the body, then apply the rules; raises ``StatusError`` if a rule injects one."""
         request = await self._bring(request, user, target)
         if not target.is_resource:
             self._asked = subject_of(request, user.name, target, name=target.path, labels=None)
@@ -143,7 +143,7 @@ class Injector:
 
 
 def _refused(server: Server, request: Request) -> Subject:
-    """Return what was asked by somebody who was not let in."""
+    """Return the ``Subject`` of a request that was rejected before it reached the injector."""
     watching = bool(request.query.flag("watch"))
     target = parse_target(server.kinds, request.method, request.path, watching=watching)
     name = target.name if target.is_resource else target.path
@@ -190,7 +190,7 @@ async def cut_short(send: Send, message: dict[str, Any]) -> None:
 def subject_of(
     request: Request, user: str, target: Target, *, name: str, labels: Mapping[str, str] | None
 ) -> Subject:
-    """Return whom and what a request concerns; the nearest address alone is certain."""
+    """Return a request's ``Subject``, with the nearest address, the only trustworthy one."""
     resource, shown = target.resource, request.credentials.user
     if target.subresource:
         resource = f"{resource}/{target.subresource}"

@@ -1,4 +1,4 @@
-"""Which faults can happen to a request, and which of them Kubernetes' promises allow. Pure."""
+"""Check which faults can apply to a request within Kubernetes' API guarantees. Pure."""
 
 from kube_actors.apiserver.cache import revision_before
 from kube_actors.apiserver.request import Query
@@ -8,7 +8,7 @@ from kube_actors.debug import WRITES, FaultRule
 
 
 def is_possible(rule: FaultRule, target: Target, query: Query, server: Server) -> bool:
-    """Say whether a rule can strike a request."""
+    """Check whether a rule's fault can apply to a request."""
     match rule.fault:
         case "status":
             return rule.beyond or _may_answer(rule.code, target.verb, query)
@@ -32,7 +32,7 @@ def _may_answer(code: int, verb: str, query: Query) -> bool:
 
 
 def stale_revision(rule: FaultRule, target: Target, query: Query, server: Server) -> int | None:
-    """Return of which revision a read is answered; None if it has to be the newest, or is."""
+    """Return the revision for a stale read; None if the read must be current, or would be."""
     version = query.get("resourceVersion")
     if target.kind is None or target.verb in WRITES or target.subresource or query.has("continue"):
         return None

@@ -1,4 +1,4 @@
-"""A request as it would be if the server's clock were ahead of its client's."""
+"""Clock skew fault: treat a request as if the server's clock were ahead of the client's."""
 
 import re
 from contextlib import suppress

@@ -1,10 +1,10 @@
 """One HTTP/1.1 connection over any byte stream, served by one ASGI application.
 
-Requests are answered one after another in the connection's own task: no task, queue or cancel
-scope per request. One cancel scope per connection carries whichever deadline applies now (idle,
-head, send); a body's is another's, because it can be answered. The peer's faults end the
-connection quietly; the application's crash is answered with a 500 and logged, so it stays its own.
-An application that raises ``ConnectionAbortedError`` asks that its answer be cut.
+Requests are served in sequence in the connection's own task, with no task, queue or cancel scope
+per request. One cancel scope per connection carries the current deadline (idle, head, send); the
+body has its own, because its timeout gets a response. Peer errors close the connection quietly. An
+application crash is logged and answered with a 500, and goes no further. An application raises
+``ConnectionAbortedError`` to abort its response.
 """
 
 import logging
@@ -41,10 +41,10 @@ PEER_FAULTS = (
     ssl.SSLError,
 )
 PUT_OFF = "kube_actors.put_off"
-"""Of our own in a scope: ``BareStream.put_off``, for who only waits for the peer to leave."""
+"""Our scope key for ``BareStream.put_off``, for code that only waits for a disconnect."""
 ASGI = {"version": "3.0", "spec_version": "2.4"}
 _UPGRADED_READS = 8
-"""So many times as much is read at once of who has been let in: he may be copying files."""
+"""Reads of an accepted upgrade are this many times larger: the client may be copying files."""
 _log = logging.getLogger(__name__)
 
 
@@ -61,7 +61,7 @@ class Closable(Protocol):
 
 @attrs.frozen(kw_only=True)
 class Endpoint:
-    """What the connection is: ``extensions`` go into every ASGI scope as they are."""
+    """A connection's scheme and addresses; ``extensions`` go into every ASGI scope unchanged."""
 
     scheme: str = "http"
     client: tuple[str, int] | None = None
@@ -69,7 +69,7 @@ class Endpoint:
     extensions: dict[str, dict[str, Any]] = attrs.field(factory=dict)
 
     def scope(self, request: Incoming) -> Scope:
-        """Return a request that came here as ASGI has it."""
+        """Return the ASGI scope of a request on this connection."""
         raw_path, _, query = request.target.partition(b"?")
         path = unquote_to_bytes(raw_path) if b"%" in raw_path else raw_path
         return {
@@ -204,7 +204,7 @@ class _Connection:
         return False
 
     async def _part(self, socket: WebSocket | Upgrade) -> bool:
-        """End an upgrade that the application is done with; its peer may read what was said."""
+        """Close an upgrade that the application has finished, letting the peer read the rest."""
         if not socket.accepted and not socket.finished and not self.gone:
             return await self._fail()
         with anyio.move_on_after(self._limits.lingering_timeout_s):

@@ -24,7 +24,7 @@ class ClientGone(OSError):
 
 
 class Line(Protocol):
-    """What an exchange needs of its connection."""
+    """The interface that an ``Exchange`` needs from its connection."""
 
     started: bool
     """Set once the head of the response is being sent."""
@@ -52,7 +52,7 @@ class Line(Protocol):
 
 
 class Exchange:
-    """``finished`` says the response is whole; ``keep_alive`` whether another may follow."""
+    """One HTTP/1.1 request and response. ``keep_alive`` allows another once it is ``finished``."""
 
     __slots__ = (
         "_bodiless",

@@ -1,4 +1,4 @@
-"""What one HTTP connection may cost: every bound of the server in one frozen place."""
+"""Size limits and timeouts of the HTTP server."""
 
 import attrs
 from attrs.validators import gt
@@ -6,15 +6,14 @@ from attrs.validators import gt
 
 @attrs.frozen(kw_only=True)
 class Limits:
-    """Sizes are in bytes, times in seconds; all must be positive.
+    """The HTTP server's limits. Sizes are in bytes, times in seconds; all must be positive.
 
-    ``unread_body_bytes_max`` is what is read past of a body that nobody wanted, so that the next
-    request is found; ``lingering_bytes_max`` what is swallowed after the last answer, so that the
-    peer can read it; ``behind_bytes_max`` what a peer may send while a watch or a log is streamed
-    to it: more ends the connection. ``head_timeout_s`` and ``body_timeout_s`` are for the whole
-    head and the whole body (408), ``send_timeout_s`` for each piece of ``piece_bytes`` of an
-    answer. ``message_bytes_max`` is for one message of a WebSocket, ``streams_max`` for the
-    requests that one connection of HTTP/2 has at a time.
+    ``unread_body_bytes_max`` is how much of an unread body is skipped to reach the next request.
+    ``lingering_bytes_max`` is how much is discarded after the last response, so that the peer can
+    read it. ``behind_bytes_max`` is how much a peer may send while a watch or a log is streamed to
+    it; more closes the connection. ``head_timeout_s`` and ``body_timeout_s`` cover the whole head
+    and body (408), ``send_timeout_s`` each ``piece_bytes`` of a response. ``message_bytes_max``
+    bounds one WebSocket message, ``streams_max`` the concurrent streams of one HTTP/2 connection.
     """
 
     head_bytes_max: int = attrs.field(default=64 * 1024, validator=gt(0))

@@ -1,10 +1,9 @@
-"""Bytes in, requests out: httptools' callbacks gathered into plain request records.
+"""HTTP/1.1 request parser, built on httptools' callbacks.
 
-Several pipelined requests may come out of one read; they are kept in arrival order. A request
-that breaks the protocol or a limit becomes one ``BadRequest`` with the status to answer, after
-which the connection must close. What two readers of one stream could understand differently
-(RFC 9112, 11.2) is refused, never guessed: by the parser, and here where it is lenient. Trailers
-are counted and dropped. Nothing here waits.
+One read may give several pipelined requests, which are kept in order. A protocol or limit violation
+raises ``BadRequest`` with the response status, and the connection must then close. Ambiguous
+framing (request smuggling, RFC 9112, 11.2) is rejected: by httptools, and here where it is lenient.
+Trailers are counted and dropped. Nothing here waits.
 """
 
 import re
@@ -79,7 +78,9 @@ class Incoming:
 
 
 class RequestReader:
-    """Feed it what the socket gave; take whole heads from ``ready``."""
+    """Incremental parser: ``feed`` it bytes, and take requests with complete heads from
+    ``ready``.
+    """
 
     __slots__ = (
         "_current",
@@ -204,7 +205,7 @@ class RequestReader:
         self.ready.append(current)
 
     def on_chunk_header(self) -> None:
-        """Allow a chunk its framing; extensions are paid from the same purse as trailers."""
+        """Exempt a chunk's framing from the budget that extensions and trailers share."""
         self._spent -= min(_CHUNK_FRAMING_BYTES, self._spent)
 
     def on_body(self, body: bytes) -> None:

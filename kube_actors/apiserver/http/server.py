@@ -48,7 +48,7 @@ class _Greeting:
 
 @attrs.frozen
 class _Closing:
-    """One that has made room already."""
+    """A placeholder for a connection that was already closed to free a slot."""
 
     busy: bool = True
 
@@ -57,7 +57,7 @@ class _Closing:
 
 
 class Drain:
-    """Ask a server to end: ``begin`` closes idle connections, busy ones after their answer."""
+    """Tracks connections for graceful shutdown: ``begin`` closes idle ones, busy ones when done."""
 
     def __init__(self) -> None:
         self._begun = anyio.Event()
@@ -105,9 +105,9 @@ class Drain:
             self._empty.set()
 
     def make_room(self) -> bool:
-        """Close the oldest connection without a request at hand; False if none is found.
+        """Close the oldest idle connection; return False if none is found.
 
-        Or whoever opens connections and says nothing would keep all newcomers out.
+        Otherwise a client that opens silent connections could lock out all others.
         """
         for ticket, connection in list(islice(self._open.items(), _SEARCHED_MAX)):
             self._open.move_to_end(ticket)

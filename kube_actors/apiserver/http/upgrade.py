@@ -1,6 +1,6 @@
-"""A request to go on in another protocol than WebSocket (RFC 9110, 7.8); ASGI has no words for it.
+"""HTTP Upgrade (RFC 9110, 7.8) to protocols other than WebSocket, as our own ASGI extension.
 
-Ours: the scope has the extension ``upgrade`` with ``to``. It is a request like any other until the
+The scope has the extension ``upgrade`` with ``to``. The request is an ordinary one until the
 application sends ``upgrade.accept`` with ``headers``; then ``upgrade.send`` and ``upgrade.receive``
 carry ``bytes``, until ``http.disconnect``.
 """
@@ -15,7 +15,7 @@ _HEAD = b"HTTP/1.1 101 Switching Protocols\r\nconnection: Upgrade\r\n"
 
 
 class Upgrade:
-    """The connection ends with it, accepted or not."""
+    """One upgrade request. The connection closes after it, accepted or not."""
 
     def __init__(self, wire: Wire, request: Incoming) -> None:
         self._wire = wire
@@ -49,6 +49,6 @@ class Upgrade:
             await self._plain.send(message)
 
     async def part(self) -> None:
-        """Read on until the peer is gone: closing on unread bytes would take ours from it."""
+        """Read until the peer closes: closing with unread bytes could discard what we sent."""
         while self.accepted and await self._wire.take():
             pass

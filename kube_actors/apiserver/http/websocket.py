@@ -42,7 +42,7 @@ _NORMAL, _BROKEN, _ABNORMAL, _TOO_BIG = 1000, 1002, 1006, 1009
 
 
 class Wire(Line, Protocol):
-    """What a WebSocket needs of its connection besides; no deadline but the application's."""
+    """A ``Line`` with raw reads and writes for upgrades; only the application sets deadlines."""
 
     async def take(self) -> bytes:
         """Return what comes next, b"" once the peer has ended its side."""
@@ -52,7 +52,9 @@ class Wire(Line, Protocol):
 
 
 class WebSocket:
-    """``finished`` says that it is over, or was denied; the connection ends with it."""
+    """One server-side WebSocket; ``finished`` once closed or denied. The connection ends
+    with it.
+    """
 
     def __init__(self, wire: Wire, request: Incoming, limits: Limits) -> None:
         self._wire = wire
@@ -115,12 +117,12 @@ class WebSocket:
             raise AssertionError(f"unknown ASGI message {kind!r}")
 
     async def close(self, code: int = _NORMAL, reason: str = "") -> None:
-        """Say goodbye, unless that was said; what the peer still says is for the connection."""
+        """Send a Close frame, unless one was sent; the connection handles further input."""
         if self.accepted and self._protocol.state is ConnectionState.OPEN:
             await self._say(CloseConnection(code, reason))
 
     async def part(self) -> None:
-        """Say goodbye and read on until the peer has said it too, or is gone."""
+        """Send a Close frame and read until the peer closes or disconnects."""
         try:
             await self.close()
             while not (self.finished or self._gone):

@@ -1,7 +1,7 @@
-"""What an apiserver counts, by kube-apiserver's names: requests to it, and its own to the store.
+"""The apiserver's Prometheus metrics for API and store requests, with kube-apiserver's names.
 
-A request costs a look-up and some additions. ``MEANINGS`` has a sentence for every name, those that
-others count among them.
+A request costs one lookup and a few additions. ``MEANINGS`` has the HELP text of every metric,
+including those recorded elsewhere.
 """
 
 from kube_actors.apiserver.metrics.admission import Admitting

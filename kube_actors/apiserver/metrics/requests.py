@@ -1,4 +1,4 @@
-"""Requests to an apiserver, counted by what they ask for, and the names of all that it counts."""
+"""API request metrics, and the HELP texts of all apiserver metrics."""
 
 import attrs
 
@@ -53,7 +53,7 @@ _READING = frozenset(("get", "list", "watch", "head"))
 
 @attrs.define(eq=False)
 class Waited:
-    """How many seconds of one request were not this server's own: those within ``with``."""
+    """Accumulates the seconds that a request waits for others: those spent inside ``with``."""
 
     seconds: float = 0.0
 
@@ -66,7 +66,7 @@ class Waited:
 
 @attrs.define(eq=False)
 class _Alike:
-    """Requests of one verb for one kind of thing."""
+    """The series for requests of one verb, resource and scope."""
 
     labels: tuple[tuple[str, str], ...]
     durations: tuple[Histogram, Histogram] | None
@@ -75,7 +75,7 @@ class _Alike:
 
 
 class RequestCounts:
-    """``reading`` and ``writing`` are how many are being answered at the moment."""
+    """Request counters and histograms; ``reading`` and ``writing`` count requests in flight."""
 
     def __init__(self, metrics: Metrics) -> None:
         self._metrics = metrics
@@ -101,7 +101,7 @@ class RequestCounts:
     def answered(
         self, target: Target, code: int, elapsed_s: float, waited: Waited, *, dry_run: bool
     ) -> Histogram | None:
-        """Count an answer; return who is to be told its size, if anybody."""
+        """Count a response; return the histogram for its size, if there is one."""
         alike = self._find(target, dry_run)
         alike.codes[code] = alike.codes.get(code, 0) + 1
         if alike.durations is not None:

@@ -1,4 +1,4 @@
-"""The store as an apiserver asks it, every request timed by kube-apiserver's names."""
+"""A store client wrapper that records kube-apiserver's ``etcd_request_*`` metrics."""
 
 from collections.abc import Awaitable
 from typing import TypeVar

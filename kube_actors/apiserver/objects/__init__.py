@@ -1,8 +1,7 @@
-"""How objects lie in the store and what is done to them on the way there. Pure.
+"""The storage format of API objects, and the steps before they are stored. Pure.
 
-Keys and values, the versions of a kind, generated names, defaults and validation as one step
-each, whether an update was made from the stored state, what pods refer to, and where a long list
-goes on.
+It covers keys and values, version conversion, generated names, defaulting and validation, update
+preconditions, pod references and continue tokens.
 """
 
 from kube_actors.apiserver.objects import references, rules

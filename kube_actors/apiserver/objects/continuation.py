@@ -1,4 +1,4 @@
-"""The token with which a list in pages goes on: a revision and the key after which."""
+"""Continue tokens for paginated lists: a revision and the last key returned."""
 
 import base64
 import re

@@ -1,4 +1,4 @@
-"""Whether an update was made from the stored state, and which updates may create. Pure."""
+"""Update preconditions (resourceVersion and uid), and create-on-update. Pure."""
 
 from kube_actors.api import Cause, Kind, Object, errors, quote
 

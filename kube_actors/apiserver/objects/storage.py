@@ -1,9 +1,8 @@
-"""How objects lie in the store: keys, and values without their resourceVersion.
+"""Storage encoding of objects: registry keys, and values without a resourceVersion.
 
-A value is the object's JSON with ``apiVersion``, ``kind``, ``metadata`` first and no
-resourceVersion, because the store decides that. On the way out it is spliced in right after the
-first ``"metadata":{``, so stored bytes are shared by everyone who reads them. ``managedFields``
-are packed.
+A value is the object's JSON with ``apiVersion``, ``kind`` and ``metadata`` first. The store assigns
+the resourceVersion, which is spliced in after the first ``"metadata":{`` on reads, so all readers
+share the stored bytes. ``managedFields`` are packed.
 """
 
 import sys

@@ -1,6 +1,6 @@
-"""Users of OpenID Connect providers: which providers are trusted, and whose a token of theirs is.
+"""OpenID Connect authentication: the trusted issuers, and verification of their ID tokens.
 
-Nothing is asked of a provider but its public keys.
+Only public keys are requested from an issuer.
 """
 
 from kube_actors.apiserver.oidc.id_tokens import IdTokens, id_tokens

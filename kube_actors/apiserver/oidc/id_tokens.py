@@ -1,9 +1,9 @@
-"""People who prove who they are to somebody else: ID tokens of OpenID Connect providers.
+"""Verify OpenID Connect ID tokens and map their claims to users.
 
-Only a token that names a configured issuer is looked at. Its keys are read from the issuer when the
-first such token comes, hourly, and when no known key verifies a token, but not more often than
-every ten seconds, whatever strangers send. As in go-oidc, a key verifies every algorithm of its
-type, whatever its ``alg`` and ``use``. Source: OpenID Connect Core 1.0, section 3.1.3.7.
+Only tokens of a configured issuer are considered. Its keys are fetched on the first such token,
+hourly, and when no known key verifies a token, but at most every ten seconds, whatever untrusted
+clients send. As in go-oidc, a key verifies every algorithm of its type, regardless of ``alg`` and
+``use``. Source: OpenID Connect Core 1.0, section 3.1.3.7.
 """
 
 import logging
@@ -38,7 +38,7 @@ Fetch = Callable[[str], Awaitable[Any]]
 
 
 def fetch_by(certificate_authority: str) -> Fetch:
-    """Return what reads pages of servers that an authority vouches for: PEM, "" the machine's."""
+    """Return a JSON fetcher that trusts a CA, given as PEM, or "" for the system's CAs."""
     context = trusting(certificate_authority.encode())
 
     def read(url: str) -> Any:
@@ -76,12 +76,12 @@ def _signing_keys(key_set: Object) -> Iterator[_Key]:
 
 
 def id_tokens(config: TokenIssuer) -> "IdTokens":
-    """Return who judges the tokens of an issuer that is asked over the network."""
+    """Return a token authenticator that fetches the issuer's keys over the network."""
     return IdTokens(config, fetch_by(config.issuer.certificate_authority))
 
 
 class IdTokens:
-    """Judges the tokens of one issuer."""
+    """The token authenticator for one issuer."""
 
     def __init__(self, config: TokenIssuer, fetch: Fetch) -> None:
         self._config = config
@@ -91,7 +91,7 @@ class IdTokens:
         self._lock = anyio.Lock()
 
     async def owner_of(self, token: str, now_s: float) -> Owner | None:
-        """Return whose token this is, None if it is another issuer's or not good."""
+        """Return the token's user, or None if it is invalid or from another issuer."""
         try:
             told = _JWS.decode_complete(token, options={"verify_signature": False})
             if orjson.loads(told["payload"])["iss"] != self._config.issuer.url:

@@ -1,8 +1,8 @@
-"""Who else's tokens are good: kube-apiserver's ``--authentication-config`` file, read strictly.
+"""Parse kube-apiserver's ``--authentication-config`` file strictly.
 
-Of ``AuthenticationConfiguration`` it takes the OpenID Connect issuers (``jwt``) with claims,
-prefixes and required values. What is not served, expressions among it, is refused by its place in
-the file: a rule that is left out lets somebody in.
+Of ``AuthenticationConfiguration``, the OpenID Connect issuers (``jwt``) are supported, with claims,
+prefixes and required values. Anything else, including CEL expressions, is rejected with its field
+path: an ignored rule could let someone in.
 """
 
 from pathlib import Path
@@ -17,7 +17,9 @@ from kube_actors.boundary import Boundary, Malformed, shown
 
 @attrs.frozen(kw_only=True)
 class Issuer:
-    """``url`` is the ``iss`` of its tokens; ``certificate_authority`` PEM, "" for the machine's."""
+    """An issuer. ``url`` is its tokens' ``iss``; ``certificate_authority`` is PEM, "" the
+    system's.
+    """
 
     url: str
     audiences: tuple[str, ...]
@@ -28,7 +30,7 @@ class Issuer:
 
 @attrs.frozen(kw_only=True)
 class Mapping:
-    """Takes a name from a claim; ``prefix`` keeps it apart from the cluster's own, "" does not."""
+    """Maps a claim to a name; a ``prefix`` avoids collisions with the cluster's own names."""
 
     claim: str
     prefix: str
@@ -36,14 +38,14 @@ class Mapping:
 
 @attrs.frozen(kw_only=True)
 class Claim:
-    """Takes a text from a claim as it is."""
+    """Names a claim whose string value is used unchanged."""
 
     claim: str
 
 
 @attrs.frozen(kw_only=True)
 class Mappings:
-    """How a token's owner is called here."""
+    """The claims that give a user's name, groups and uid."""
 
     username: Mapping
     groups: Mapping | None = None
@@ -52,7 +54,7 @@ class Mappings:
 
 @attrs.frozen(kw_only=True)
 class RequiredClaim:
-    """A claim that must be there with this very text."""
+    """A claim that must be present with exactly this value."""
 
     claim: str
     required_value: str = ""
@@ -60,7 +62,7 @@ class RequiredClaim:
 
 @attrs.frozen(kw_only=True)
 class TokenIssuer:
-    """One OpenID Connect provider, and what its tokens make of their owners."""
+    """One OpenID Connect provider, with its claim mappings and validation rules."""
 
     issuer: Issuer
     claim_mappings: Mappings

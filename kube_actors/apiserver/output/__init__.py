@@ -1,7 +1,6 @@
-"""How an answer is told: which media type a client likes best of those that can say it, in which
-form objects are, and which warnings go along. Pure.
+"""Response serialization: content negotiation, output formats and warnings. Pure.
 
-Everything is JSON until it leaves; ``encode`` writes it in another syntax.
+Everything is JSON until it is sent; ``encode`` converts it to another media type.
 """
 
 from kube_actors.apiserver.output.accepting import PROTOBUF, plain_type

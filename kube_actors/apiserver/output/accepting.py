@@ -1,7 +1,7 @@
-"""Which of the media types that are spoken here a client likes best, by its Accept header. Pure.
+"""Content negotiation: choose a media type from the Accept header. Pure.
 
-The rules are kube-apiserver's: clauses by their ``q``, those with wildcards last, and of each the
-first type that can say what is wanted. A type that is not spoken, as CBOR, is passed over.
+As in kube-apiserver, clauses are ordered by ``q``, wildcards last, and the first supported type
+that can represent the response wins. Unsupported types, such as CBOR, are skipped.
 """
 
 from collections.abc import Callable, Mapping
@@ -18,7 +18,7 @@ OFFERED = (JSON, YAML, PROTOBUF)
 
 @attrs.frozen
 class Clause:
-    """One choice of a client: a type, perhaps with wildcards, and its parameters but for ``q``."""
+    """One Accept clause: a media type, possibly with wildcards, and its parameters except ``q``."""
 
     media: str
     parameters: Mapping[str, str]
@@ -70,5 +70,5 @@ _ANY = Clause("*/*", {})
 
 @lru_cache(maxsize=256)
 def plain_type(header: str) -> str:
-    """Return the type for what has one form only, as a Status: JSON for who takes nothing else."""
+    """Return the media type for a response with one form, such as a Status; JSON by default."""
     return choose(header, lambda _, parameters: not parameters.keys() & {"as", "g", "v"})[0] or JSON

@@ -1,7 +1,7 @@
-"""How a client wants its answer: objects, tables or metadata only; JSON, YAML or protobuf. Pure.
+"""Output formats: objects, Tables or metadata only, in JSON, YAML or protobuf. Pure.
 
-Everything is JSON until it leaves. Custom objects and tables have no protobuf: a client that
-accepts nothing else gets 406.
+Everything is JSON until it is sent. Custom resources and Tables have no protobuf: a client that
+accepts nothing else gets a 406.
 """
 
 from collections.abc import Callable, Mapping
@@ -33,9 +33,9 @@ _META_VERSIONS = ("v1", "v1beta1")
 
 @attrs.frozen
 class Output:
-    """``style`` is object, stored, table, partial or partials (a list's metadata).
+    """A negotiated format. ``style`` is object, stored, table, partial or partials (for lists).
 
-    ``include`` is a table row's object, ``version`` that of the group ``meta.k8s.io``.
+    ``include`` is a Table's ``includeObject``, ``version`` the version of ``meta.k8s.io``.
     """
 
     style: str = "object"

@@ -1,4 +1,4 @@
-"""Which warnings go with an answer. Pure."""
+"""Deduplicate and truncate a response's Warning headers. Pure."""
 
 import re
 from collections.abc import Iterable

@@ -1,4 +1,4 @@
-"""Paths that are no resources: discovery, OpenAPI, version, health and metrics."""
+"""Non-resource endpoints: discovery, OpenAPI, version, health and metrics."""
 
 from kube_actors.apiserver.pages import pages
 

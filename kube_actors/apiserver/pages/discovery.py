@@ -1,4 +1,4 @@
-"""Discovery and OpenAPI pages, from what the api room knows of every kind."""
+"""Discovery and OpenAPI endpoints, built from the ``api`` package's registry of kinds."""
 
 from contextlib import suppress
 from functools import cache, lru_cache, partial
@@ -99,7 +99,7 @@ async def openapi_index(server: Server, request: Request) -> Answer:
 _AGGREGATOR = User("system:aggregator", ("system:authenticated",))
 _PATIENCE_S = 5.0
 _FRESH_S = 60.0
-"""How long what other servers said is believed, as in kube-aggregator."""
+"""How long extension API servers' documents are cached, as in kube-aggregator."""
 _PARTS = ("paths", "definitions")
 _V2_PROTOBUF = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"
 
@@ -158,7 +158,7 @@ def _usable(path: str, body: bytes) -> bytes:
 
 @lru_cache(maxsize=1)
 def _binary(document: bytes) -> bytes:
-    """Messages that follow each other are one: only custom kinds are written anew."""
+    """Encode as protobuf. Concatenated messages merge, so only custom kinds are re-encoded."""
     builtin, known = _builtin_binary()
     whole = orjson.loads(document)
     custom = {

@@ -24,7 +24,7 @@ _UPSTREAMS = {
 
 @attrs.frozen
 class Check:
-    """``problem`` "" means that it passed."""
+    """The result of a health check; ``problem`` is "" if it passed."""
 
     name: str
     problem: str = ""
@@ -94,7 +94,7 @@ async def _answer(
 
 
 def gauge_now(server: Server) -> None:
-    """Put what the caches hold, and who is away, into the metrics."""
+    """Update the gauges for build info, cached objects, watches and APIService availability."""
     metrics, version = server.metrics, server.config.version
     major, minor = version.lstrip("v").split(".")[:2]
     about = (("git_version", version), ("major", major), ("minor", minor))

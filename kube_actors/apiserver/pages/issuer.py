@@ -1,7 +1,7 @@
-"""Who signs service accounts' tokens and with which key: others can verify them without asking.
+"""Service account issuer discovery: the OpenID configuration and JWKS endpoints.
 
-Sources: OpenID Connect Discovery 1.0, section 4; RFC 7517; the task page "Configure Service
-Accounts for Pods", "Service account issuer discovery".
+They let others verify tokens offline. Sources: OpenID Connect Discovery 1.0, section 4; RFC 7517;
+the task page "Configure Service Accounts for Pods", "Service account issuer discovery".
 """
 
 import orjson

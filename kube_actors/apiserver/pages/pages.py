@@ -1,4 +1,4 @@
-"""Paths that are no resources: discovery, OpenAPI, version, health and metrics, by a dict."""
+"""Router for non-resource URLs: discovery, OpenAPI, version, health and metrics."""
 
 from collections.abc import Awaitable, Callable
 from contextlib import suppress

@@ -1,4 +1,4 @@
-"""The two ways in which clients divide a line: numbered channels, and the streams of SPDY."""
+"""Stream multiplexing on an upgraded connection: numbered WebSocket channels, or SPDY streams."""
 
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -17,9 +17,9 @@ _CLOSE = 255
 
 
 class Channels:
-    """Each message begins with the number of its lane; since version 5 a client can end one.
+    """WebSocket channels: each message starts with its channel number; version 5 can close one.
 
-    On the lane ``harmless`` a message without bytes means nothing to the client.
+    The client ignores an empty message on the channel ``harmless``.
     """
 
     def __init__(self, line: Line, count: int, harmless: int) -> None:
@@ -27,7 +27,7 @@ class Channels:
         self.lanes = [Lane(line, partial(add, bytes((number,)))) for number in range(count)]
 
     async def listen(self) -> None:
-        """Sort what the client says into the lanes, until cancelled."""
+        """Route the client's messages to their channels, until cancelled."""
         while True:
             message = await self._line.hear(self._nothing)
             if len(message) == 2 and message[0] == _CLOSE and message[1] < len(self.lanes):
@@ -38,7 +38,7 @@ class Channels:
 
 
 class Stream(Lane):
-    """A lane that the client opened; ``kept`` is cancelled when it gives it up."""
+    """A SPDY stream that the client opened; ``kept`` is cancelled when the client resets it."""
 
     def __init__(self, line: Line, opened: spdy.Opened) -> None:
         super().__init__(line, partial(spdy.data_frame, opened.stream))
@@ -56,7 +56,7 @@ class Streams:
         self._open: dict[int, Stream] = {}
 
     async def listen(self, accepted: Callable[[Stream], None]) -> None:
-        """Accept streams and fill them, until cancelled; who talks rubbish is hung up on."""
+        """Accept streams and route data to them, until cancelled; a protocol error disconnects."""
         with suppress(spdy.NotSpdy):
             while True:
                 for event in self._framer.feed(await self._line.hear(spdy.NO_SETTINGS)):

@@ -1,4 +1,4 @@
-"""Which protocol a client and the server have in common, and the life of their connection."""
+"""Negotiate the streaming protocol with a client, and run the upgraded connection."""
 
 from collections.abc import Awaitable, Callable
 from contextlib import suppress

@@ -1,4 +1,4 @@
-"""Connections to a pod's ports: each has a lane for its bytes, and one for why it failed.
+"""The port-forward protocol: each connection has a data stream and an error stream.
 
 Source: client-go's ``tools/portforward``, and the kubelet's ``cri/streaming/portforward``.
 """

@@ -1,4 +1,4 @@
-"""Bytes cut where frames end, so that others can have a turn between two that cost much. Pure."""
+"""Split HTTP/2 input at frame boundaries, so that other tasks run between costly frames. Pure."""
 
 from collections.abc import Iterator
 
@@ -10,7 +10,7 @@ _SETTINGS_BYTES_MAX = 6 * 32
 
 
 class Frames:
-    """What a client sends (RFC 9113, 4.1); ``h2`` gathers 16 MB of a frame before it objects."""
+    """Splits a client's frames (RFC 9113, 4.1) and limits their size; ``h2`` would buffer 16 MB."""
 
     def __init__(self, head_bytes_max: int) -> None:
         self._head_bytes_max = head_bytes_max

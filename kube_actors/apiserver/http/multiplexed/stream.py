@@ -26,7 +26,7 @@ class Shared(Protocol):
 
     @property
     def is_crowded(self) -> bool:
-        """Whether less than half of the room for the streams of all connections is left."""
+        """True if less than half of the server's stream capacity is free."""
 
     async def wait_sent(self, stream: int) -> None:
         """Wait until what a stream has said has left, or never will."""
@@ -51,9 +51,10 @@ def request_of(headers: Iterable[tuple[bytes, bytes]]) -> Incoming:
 
 
 class Stream:
-    """The connection fills ``request``, sets ``gone``, and then notifies ``changed``.
+    """One HTTP/2 stream. The connection fills ``request``, sets ``gone``, and notifies ``changed``.
 
-    ``unread`` is what the body takes of the windows; ``problem`` is answered by the connection.
+    ``unread`` is the flow-control window that the body uses; the connection responds to
+    ``problem``.
     """
 
     def __init__(self, shared: Shared, number: int, request: Incoming) -> None:
