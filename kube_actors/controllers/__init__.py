@@ -1,7 +1,7 @@
-"""Controllers: each watches some kinds and brings the cluster to what their objects ask for.
+"""The controller manager (kube-controller-manager) and its built-in controllers.
 
-A controller is one file with a pure ``reconcile`` and one line in ``registry``; ``loop`` serves
-them all. ``run_controllers`` is the actor of one master: it leads, or waits for the Lease.
+Each controller has a pure ``reconcile`` and one line in ``registry``; the reconcile loop in
+``loop`` runs them all. ``run_controllers`` is one master's actor: it leads, or waits for the Lease.
 """
 
 from typing import TYPE_CHECKING

@@ -1,8 +1,8 @@
-"""The actor ``controllers/N``: leads or waits, and while it leads runs every controller.
+"""The controller manager actor ``controllers/N``: leader election and controller supervision.
 
-Each controller is an actor of its own, ``controller/<name>/N``, with its own client and views. A
-master that does not lead keeps no view and reads nothing but the Lease. Losing the Lease stops them
-all before another master can have taken it: the renew deadline is shorter than the Lease.
+Each controller is its own actor, ``controller/<name>/N``, with its own client and informers. A
+standby master caches nothing and reads only the Lease. On losing the Lease all controllers stop
+before another master can acquire it: the renew deadline is shorter than the Lease duration.
 """
 
 from functools import partial

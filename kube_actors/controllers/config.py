@@ -1,4 +1,4 @@
-"""How the controllers of one master are run: where the API is, and every time that matters."""
+"""Controller manager configuration: API server addresses, identities and timing."""
 
 from collections.abc import Sequence
 from typing import Any, Protocol
@@ -62,14 +62,13 @@ class SignToken(Protocol):
 
 @frozen
 class ControllersConfig:
-    """Times are Kubernetes' unless said otherwise.
+    """Configuration of one master's controller manager. Default times are Kubernetes'.
 
-    ``apiservers``: the nearest first. ``root_certificate``: the cluster's CA as PEM, published in
-    every namespace ("" publishes nothing). ``sign`` signs certificates with that CA's key, None
-    where there is none; ``sign_token`` the tokens that lie in Secrets. ``node_monitor_s`` is how
-    often a node that is not well is looked at even if nothing happens; ``patience_s`` how long a
-    key waits at most until its view shows what it wrote. ``only``: names of controllers to run,
-    empty for all.
+    ``apiservers`` lists the nearest first. ``root_certificate`` is the cluster's CA as PEM,
+    published in every namespace ("" publishes nothing). ``sign`` signs certificates with the CA's
+    key (None without one); ``sign_token`` signs tokens stored in Secrets. ``node_monitor_s`` is the
+    resync period for unhealthy nodes. ``patience_s`` is the expectations timeout: the longest a key
+    waits for the cache to show its writes. ``only`` names the controllers to run, empty for all.
     """
 
     master: int

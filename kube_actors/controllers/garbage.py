@@ -1,10 +1,10 @@
-"""Deletes what has lost its owners, and carries out the three ways of deleting an owner.
+"""Garbage collector: cascading deletion (background, foreground, orphan) by owner references.
 
-The graph is made of metadata only: for every object its owners' uids. An object none of whose
-owners exists goes (*background*). An owner deleted in the *foreground* waits until the dependents
-that block it have gone; one deleted with *orphan* first lets its dependents go free. An owner that
-the view does not show is looked up live before anything is deleted on its account, and every delete
-is bound to the uid and version that were judged (pkg/controller/garbagecollector).
+The graph holds only metadata. An object with no existing owner is deleted (*background*). An owner
+deleted in the *foreground* waits for its blocking dependents; one deleted with *orphan* first
+removes their references to it. An owner missing from the cache is looked up live before its
+dependents are deleted, and every delete has UID and resource version preconditions
+(pkg/controller/garbagecollector).
 """
 
 import sys
@@ -68,9 +68,9 @@ class GraphNode(Record):
 
 @frozen
 class Owner:
-    """An owner as far as the view knows it; ``question`` finds out live (None: unknown kind).
+    """An owner as cached; ``question`` is its live lookup (None for an unknown kind).
 
-    It is ``elsewhere`` if it lives in a namespace that is not its dependent's: there it owns none.
+    ``elsewhere`` means it is in a different namespace from its dependent, which is invalid.
     """
 
     reference: OwnerReference
@@ -82,7 +82,7 @@ class Owner:
 
 @frozen
 class GraphState:
-    """An object, its owners and its dependents; ``about`` is given if there is something to say."""
+    """An object, its owners and its dependents; ``about`` is set if an event is due."""
 
     node: GraphNode
     owners: tuple[Owner, ...] = ()

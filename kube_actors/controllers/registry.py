@@ -1,4 +1,4 @@
-"""Every controller there is, in the order they are started."""
+"""Registry of all built-in controllers, in start order."""
 
 from typing import Any
 

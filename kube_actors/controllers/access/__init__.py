@@ -1,7 +1,7 @@
-"""Controllers of access: roles that gather others' rules, policies' status, tokens in Secrets.
+"""Access controllers: ClusterRole aggregation, admission policy status and token Secrets.
 
-What a role gathers is what its selectors choose now; other rules in it are replaced. A policy is
-told what its expressions get wrong. A Secret that is to hold a service account's token gets it.
+An aggregated role's rules are replaced by those its selectors match. A policy's status lists its
+type-checking warnings. A service account token Secret is populated with its token.
 """
 
 from kube_actors.controllers.access.bootstrap_tokens import BOOTSTRAP_SIGNER, TOKEN_CLEANER

@@ -1,8 +1,8 @@
-"""Looks after bootstrap tokens: deletes those whose time is over, and signs what joiners read.
+"""Bootstrap token controllers: the token cleaner and the ``cluster-info`` signer.
 
-``cluster-info`` in kube-public tells anybody where the cluster is. A joiner believes it when it is
-signed with the token that it was given: for each such token the ConfigMap carries a detached JSON
-web signature of its kubeconfig (pkg/controller/bootstrap).
+``cluster-info`` in kube-public publishes the cluster's address. A joining node trusts it if it is
+signed with the node's token: for each signing token the ConfigMap carries a detached JWS of its
+kubeconfig (pkg/controller/bootstrap).
 """
 
 import base64
@@ -37,7 +37,7 @@ _TOKENS = "type=bootstrap.kubernetes.io/token"
 
 @frozen
 class BootstrapToken(Record):
-    """A token's Secret. ``ends_s`` is None for one that never ends, 0 if nobody can read when."""
+    """A bootstrap token Secret. ``ends_s`` is its expiry: None for never, 0 if unparsable."""
 
     id: str
     ends_s: float | None
@@ -51,7 +51,7 @@ class BootstrapToken(Record):
 
 @frozen
 class ClusterInfo(Record):
-    """What joiners read, and its signatures by member of ``data``."""
+    """The ``cluster-info`` ConfigMap: its kubeconfig, and its signatures by ``data`` key."""
 
     kubeconfig: str
     signatures: Mapping[str, str]

@@ -1,7 +1,7 @@
-"""Fills ClusterRoles that have an ``aggregationRule`` with the rules of those they choose.
+"""ClusterRole aggregation controller: fills in the rules of roles with an ``aggregationRule``.
 
-Any role may be chosen by any other, so every change wakes all that gather; there are few. A role
-that gathers may be gathered itself: its own write wakes those above it. Source:
+Any role may be selected by any other, so every change enqueues all aggregating roles; there are
+few. Aggregation can nest: a role's own update enqueues the roles that select it. Source:
 pkg/controller/clusterroleaggregation.
 """
 
@@ -38,7 +38,7 @@ class RoleRecord(Record):
 
 @frozen
 class Gathering:
-    """A role that gathers others, and the rules that it should have."""
+    """An aggregating ClusterRole and its desired rules."""
 
     role: RoleRecord
     wanted: bytes

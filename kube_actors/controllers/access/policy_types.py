@@ -1,6 +1,6 @@
-"""Says in the status of every ValidatingAdmissionPolicy what its expressions get wrong.
+"""ValidatingAdmissionPolicy status controller: reports CEL type-checking warnings.
 
-Checked are those about built-in kinds, once for each generation. Source:
+Expressions on built-in kinds are checked once per generation. Source:
 pkg/controller/validatingadmissionpolicystatus.
 """
 
@@ -26,7 +26,7 @@ _PLURAL = "validatingadmissionpolicies"
 
 @frozen
 class PolicyRecord(Record):
-    """A policy's generation, and what its status says of it; None once that is up to date."""
+    """A policy's generation and type warnings; ``warnings`` is None if the status is current."""
 
     generation: int
     warnings: tuple[tuple[str, str], ...] | None

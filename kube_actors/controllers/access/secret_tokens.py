@@ -1,9 +1,8 @@
-"""Fills Secrets of type ``kubernetes.io/service-account-token``, and takes them with their account.
+"""Tokens controller: populates ``kubernetes.io/service-account-token`` Secrets.
 
-Each names its account by an annotation and gets a token that lasts as long as it does, the
-cluster's certificate and its namespace. A view may be behind: an account that it does not show is
-looked up live before its Secret is deleted. Source: ``pkg/controller/serviceaccount``, the tokens
-controller.
+Each Secret names its account in an annotation, and gets the CA certificate, its namespace and a
+token valid for the Secret's lifetime. It is deleted with its account, after a live lookup because
+the cache may be stale. Source: ``pkg/controller/serviceaccount``.
 """
 
 import base64
@@ -36,7 +35,7 @@ ACCOUNT, UID = "kubernetes.io/service-account.name", "kubernetes.io/service-acco
 
 @frozen
 class TokenSecret(Record):
-    """Whose token a Secret is for; of what it holds, what is not secret, and whether it has one."""
+    """A token Secret: its account, its non-secret data, and whether it holds a token."""
 
     account: str
     account_uid: str
@@ -52,7 +51,7 @@ class TokenSecret(Record):
 
 @frozen
 class Kept:
-    """A Secret, the uid of its account as the view shows it, and what it should hold."""
+    """Reconcile input: a Secret, its account's cached UID, the CA certificate and the signer."""
 
     secret: TokenSecret
     uid: str

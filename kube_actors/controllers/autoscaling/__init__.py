@@ -1,4 +1,4 @@
-"""Keeps workloads as large as their load asks: HorizontalPodAutoscalers.
+"""The HorizontalPodAutoscaler (HPA) controller.
 
 What a metric says, how many pods that makes, and how fast a workload may follow are decided apart
 from each other. Metrics are read from the API groups that other servers stand behind:

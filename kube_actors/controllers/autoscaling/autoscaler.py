@@ -1,7 +1,7 @@
 """The HorizontalPodAutoscaler controller: reads a workload's scale and metrics, and resizes it.
 
-Each autoscaler is judged every fifteen seconds. Of several metrics the one that wants the most pods
-decides; one that cannot be read stops it from shrinking. Reasons and messages are Kubernetes'
+Each HPA is reconciled every 15 seconds. The metric that proposes the most replicas wins; an
+unreadable metric prevents scaling down. Reasons and messages are Kubernetes'
 (pkg/controller/podautoscaler/horizontal.go).
 """
 
@@ -59,21 +59,21 @@ PERIOD_S = 15.0
 
 @frozen
 class Autoscaler(Whole):
-    """An autoscaler kept whole, and its ``spec`` as JSON: its status wakes nobody."""
+    """A cached HPA, with its ``spec`` as JSON so that status-only changes can be ignored."""
 
     spec: bytes
 
 
 @frozen
 class Scaling:
-    """An autoscaler, and the names of all that are about the same workload."""
+    """An HPA and the names of all HPAs that target the same workload."""
 
     autoscaler: Object
     rivals: tuple[str, ...] = ()
 
 
 class Stopped(Exception):
-    """This round ends here, with ``condition`` False and ``events``."""
+    """Aborts this reconcile, setting ``condition`` to False and emitting ``events``."""
 
     def __init__(self, condition: str, reason: str, message: str, *, event: str = "") -> None:
         super().__init__(message)
@@ -82,7 +82,7 @@ class Stopped(Exception):
 
 
 class _Judgement:
-    """One round about one autoscaler: gathers what its status is going to say."""
+    """One reconcile of one HPA; accumulates its new status."""
 
     def __init__(self, scaling: Scaling, round_: Round) -> None:
         autoscaler, self.rivals = scaling.autoscaler, scaling.rivals

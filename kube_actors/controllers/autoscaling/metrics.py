@@ -1,7 +1,7 @@
-"""What each kind of metric says: where it is read, and how many pods it calls for.
+"""HPA metric sources: where each metric type is fetched and how many replicas it proposes.
 
-``Resource`` and ``ContainerResource`` are what the pods use, ``Pods`` and ``Object`` are told by
-``custom.metrics.k8s.io``, ``External`` by ``external.metrics.k8s.io``. Reasons and messages are
+``Resource`` and ``ContainerResource`` are pod usage; ``Pods`` and ``Object`` come from
+``custom.metrics.k8s.io``, ``External`` from ``external.metrics.k8s.io``. Reasons and messages are
 Kubernetes' (pkg/controller/podautoscaler/horizontal.go).
 """
 
@@ -47,7 +47,7 @@ _CUSTOM = "custom.metrics.k8s.io"
 
 
 class NoProposal(ValueError):
-    """A metric cannot be counted with; ``reason`` is its event's and its condition's.
+    """A metric yields no replica count; ``reason`` is used for the event and the condition.
 
     ``within`` goes before the message where the metric must be named.
     """
@@ -69,7 +69,7 @@ class Scale:
 
 @frozen
 class Proposal:
-    """How many pods a metric calls for, how it is named, and its place in the status."""
+    """The replica count that a metric proposes, with the metric's name and status entry."""
 
     replicas: int
     name: str

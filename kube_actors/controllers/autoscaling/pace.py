@@ -1,4 +1,4 @@
-"""How fast a workload may follow what its metrics ask for.
+"""HPA scaling behavior: stabilization windows and scaling rate limits.
 
 Without ``behavior`` it at most doubles (or grows to four) at a time, and shrinks to the highest of
 the last five minutes' recommendations. With it, each direction has its window and its policies
@@ -21,7 +21,7 @@ _STABILIZED = (
 
 @frozen
 class Moment:
-    """At ``at_s``, ``replicas`` were recommended, or so many came (went, if negative)."""
+    """A recommendation, or a change in replicas (negative for scale-down), at ``at_s``."""
 
     at_s: float
     replicas: int
@@ -45,7 +45,7 @@ class Past:
 
 @frozen
 class Verdict:
-    """A number, and the reason and message with which a condition tells of it."""
+    """A replica count with the reason and message for its status condition."""
 
     replicas: int
     reason: str

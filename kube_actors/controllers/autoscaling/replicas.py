@@ -1,4 +1,4 @@
-"""How many pods a measured use calls for.
+"""HPA replica calculator: computes the desired replica count from measured usage.
 
 The rules are those of kube-controller-manager's replica calculator (pkg/controller/podautoscaler):
 within a tolerance nothing changes; pods that start do not count yet, and those without a
@@ -22,7 +22,7 @@ NO_PODS = "no pods returned by selector while calculating replica count"
 
 
 class NoReading(ValueError):
-    """A metric says nothing that can be counted with; the message is Kubernetes'."""
+    """A metric has no usable value; the message is Kubernetes'."""
 
 
 @frozen
@@ -56,7 +56,7 @@ class Target:
 
 @frozen
 class Use:
-    """What there is, on average for a pod; ``percent`` of requests if these are the target."""
+    """Average usage per pod; ``percent`` is the utilization if the target is a utilization."""
 
     ratio: float
     amount: int
@@ -65,7 +65,7 @@ class Use:
 
 @frozen
 class Pods:
-    """The pods of a workload, by what their measurements are good for."""
+    """A workload's pod names, grouped into ready, starting and missing metrics."""
 
     ready: frozenset[str]
     starting: frozenset[str]

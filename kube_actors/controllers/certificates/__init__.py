@@ -1,6 +1,6 @@
-"""Certificate signing requests: approved by policy, signed by the cluster's own signers, forgotten.
+"""CertificateSigningRequest (CSR) controllers: approver, signer and cleaner.
 
-A request of another signer is only cleared away; whoever signs for it is no part of the cluster.
+Requests for external signers are only cleaned up, never signed here.
 """
 
 from kube_actors.controllers.certificates.requests import certificate_requests

@@ -1,9 +1,9 @@
-"""One certificate signing request, from asking to forgetting.
+"""CertificateSigningRequest controller: approves, signs and cleans up CSRs.
 
-A node's request is approved if roles let its author have it (``nodeclient``, ``selfnodeclient``);
-others wait for a person. An approved one is signed by its signer's rules, or fails by them. What is
-settled goes after an hour, what nobody settles after a day. Sources: pkg/controller/certificates,
-its approver, signer and cleaner.
+A kubelet's request is auto-approved if its author is authorized (``nodeclient``,
+``selfnodeclient``); others need manual approval. An approved request is signed, or marked Failed,
+by its signer's rules. Finished requests are deleted after an hour, pending ones after a day.
+Source: pkg/controller/certificates.
 """
 
 import base64
@@ -49,7 +49,7 @@ _AFTER_REVIEW = "Auto approving {}kubelet client certificate after SubjectAccess
 
 @frozen
 class Requested:
-    """A request, and who signs if anybody does."""
+    """A CSR and the signing function, if the cluster has one."""
 
     request: Object
     sign: Sign | None

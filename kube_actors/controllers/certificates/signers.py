@@ -1,8 +1,8 @@
-"""What each of Kubernetes' signers signs: whose name, for which hosts, to which end. Pure.
+"""Validation rules of the built-in CSR signers: allowed subjects, SANs and key usages.
 
-A rule returns why it refuses a request, "" if it does not. ``kubernetes.io/legacy-unknown`` has
-none: it cannot be asked for by the v1 API. Source: the reference page "Certificates and Certificate
-Signing Requests", "Kubernetes signers".
+A rule is pure and returns the reason for rejection, or "". ``kubernetes.io/legacy-unknown`` has no
+rule: the v1 API cannot request it. Source: the reference page "Certificates and Certificate Signing
+Requests", "Kubernetes signers".
 """
 
 from collections.abc import Callable, Mapping, Sequence

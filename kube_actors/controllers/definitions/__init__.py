@@ -1,8 +1,8 @@
-"""Controllers of CustomResourceDefinitions: names are accepted, what is deleted is emptied first.
+"""CustomResourceDefinition (CRD) controllers: naming, finalization and storage migration.
 
-A definition is established in the one write that accepts its names: API servers serve its kind as
-soon as they see that. One that is being deleted goes when its last object has gone, whatever their
-own finalizers wait for. A StorageVersionMigration lets it be rid of an old version.
+The write that accepts a CRD's names also establishes it, and API servers then serve its kind. A
+deleted CRD stays until its last object is gone, finalizers included. A StorageVersionMigration
+allows an old version to be dropped.
 """
 
 from kube_actors.controllers.definitions.cleanup import DEFINITION_CLEANUP

@@ -1,7 +1,7 @@
-"""Deletes the objects of a CustomResourceDefinition that is being deleted, then lets it go.
+"""CRD finalizer: deletes a terminating CRD's custom resources, then removes the finalizer.
 
-Conditions and reasons are those of upstream's CRD finalizer. No object is made any more once the
-definition is marked, so what a listing does not show is not there.
+Conditions and reasons are upstream's. No object can be created once the CRD is terminating, so an
+empty list is conclusive.
 """
 
 from collections.abc import Sequence

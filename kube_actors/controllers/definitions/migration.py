@@ -1,8 +1,8 @@
-"""Writes every object of a resource anew, at the version that is stored now (KEP-4192).
+"""Storage version migrator: rewrites a resource's objects at the storage version (KEP-4192).
 
-A patch that says nothing does that, and is no write where nothing is old. The objects are taken a
-page a round; a new leader begins again, and so does a pass during which the definition changed.
-After a whole one the definition's ``storedVersions`` is the one version, and the others may go.
+An empty patch does this, and writes nothing if the object is current. Each reconcile handles one
+page; a new leader or a change to the CRD restarts the pass. After a full pass the CRD's
+``storedVersions`` is reduced to the storage version.
 """
 
 from attrs import frozen
@@ -41,7 +41,7 @@ _REASONS = {"Running": "InProgress", "Succeeded": "Succeeded", "Failed": "Failed
 
 @frozen
 class _Place:
-    """Where a pass goes on, for as long as it is ``about`` the same migration and definition.
+    """Pagination cursor of a pass, valid while ``about`` identifies the same migration and CRD.
 
     It is remembered before the page ``tried`` is written, which may fail.
     """

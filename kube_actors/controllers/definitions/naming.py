@@ -1,6 +1,6 @@
-"""Accepts the names of CustomResourceDefinitions, a whole group in one decision.
+"""CRD naming controller: accepts the names of a whole API group in one reconcile.
 
-So two definitions never get one name, and a name that is freed goes at once to who waits for it.
+Two CRDs therefore never get the same name, and a freed name passes at once to a waiting CRD.
 """
 
 from attrs import frozen

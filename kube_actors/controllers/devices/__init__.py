@@ -1,6 +1,6 @@
-"""Controllers of ResourceClaims: pods get their own from templates, and devices are given back.
+"""ResourceClaim controllers for Dynamic Resource Allocation (DRA): creation and deallocation.
 
-Which devices a claim gets is the scheduler's to say. Source: ``pkg/controller/resourceclaim``.
+The scheduler allocates the devices. Source: ``pkg/controller/resourceclaim``.
 """
 
 from kube_actors.controllers.devices.reservations import DEVICE_RESERVATIONS

@@ -1,6 +1,6 @@
-"""Keeps a ResourceClaim reserved for the pods that may still run, and frees it behind the last.
+"""Maintains a ResourceClaim's ``reservedFor`` and deallocates it after its last pod.
 
-A pod that the view does not show is asked for before its devices go to another: it may be new.
+A pod missing from the cache may be new, so it is looked up live before its devices are freed.
 """
 
 from collections.abc import Iterable, Mapping

@@ -1,6 +1,6 @@
-"""Makes the ResourceClaims that pods want from templates, and says their names in the pods' status.
+"""Creates pods' ResourceClaims from templates and records their names in the pod status.
 
-A claim's name follows from its pod's uid: who makes it again, after a crash, finds it there.
+The name is derived from the pod's UID, so a retry after a crash finds the existing claim.
 """
 
 import hashlib
@@ -36,7 +36,7 @@ _TEMPLATES = "resourceclaimtemplates"
 
 @frozen
 class WantingPod(Record):
-    """``wanted`` are its names for the claims that it has not got yet, each with its template's."""
+    """A pod; ``wanted`` holds (pod claim name, template name) for each claim not yet created."""
 
     wanted: tuple[tuple[str, str], ...]
 

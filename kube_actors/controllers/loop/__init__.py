@@ -1,8 +1,7 @@
-"""The machinery of controllers: what one is, and the one loop that serves them all.
+"""Controller framework: the ``Controller`` definition and the shared reconcile loop.
 
-Events become keys, keys wait in a queue, a pure ``reconcile`` sees a ``Round`` and returns
-effects, and these are carried out in order. A key rests until the view shows what its last
-decision wrote.
+Informer events become keys in a work queue. A pure ``reconcile`` gets a ``Round`` and returns
+effects, which are executed in order. A key then waits until the cache shows its writes.
 """
 
 from kube_actors.controllers.loop.controller import (

@@ -1,9 +1,9 @@
-"""What a controller is: a frozen description that one loop can serve.
+"""Controller definition: an immutable description that the reconcile loop runs.
 
-A controller declares what it watches and how an event becomes keys, gathers one key's state from
-its views, and decides purely. It never waits, reads no clock and draws no random number: the loop
-(``loop.py``) does, and hands in a ``Round``. Adding a controller is one file with one
-``Controller`` and one line in ``registry.py``.
+A controller declares its watches, maps events to keys, gathers a key's state from its informer
+caches, and reconciles in a pure function. It never waits, reads a clock or uses randomness: the
+loop does, and passes in a ``Round``. To add one, define a ``Controller`` and list it in
+``registry.py``.
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -19,9 +19,9 @@ Key = str
 
 
 class View(Protocol):
-    """What a controller sees: its projections of the kinds it watches, possibly a little old.
+    """Read access to a controller's informer caches (listers), which may be stale.
 
-    ``kinds`` are those that are served, custom ones only for who watches them.
+    ``kinds`` are the served kinds; custom ones only if the controller watches them.
     """
 
     kinds: Kinds
@@ -50,7 +50,7 @@ class View(Protocol):
 
 @frozen
 class Failure:
-    """Why the last attempt at a key did not end well.
+    """The error from a key's last reconcile.
 
     ``verb`` is get, create, update, patch or delete; ``reason`` a Status reason or an actor error's
     name; ``attempts`` counts failed attempts in a row, from 1. ``others`` are the later failures of
@@ -67,7 +67,7 @@ class Failure:
 
 
 class Unanswered(Exception):
-    """A decision cannot go on without ``questions``: it returns them, and is asked again."""
+    """Raised when a reconcile needs live reads: it returns ``questions`` and is run again."""
 
     def __init__(self, questions: tuple[Question, ...]) -> None:
         super().__init__(questions)
@@ -76,10 +76,10 @@ class Unanswered(Exception):
 
 @readonly
 class Round:
-    """What a decision may depend on besides the state: time, the last failure, live answers.
+    """Reconcile context: the time, the last failure and the results of live reads.
 
-    ``gone`` counts the objects of the key that this controller saw go or lose their owner: names
-    that depend on it are not given again at once. ``memory`` is what the last ``Remember`` gave.
+    ``gone`` counts the key's objects seen to be deleted or released, so that generated names are
+    not reused at once. ``memory`` is the value of the last ``Remember``.
     """
 
     now_s: float
@@ -134,17 +134,15 @@ class Watch:
 
 @frozen
 class Controller(Generic[S]):
-    """One controller. ``gather`` gives None when there is nothing to decide about a key.
+    """A controller definition. ``gather`` returns None if a key needs no reconcile.
 
-    ``account`` is the service account in ``kube-system`` that it writes as, Kubernetes' own for it:
-    what the role ``system:controller:<account>`` does not allow is refused. "" is the controller
-    manager itself, as which Kubernetes' tokens controller writes.
-    ``interval_s``: a key is decided at most once in this time, so that a burst of events becomes
-    one status write; the first event after quiet is served at once. Without one a key has the pace
-    of ``pace.py``. ``idle_without`` names a watched kind: until the first such object is there,
-    nothing else is watched. ``custom`` gives the watch of a custom kind, for who wants to see them
-    all. ``source`` is who its events are from, where in Kubernetes that is not
-    ``<name>-controller``.
+    ``account`` is the ``kube-system`` service account it writes as, limited by the role
+    ``system:controller:<account>``; "" is the controller manager itself, as for Kubernetes' tokens
+    controller. ``interval_s`` is the minimum time between reconciles of a key, which batches a
+    burst of events into one status write; the first event after a quiet period is handled at once.
+    Without it the default per-key rate limit applies. ``idle_without`` names a watched kind: other
+    watches start only once such an object exists. ``custom`` builds the watch for each custom kind.
+    ``source`` is the event source, if not ``<name>-controller``.
     """
 
     name: str

@@ -1,4 +1,4 @@
-"""Custom kinds come and go while a controller runs: it watches each as long as it is served."""
+"""Dynamic informers for custom resources, started and stopped as CRDs come and go."""
 
 from collections.abc import Callable
 from typing import Any

@@ -1,11 +1,9 @@
-"""What a controller wants done, as data: the only thing a ``reconcile`` returns.
+"""Effects: the API actions that a ``reconcile`` returns as data.
 
-Effects are executed in order by ``execution.py`` through the client; what stands in one
-``Together`` is sent concurrently. A failure skips the effects after it, except those in the other
-branches of an ``Independent``. An effect names its object by kind, namespace and name and, where
-it matters, by uid or resource version, so a deposed or stale controller is refused by the API
-server instead of doing harm. ``Question`` s are asked live: their answers come back in
-``Round.answers`` and ``reconcile`` is asked again.
+``execution.py`` runs them in order; those in one ``Together`` run concurrently. A failure skips
+later effects, except in other branches of an ``Independent``. UID or resource version preconditions
+make the API server reject a stale or deposed controller. A ``Question`` is a live read: its result
+goes into ``Round.answers`` and ``reconcile`` runs again.
 """
 
 from collections.abc import Hashable, Iterable
@@ -18,7 +16,7 @@ from kube_actors.api import Object
 
 @frozen
 class Reference:
-    """Which object is meant: the owner in an owner reference, or what an event is about."""
+    """An object reference: an owner, or the subject of an event."""
 
     api_version: str
     kind: str
@@ -149,7 +147,7 @@ class Emit:
 
 @frozen
 class RequeueAfter:
-    """Ask again for this key after ``delay_s``, whatever happens meanwhile."""
+    """Requeue this key after ``delay_s``, regardless of other events."""
 
     delay_s: float = field()
 
@@ -160,9 +158,9 @@ class RequeueAfter:
 
 @frozen
 class Remember:
-    """Have ``value`` back as ``Round.memory`` when the key is decided next.
+    """Pass ``value`` as ``Round.memory`` to the key's next reconcile.
 
-    It goes with the key's object, and with the master that leads.
+    It is lost when the key's object is deleted or the leader changes.
     """
 
     value: Hashable
@@ -203,7 +201,7 @@ class Count:
 
 @frozen
 class Fetch:
-    """Get what is at a path of the API; the answer is it, or the ``StatusError`` for it."""
+    """GET an API path; the result is the decoded body or a ``StatusError``."""
 
     path: str
     query: tuple[tuple[str, str], ...] = ()
@@ -219,7 +217,7 @@ class Discover:
 
 @frozen
 class Review:
-    """Ask whether somebody may do something: ``spec`` as JSON; the answer is True or False."""
+    """Run a SubjectAccessReview with ``spec`` (JSON); the result is True or False."""
 
     spec: bytes
     kind: Literal["SubjectAccessReview"] = "SubjectAccessReview"

@@ -1,9 +1,8 @@
-"""Carries out effects through the API server and turns its errors into policy.
+"""Effect executor: sends a reconcile's effects to the API server and classifies errors.
 
-The taxonomy is the policy: gone already is done; a conflict or a name that something else has means
-the view was old, so the key is asked again; a namespace on its way out takes no new objects and
-needs none; anything else is a failure that is remembered, told by an event, and tried again with
-backoff. What was written is reported so that the loop can wait until its view shows it.
+Already deleted counts as success. A conflict or a taken name means a stale cache, so the key is
+retried. Creates in a terminating namespace are dropped. Any other error is recorded, reported as an
+event and retried with backoff. Writes are returned so that the loop can wait for its cache.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -55,7 +54,7 @@ _FAILURES = (StatusError, ActorError, UnknownKind)
 
 
 class Api(Protocol):
-    """What execution needs of the client."""
+    """The client methods that the executor uses."""
 
     async def raw(self, request: ApiRequest) -> ApiResponse:
         """Send any request; the response may be a failure."""
@@ -109,7 +108,7 @@ class Api(Protocol):
 
 
 class Shown(Protocol):
-    """What execution needs of the view: the objects that are written by update."""
+    """The cache methods that the executor uses to turn patches into updates."""
 
     def updated(self, kind: str) -> bool:
         """Tell whether patches of a kind go out as updates."""
@@ -124,7 +123,9 @@ Record = Callable[[Reference, str, str, str], None]
 
 @define
 class Outcome:
-    """What came of some effects; ``stale``: a failure casts doubt on the whole decision."""
+    """The result of executing effects; ``stale`` means a failure invalidates the whole
+    reconcile.
+    """
 
     failures: list[Failure] = Factory(list)
     stale: bool = False

@@ -1,10 +1,9 @@
-"""Holds a key back until the view shows what the key's last decision wrote.
+"""Controller expectations: hold a key back until the cache shows its last writes.
 
-Views lag behind writes. A controller that decided again too early would see fewer pods than it has
-just created and create more. Every write's resource version is remembered per key, and the key
-waits until its view has reached all of them; because the store numbers all writes in one sequence,
-any later event of the same kind proves it too. A fence gives way after ``patience_s``: a view that
-lost its events must not stop a key for ever.
+Caches lag behind writes, so an early reconcile would miss pods it just created and create more.
+Each write's resource version is recorded per key, and the key waits until the cache reaches them
+all. Revisions are global, so any later event of the same kind also counts. Expectations expire
+after ``patience_s``, so lost events cannot block a key forever.
 """
 
 from collections.abc import Callable
@@ -17,7 +16,7 @@ from kube_actors.controllers.loop.controller import Key
 
 @frozen
 class Written:
-    """One object as a write left it; ``gone`` says it was asked to go away."""
+    """An object's identity and version after a write; ``gone`` marks a delete."""
 
     kind: str
     namespace: str
@@ -29,7 +28,7 @@ class Written:
 
 
 class Fences:
-    """What each key still has to see. ``get`` reads the view: (kind, namespace, name) → record."""
+    """Pending expectations per key. ``get`` reads the cache: (kind, namespace, name) → record."""
 
     def __init__(self, get: Callable[[str, str, str], Any], patience_s: float) -> None:
         self._get = get
@@ -40,7 +39,7 @@ class Fences:
         self._reached: dict[str, int] = {}
 
     def lay(self, key: Key, written: list[Written], now_s: float) -> None:
-        """Make ``key`` wait for these writes, besides those it already waits for."""
+        """Add these writes to the expectations of ``key``."""
         if written:
             self._expected.setdefault(key, []).extend(written)
             self._expires_s[key] = now_s + self._patience_s

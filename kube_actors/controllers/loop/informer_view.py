@@ -1,7 +1,7 @@
-"""What one running controller sees: its informers behind the ``View`` that it asks.
+"""The ``View`` implementation over a controller's informers.
 
-Beside the informers' projections it remembers what no view can show any more: which uids went, and
-when the objects of a ``timed`` watch last gave a sign of life. Both memories die with the actor.
+It also remembers deleted UIDs and the last heartbeat time of objects in ``timed`` watches. Both are
+lost when the actor stops.
 """
 
 from collections import OrderedDict

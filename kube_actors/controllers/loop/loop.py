@@ -1,9 +1,8 @@
-"""The one loop that serves every controller: events → keys → queue → decide → effects.
+"""The reconcile loop of every controller: events → keys → work queue → reconcile → effects.
 
-It promises that a key is decided by one worker at a time, that it is not decided again before the
-view shows what it wrote, that a failed key is tried again with growing delay, and that no events
-make a key go faster than its pace. It is level-triggered: a decision sees the state, never the
-event. Anything a controller raises crashes the actor; its supervisor starts it anew.
+One worker at a time handles a key. A key is not reconciled again before the cache shows its writes,
+is retried with backoff on failure, and is rate limited. The loop is level-triggered: a reconcile
+sees state, never the event. An exception crashes the actor, and its supervisor restarts it.
 """
 
 from collections.abc import Callable

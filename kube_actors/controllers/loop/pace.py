@@ -1,13 +1,12 @@
-"""How often one key may be decided: a token bucket for each, kept as one number.
+"""Per-key rate limiter for reconciles: a token bucket stored as one number.
 
-A decision's own writes come back as events. Two that undo each other's work, such as a controller
-whose view still has a deleted owner and the garbage collector, would go on as fast as the API
-answers, and backoff does not hold them: an event serves a key at once, also one that has failed.
-Kubernetes bounds that by its clients' rate limit (``--kube-api-qps`` 20, ``--kube-api-burst`` 30).
-Here the same numbers are a key's, so that one that spins takes nothing from the others.
+A reconcile's writes come back as events, and an event bypasses backoff. Two controllers that undo
+each other's work (one with a deleted owner still cached, and the garbage collector) would spin at
+API speed. Kubernetes bounds this per client (``--kube-api-qps`` 20, ``--kube-api-burst`` 30); here
+the same limits apply per key, so a hot key does not starve others.
 
 The number is the time at which the bucket is full again (ITU-T I.371, the generic cell rate
-algorithm). A full bucket is not remembered.
+algorithm). Full buckets are not stored.
 """
 
 from kube_actors.controllers.loop.controller import Key
@@ -18,7 +17,7 @@ _SWEEP_MIN = 64
 
 
 class Pace:
-    """A key has ``burst`` decisions at once, and one more for each ``interval_s`` that passes."""
+    """Token buckets: each key gets ``burst`` reconciles at once, plus one per ``interval_s``."""
 
     def __init__(self, interval_s: float = INTERVAL_S, burst: int = BURST) -> None:
         self._interval_s = interval_s

@@ -1,4 +1,4 @@
-"""What views keep: small frozen records in place of decoded objects.
+"""Informer cache records: small immutable projections stored instead of decoded objects.
 
 A decoded pod costs 15 kB and every controller has its own view, so each keeps only the fields its
 decisions read, with names, labels and other repeated strings shared between all views of a
@@ -39,7 +39,7 @@ class Record:
 
 @frozen
 class Whole(Record):
-    """A kind with few objects, kept as JSON bytes and decoded when a decision needs it."""
+    """A complete object cached as JSON bytes and decoded on demand; for kinds with few objects."""
 
     blob: bytes
 

@@ -1,8 +1,7 @@
-"""Controllers of namespaces: what each must hold, and emptying one that is being deleted.
+"""Namespace controllers: default ServiceAccount, root CA, ResourceQuota and deletion.
 
-A namespace that stays has its ServiceAccount and the cluster's root certificate; what somebody
-takes away is put back. What its quotas allow is counted again when something may have become free.
-One being deleted is let go only when every kind in it is listed empty.
+Every active namespace gets its ServiceAccount and root CA ConfigMap, recreated if deleted. Quota
+usage is recounted when it may have dropped. A terminating namespace is finalized once it is empty.
 """
 
 from kube_actors.controllers.namespaces.deletion import NAMESPACE

@@ -1,6 +1,6 @@
-"""Namespaces that stay, as the controllers that keep something in each of them see them.
+"""Namespace records for controllers that maintain an object in every active namespace.
 
-One that is being deleted counts as gone: what is put into it now would only be in the way.
+A terminating namespace is treated as deleted: new objects would only delay its deletion.
 """
 
 from attrs import frozen

@@ -1,4 +1,4 @@
-"""Empties a namespace that is being deleted, and lets it go when nothing is left.
+"""Namespace controller: deletes a terminating namespace's content, then finalizes it.
 
 Pods go first, so that nothing they need disappears under them; then everything else. What is left
 and what holds it is written into the namespace's conditions in Kubernetes' words

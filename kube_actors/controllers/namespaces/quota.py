@@ -1,4 +1,4 @@
-"""Keeps a ResourceQuota's status: what its namespace uses of each limit.
+"""ResourceQuota controller: recalculates ``status.used``.
 
 Whoever creates something is charged by the API server at once, in the same transaction. What is
 left to do is to count a new or changed quota, and again whenever something ended, went or shrank.
@@ -50,14 +50,14 @@ class QuotaRecord(Whole):
 
 @frozen
 class Counted(Record):
-    """An object of any kind; ``uses`` differs when it is to be counted differently."""
+    """An object of any kind; ``uses`` changes whenever its quota usage does."""
 
     uses: str
 
 
 @frozen
 class QuotaState:
-    """A quota, and what to ask about each resource; ``unknown``: some are not served."""
+    """A quota and the live read for each resource; ``unknown`` if some are not served."""
 
     quota: Object
     questions: dict[str, Question] = field(factory=dict)

@@ -1,4 +1,4 @@
-"""Keeps a ServiceAccount named ``default`` in every namespace that is not going away.
+"""ServiceAccount controller: keeps a ``default`` account in every active namespace.
 
 Pods that name no account run under it, and admission refuses pods until it is there. One that was
 deleted is made again.

@@ -1,8 +1,8 @@
-"""Controllers of nodes: which of them are dead, what is tainted, and which pods go.
+"""Node controllers: node lifecycle, taints, pod eviction, pod GC, IPAM and TTL.
 
-``liveness`` decides that a node is dead; ``lifecycle`` says so on the node, keeps new pods away and
-marks its own not ready; ``zones`` has them leave, a node at a time; ``taint_eviction`` deletes them
-when their tolerations end. ``pod_garbage`` takes away what is left when the node itself is gone.
+``liveness`` detects dead nodes; ``lifecycle`` updates their conditions and taints and marks their
+pods not ready; ``zones`` rate limits NoExecute taints; ``taint_eviction`` deletes pods when their
+tolerations expire. ``pod_garbage`` deletes the pods of deleted nodes.
 """
 
 from kube_actors.controllers.nodes.ipam import first_block, node_ipam

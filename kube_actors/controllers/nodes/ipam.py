@@ -1,7 +1,7 @@
-"""Gives a block of pods' addresses to each Node that comes without one (pkg/controller/nodeipam).
+"""Node IPAM controller: assigns a pod CIDR to each Node without one (pkg/controller/nodeipam).
 
-Our kubelets bring theirs, from the cluster's plan; these are from a range beside it. The search
-begins at a hash of the node's name, so it costs the same however many blocks are given.
+Our kubelets register with their own CIDR; these come from a separate range. The search starts at a
+hash of the node's name, so its cost does not grow with the number of assigned CIDRs.
 """
 
 from collections.abc import Callable, Iterable, Sequence
@@ -46,7 +46,7 @@ class NodeBlocks(Record):
 
 @frozen
 class Allocation:
-    """Nodes that wait, and how many others hold the block of these leading bits."""
+    """Nodes waiting for a CIDR, and a count of the nodes that hold a given bit prefix."""
 
     waiting: Sequence[NodeBlocks]
     holders: Callable[[str], int]

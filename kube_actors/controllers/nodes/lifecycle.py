@@ -1,9 +1,8 @@
-"""Says on a node that it is dead, keeps new pods away, and marks its pods not ready.
+"""Node lifecycle controller: marks dead nodes, taints them and marks their pods not ready.
 
-That it is dead is decided in ``liveness``. Signs of life are timed by when *this* controller saw
-them: clocks of nodes do not matter, and a controller that has just taken over gives every node its
-full grace period. When pods have to leave is decided in ``zones``; deleting them is
-``taint_eviction``'s, cleaning up after deleted nodes ``pod_garbage``'s.
+Heartbeats are timed by when *this* controller saw them, so node clocks do not matter and a new
+leader gives every node a full grace period. See ``liveness`` for detection, ``zones`` and
+``taint_eviction`` for eviction, and ``pod_garbage`` for deleted nodes.
 """
 
 from collections.abc import Sequence

@@ -1,9 +1,8 @@
-"""Decides that a node is dead: how long one may be silent, and what is then said of it.
+"""Node health monitoring: heartbeat grace periods and the conditions of an unresponsive node.
 
-A node gives a sign of life when its kubelet renews its Lease or posts its status. ``dead_at_s`` is
-the one place that says when silence has lasted too long; ``lifecycle`` asks it, writes the
-``Unknown`` conditions given here and has the node tainted. Reasons and messages are Kubernetes'
-(monitorNodeHealth in pkg/controller/nodelifecycle).
+A heartbeat is a Lease renewal or a status update. ``dead_at_s`` computes the deadline;
+``lifecycle`` then writes the ``Unknown`` conditions and taints the node. Reasons and messages are
+Kubernetes' (monitorNodeHealth in pkg/controller/nodelifecycle).
 """
 
 from collections.abc import Mapping
@@ -25,9 +24,9 @@ HEARTBEAT_CONDITIONS = ("Ready", "MemoryPressure", "DiskPressure", "PIDPressure"
 
 @frozen
 class Grace:
-    """How long a node may be silent, and how long one that never spoke may take to begin.
+    """Heartbeat grace periods for running and for newly registered nodes.
 
-    A node that is not well is looked at every ``monitor_s`` even if nothing happens.
+    An unhealthy node is rechecked every ``monitor_s`` even without events.
     """
 
     node_s: float = NODE_MONITOR_GRACE_S

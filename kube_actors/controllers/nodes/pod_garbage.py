@@ -1,4 +1,4 @@
-"""Takes away pods that nobody else will: on nodes that no longer exist, never bound, long finished.
+"""Pod garbage collector (PodGC): deletes orphaned, unscheduled terminating and finished pods.
 
 A node that disappears is given ``NODE_QUARANTINE_S`` to come back and is then looked for live
 before its pods are failed and force-deleted. A pod that is being deleted but was never bound has no
@@ -39,7 +39,7 @@ UNBOUND = "unbound"
 
 @frozen
 class GarbagePod(Record):
-    """Where a pod is and whether it is over."""
+    """A pod's node and whether it is finished or terminating."""
 
     node: str
     finished: bool
@@ -49,7 +49,7 @@ class GarbagePod(Record):
 
 @frozen
 class GarbageState:
-    """Pods under one heading: a lost node's, the unbound, or the finished ones."""
+    """The pods under one queue key: those of one node, the unbound, or the finished."""
 
     heading: str
     pods: Sequence[GarbagePod]

@@ -1,4 +1,4 @@
-"""Deletes pods from nodes with NoExecute taints, each after as long as it tolerates them.
+"""Taint eviction controller: deletes pods from NoExecute-tainted nodes as tolerations expire.
 
 A pod that does not tolerate a taint goes at once; one that tolerates it for a time goes when that
 time has passed since the taint was added, or first seen if it does not say (``kubectl taint``). A
@@ -49,7 +49,7 @@ class TaintedNode(Record):
 
 @readonly
 class TolerantPod(Record):
-    """Where a pod is, "" while it is nowhere, and what it tolerates there."""
+    """A pod's node ("" if unscheduled) and its tolerations."""
 
     node: str
     tolerations: tuple[Toleration, ...]
@@ -64,7 +64,7 @@ class TolerantPod(Record):
 
 @frozen
 class Exposure:
-    """A pod and what it is exposed to."""
+    """A pod and the NoExecute taints of its node."""
 
     pod: TolerantPod
     taints: tuple[NoExecuteTaint, ...]

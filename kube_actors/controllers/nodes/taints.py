@@ -1,4 +1,4 @@
-"""The taints that a node's state calls for, put beside those that others gave it.
+"""Taint nodes by condition: computes condition taints and merges them with other taints.
 
 A node that is not ready is tainted: ``NoSchedule`` at once, ``NoExecute`` when it is its turn
 (``zones``). Pressure and cordoning keep new pods away. Keys are Kubernetes' (k8s.io/api/core/v1,

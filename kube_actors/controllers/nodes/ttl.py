@@ -1,7 +1,7 @@
-"""Tells kubelets for how many seconds they may keep Secrets and ConfigMaps (pkg/controller/ttl).
+"""TTL controller: annotates nodes with the kubelet's Secret and ConfigMap cache TTL.
 
-The more nodes there are, the longer. Kubelets of Kubernetes' own read it if they are set to ask
-again instead of watching. The sizes overlap, so that a node more or less does not rewrite them all.
+The TTL grows with the cluster; upstream kubelets use it when polling instead of watching. Size
+ranges overlap so that one node more or less does not rewrite every node (pkg/controller/ttl).
 """
 
 import math

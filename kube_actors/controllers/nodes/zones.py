@@ -1,8 +1,8 @@
-"""Has pods leave lost nodes zone by zone, and slowly: many deaths at once are often none.
+"""Per-zone eviction rate limiting: adds ``NoExecute`` taints to failed nodes one at a time.
 
-One node of a zone after the other gets its ``NoExecute`` taint; more slowly or not at all where
-most of a zone is lost, and none anywhere while no node is well: then the trouble is probably here.
-Rates are those of pkg/controller/nodelifecycle.
+Eviction slows or stops when most of a zone is unhealthy, and stops everywhere when no node is
+ready, since the fault is then probably in the control plane. Rates are those of
+pkg/controller/nodelifecycle.
 """
 
 import sys
@@ -58,9 +58,9 @@ class ZoneNode(Record):
 
 @frozen
 class Zone:
-    """A zone: how many nodes are well, which are not, and whether any is well anywhere.
+    """A zone's healthy node count, its unhealthy nodes, and whether any zone has a healthy node.
 
-    ``waiting`` are lost nodes that pods may stay on, ``emptied`` those that they have to leave.
+    ``waiting`` nodes have no NoExecute taint yet; ``emptied`` ones do.
     """
 
     well: int

@@ -1,6 +1,6 @@
-"""What controllers of many kinds know of objects: owners, claims, conditions, names, pods, counts.
+"""Shared controller functions for owners, adoption, conditions, names, pods and status.
 
-Plain functions over records and JSON, none of which asks the API.
+They work on records and JSON; none calls the API.
 """
 
 from kube_actors.controllers.objects.claims import claim, controlled_by

@@ -1,4 +1,4 @@
-"""Adopting what matches and has no controller; releasing what is owned and no longer matches.
+"""Adoption and release of controlled objects (Kubernetes' ControllerRefManager).
 
 Both are strategic patches of ``metadata.ownerReferences`` guarded by the object's uid, so an object
 that was replaced meanwhile is not touched. Before adopting, a controller must look at the owner
@@ -15,7 +15,7 @@ from kube_actors.controllers.loop import Effect, Look, Patch, Record, Reference,
 
 
 class Claimable(Protocol):
-    """A record of what can be claimed."""
+    """A record of an object that can be adopted or released."""
 
     namespace: str
     name: str

@@ -1,8 +1,7 @@
-"""Names that are a function of what was seen, so that asking twice makes nothing twice.
+"""Deterministic generated names, which make creates idempotent.
 
-A controller that retries a create whose answer was lost, from a view that has not moved, makes the
-same name and meets its own object. Suffixes use the alphabet of Kubernetes' generated names (no
-vowels, so no words).
+A create retried after a lost response, from an unchanged cache, uses the same name and finds its
+own object. Suffixes use Kubernetes' alphabet for generated names (no vowels, so no words).
 """
 
 import hashlib

@@ -1,8 +1,7 @@
-"""From a controlled object to its owner: which keys an event wakes, and the workload itself.
+"""Event handlers that map a controlled object to its owner's queue key.
 
-A workload is kept whole under its key and by its uid; what it controls stands under ``owner_uid``.
-An event about a controlled object wakes the object that controls it, and the one that did so just
-before; an object that nobody controls wakes every workload that could adopt it.
+Workloads are indexed by UID and their dependents by ``owner_uid``. An event enqueues the current
+and previous controller; an orphan enqueues every workload that could adopt it.
 """
 
 from collections.abc import Callable
@@ -32,7 +31,7 @@ WakeUp = Callable[[View, Any, Any], list[Key]]
 
 @frozen
 class Claimant(Whole):
-    """A workload kept whole that claims pods; its selector is read once, None claims nothing."""
+    """A cached workload that adopts pods, with its parsed selector (None matches nothing)."""
 
     selector: LabelSelector | None
 

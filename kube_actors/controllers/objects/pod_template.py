@@ -1,4 +1,4 @@
-"""Pod templates: which are the same, and the pods they become.
+"""Pod template hashing, and creation of pods from templates.
 
 Two templates are the same when their digests are. A digest is taken of the normalized template, so
 one that an earlier release stored equals what this release makes of it. Nulls and empty members do

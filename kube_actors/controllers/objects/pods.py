@@ -1,4 +1,4 @@
-"""Pods as controllers that count them see them, and the words Kubernetes has for their states.
+"""Pod records and pod state predicates for controllers that count replicas.
 
 *Active* is neither finished nor being deleted; *ready* is the Ready condition; *available* is
 ready for at least ``minReadySeconds`` (pkg/controller/controller_utils.go, api/v1/pod/util.go).

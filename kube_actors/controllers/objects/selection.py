@@ -1,8 +1,7 @@
-"""Finds what a selector chooses, and who selects something, without asking everybody.
+"""Label selector index: matches selectors to objects and back without a full scan.
 
-What has labels stands under its namespace and under each label; who selects stands under one label
-that it asks for. Either side then costs what it finds, not what there is: a Service is not asked
-about every pod. Labels that controllers make up for single pods are no places to look.
+Objects are indexed by namespace and by each label; selectors by one label that they require. A
+lookup costs in proportion to its results. Labels that controllers generate are not indexed.
 """
 
 from collections.abc import Mapping, Sequence

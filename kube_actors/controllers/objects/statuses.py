@@ -1,4 +1,4 @@
-"""How a controller writes a status: as a guarded change, and only when it differs.
+"""Status updates: patches with preconditions, sent only when the status changed.
 
 A patch names the uid and the resource version the decision was made from, so a stale or deposed
 writer gets 409 instead of overwriting; a controller then needs no full object to write a status.

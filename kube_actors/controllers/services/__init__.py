@@ -1,7 +1,7 @@
-"""Controllers of what leads traffic to pods: EndpointSlices and Endpoints, from one reckoning.
+"""Service controllers: EndpointSlice, Endpoints, EndpointSlice mirroring and ServiceCIDR.
 
-Endpoints that people write for a Service without a selector are mirrored into slices. Blocks of
-Service addresses are kept as long as they are needed.
+User-written Endpoints of a Service without a selector are mirrored into slices. A ServiceCIDR is
+kept while its addresses are in use.
 """
 
 from kube_actors.controllers.services.endpoints import ENDPOINTS

@@ -1,4 +1,4 @@
-"""Which pods stand behind a Service, on which ports: what EndpointSlice and Endpoints both say.
+"""Service backends (pods and ports), shared by the EndpointSlice and Endpoints controllers.
 
 A pod belongs once it has an address and until it has finished. It is *ready* when its Ready
 condition is true and it is not terminating, or when the Service publishes not-ready addresses;
@@ -73,7 +73,7 @@ class ServiceRecord(Record):
 
 @frozen
 class ServiceState:
-    """A Service (None: gone), the pods it selects, and what stands for it now."""
+    """A Service (None if deleted), its selected pods, and its existing Endpoints or slices."""
 
     service: ServiceRecord | None
     pods: Sequence[BackendPod] = ()

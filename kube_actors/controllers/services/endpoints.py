@@ -1,4 +1,4 @@
-"""Writes the older Endpoints object of each Service: ready addresses, and those not ready.
+"""Endpoints controller: writes each Service's ready and not-ready addresses.
 
 Ports that the same pods serve form one subset (``RepackSubsets``). Terminating pods are left out
 unless the Service publishes not-ready addresses. At most 1000 addresses are written, ready ones

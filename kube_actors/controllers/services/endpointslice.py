@@ -1,4 +1,4 @@
-"""Writes EndpointSlices: which pods stand behind each Service, and which of them are ready."""
+"""EndpointSlice controller: publishes each Service's pods and their readiness."""
 
 from collections.abc import Sequence
 from typing import Any

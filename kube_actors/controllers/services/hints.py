@@ -1,4 +1,4 @@
-"""For whom each endpoint is, where traffic is to stay near (KEP-4444, KEP-2433). Pure."""
+"""Topology-aware routing hints for EndpointSlices (KEP-4444, KEP-2433). Pure."""
 
 import math
 from collections import Counter

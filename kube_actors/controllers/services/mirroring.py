@@ -1,8 +1,7 @@
-"""Mirrors Endpoints that people wrote into EndpointSlices, which is all that proxies read.
+"""EndpointSlice mirroring controller: copies user-written Endpoints into slices for proxies.
 
-Only those of a Service without a selector are mirrored: the others have slices of their own. A
-label asks to be left alone, an annotation tells an old leader election
-(pkg/controller/endpointslicemirroring).
+Only Services without a selector are mirrored. Endpoints with the skip-mirror label or the leader
+election annotation are skipped (pkg/controller/endpointslicemirroring).
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -57,7 +56,7 @@ class HandWritten(Record):
 
 @frozen
 class Unselecting(Record):
-    """A Service: whether it has no selector, so that its Endpoints are people's to write."""
+    """A Service; ``unselecting`` means it has no selector, so users write its Endpoints."""
 
     unselecting: bool
 

@@ -1,6 +1,6 @@
-"""Says which blocks of Service addresses may be used, and keeps one until nobody needs it.
+"""ServiceCIDR controller: sets the Ready condition and manages the protection finalizer.
 
-A block that is deleted stays while an address in it is given that lies in no other block
+A deleted ServiceCIDR stays while it holds an allocated address that no other one covers
 (pkg/controller/servicecidrs).
 """
 

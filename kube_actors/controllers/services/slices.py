@@ -1,4 +1,4 @@
-"""How endpoints lie in EndpointSlices, whoever writes them.
+"""EndpointSlice reconciler: distributes endpoints over slices, for both slice controllers.
 
 An endpoint stays in the slice it is in, so that a change touches few slices; new ones fill slices
 that have room, then new slices of at most 100. Slice names follow from the owner's uid, so that
@@ -57,7 +57,7 @@ class Group:
 
 @frozen
 class Publisher:
-    """Whose the slices are, and the labels that they have; None leaves their annotations alone."""
+    """The owner, labels and annotations of a set of slices; None leaves annotations unchanged."""
 
     owner: Reference
     labels: Mapping[str, str]

@@ -1,6 +1,6 @@
-"""Controllers of what holds data: claims get their volumes, and both stay while they are used.
+"""Storage controllers: volume binding, attach/detach, ephemeral volumes and in-use protection.
 
-Admission gives each a finalizer; ``protection`` takes it away when the last user has gone.
+Admission adds a protection finalizer; ``protection`` removes it once the object is unused.
 """
 
 from kube_actors.controllers.storage.attachment import ATTACH_DETACH

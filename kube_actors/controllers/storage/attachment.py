@@ -1,8 +1,7 @@
-"""Asks for CSI volumes to be attached to the nodes of their pods, and detached behind the last.
+"""Attach/detach controller: manages VolumeAttachments for the CSI volumes of scheduled pods.
 
-Asking is a VolumeAttachment; doing it is for the driver's attacher, whose finalizer keeps that
-object until it has detached. A volume for one node goes to the next only then. Source:
-``pkg/controller/volume/attachdetach``.
+The driver's attacher does the work, and its finalizer holds the object until detached. Only then
+does a single-node volume move to another node. Source: ``pkg/controller/volume/attachdetach``.
 """
 
 import hashlib

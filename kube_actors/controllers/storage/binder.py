@@ -1,4 +1,4 @@
-"""Gives claims their volumes, makes local ones, and lets volumes go whose claim is gone.
+"""PersistentVolume controller: binds claims, provisions local volumes and reclaims volumes.
 
 A claim gets the volume that it names, or that is kept for it, or the smallest that suits; of a
 class that waits for its first consumer the scheduler chooses. Of a class whose provisioner is ours,
@@ -55,7 +55,7 @@ CLAIMS, VOLUMES, CLASSES = "persistentvolumeclaims", "persistentvolumes", "stora
 
 @frozen
 class Wanting:
-    """A claim, the volume it names, and else those that suit it."""
+    """A claim, the volume it names or else the matching volumes, and its storage class."""
 
     claim: ClaimRecord
     named: VolumeRecord | None

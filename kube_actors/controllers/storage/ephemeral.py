@@ -1,7 +1,7 @@
-"""Makes the claims of volumes that live as long as their pod (KEP-1698).
+"""Generic ephemeral volume controller: creates the PVCs of a pod's volumes (KEP-1698).
 
-The claim is the pod's own, so that the garbage collector takes it away. One of that name that is
-not, is left alone, and said so: the pod waits.
+The pod owns the claim, so the garbage collector deletes it. An existing claim of that name with
+another owner is left alone and reported in an event; the pod waits.
 """
 
 from collections.abc import Iterable
@@ -49,7 +49,7 @@ class OwnedClaim(Record):
 
 @frozen
 class PodClaims:
-    """A pod and who controls the claims there are by the names of its own."""
+    """A pod and the controller UID of each of its ephemeral claims (None if missing)."""
 
     pod: EphemeralPod
     owners: tuple[str | None, ...]

@@ -1,4 +1,4 @@
-"""Lets claims, volumes and their attributes go that are deleted, once nobody uses them any more.
+"""In-use protection: finalizers for PVCs, PVs and VolumeAttributesClasses.
 
 A pod uses a claim from the moment it is bound to a node until it is gone; what no kubelet has seen
 does not count. Before a claim is let go the pods are listed live, for a view may be behind. Source:
@@ -50,7 +50,7 @@ class ClaimingPod(Record):
 
 @frozen
 class Held:
-    """What is protected, and whether the view shows a user."""
+    """A protected object, its finalizer, and whether the cache shows it in use."""
 
     kind: str
     finalizer: str

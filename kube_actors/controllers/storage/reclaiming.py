@@ -1,7 +1,7 @@
-"""What becomes of a volume: its phase, and what its policy says once its claim is gone. Pure.
+"""PersistentVolume phases and reclaim policy. Pure.
 
-Only what our own provisioner made is deleted here, and what another made is left to that one. Where
-there is nobody to follow the policy the volume fails and says so. Source: ``syncVolume`` in
+Only volumes from the built-in provisioner are deleted here; others are left to their provisioner.
+If nothing can apply the policy, the volume becomes Failed. Source: ``syncVolume`` in
 ``pkg/controller/volume/persistentvolume``.
 """
 
@@ -21,7 +21,7 @@ _UNFOLLOWED = {
 
 @frozen
 class Offered:
-    """A volume, and the claim it is kept for if the view shows that."""
+    """A volume and the claim in its ``claimRef``, if cached."""
 
     volume: VolumeRecord
     claim: Claim | None

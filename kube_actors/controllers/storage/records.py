@@ -1,4 +1,4 @@
-"""What the volume controller keeps of claims, volumes and classes."""
+"""Cache records of claims, volumes and storage classes for the volume controller."""
 
 from attrs import frozen
 

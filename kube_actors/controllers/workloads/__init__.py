@@ -1,4 +1,4 @@
-"""Controllers of what makes pods: sets, Deployments, Jobs, CronJobs and their budgets."""
+"""Workload controllers: ReplicaSet, Deployment, StatefulSet, DaemonSet, Job, CronJob and PDB."""
 
 from kube_actors.controllers.workloads.cronjob import CRONJOB
 from kube_actors.controllers.workloads.daemonset import DAEMONSET

@@ -1,4 +1,4 @@
-"""The recorded templates of a workload that is not made of ReplicaSets.
+"""ControllerRevision history for StatefulSets and DaemonSets.
 
 A ControllerRevision holds one pod template as a patch of its owner, so ``kubectl rollout history``
 and ``undo`` can show and restore it, and a controller can make pods of an older template while an

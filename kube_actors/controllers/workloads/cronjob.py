@@ -1,4 +1,4 @@
-"""Makes a CronJob's Jobs when they are due.
+"""CronJob controller: creates Jobs on schedule.
 
 A Job is named after the minute it was due, so a due time is served once whatever happens. Of times
 missed while nobody looked only the latest is served, and only within ``startingDeadlineSeconds``.

@@ -1,4 +1,4 @@
-"""Keeps a PodDisruptionBudget's status: how many pods may be evicted right now.
+"""Disruption controller: maintains the status of PodDisruptionBudgets (PDBs).
 
 The eviction subresource spends ``status.disruptionsAllowed`` and notes the pod in
 ``disruptedPods``; this controller counts healthy pods again and drops notes of pods that have gone
@@ -58,7 +58,7 @@ SCALED = ("replicasets", "statefulsets", "deployments", "replicationcontrollers"
 
 
 class Uncountable(ValueError):
-    """Nobody says how many pods there should be."""
+    """The expected number of pods cannot be determined."""
 
 
 @frozen

@@ -1,4 +1,4 @@
-"""Creates and deletes the pods of a workload, and tells of each in the workload's events.
+"""Pod control: creates and deletes a workload's pods, and emits an event for each.
 
 Reasons and messages are Kubernetes' (RealPodControl in pkg/controller/controller_utils.go). Creates
 start slowly, so that a quota or a bad template is met by one request, not by hundreds.

@@ -1,4 +1,4 @@
-"""Which pods to delete first when there are too many.
+"""Pod deletion order for scale-down.
 
 The order is Kubernetes' (ActivePodsWithRanks in pkg/controller/controller_utils.go): unassigned,
 pending, unknown, not ready, cheap by annotation, crowded on one node, ready for a shorter time,

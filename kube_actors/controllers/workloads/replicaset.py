@@ -1,4 +1,4 @@
-"""Keeps as many pods as a ReplicaSet asks for, or a ReplicationController: they differ in name.
+"""ReplicaSet and ReplicationController controllers: maintain the desired number of pods.
 
 Only active pods count: a pod that is terminating or finished is replaced at once. Pods that match
 the selector and have no controller are adopted, owned pods that no longer match are released. New

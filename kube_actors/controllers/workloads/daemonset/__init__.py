@@ -1,7 +1,6 @@
-"""Keeps one pod of a DaemonSet on every node it fits.
+"""The DaemonSet controller, which keeps one pod on every eligible node.
 
-Which nodes those are, where pods are missing, surplus or out of date, and what they look like are
-decided apart from each other.
+Node eligibility, pod changes and pod construction are separate steps.
 """
 
 from kube_actors.controllers.workloads.daemonset.daemonset import DAEMONSET

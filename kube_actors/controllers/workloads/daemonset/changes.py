@@ -1,4 +1,4 @@
-"""Where a DaemonSet's pods are missing, surplus or out of date.
+"""Computes which DaemonSet pods to create and delete, including rolling updates.
 
 A rolling update either deletes old pods within ``maxUnavailable``, or with ``maxSurge`` starts new
 ones beside them and deletes each old one when its successor is available

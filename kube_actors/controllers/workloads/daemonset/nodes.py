@@ -1,4 +1,4 @@
-"""Where daemons belong: on which nodes they start, and on which they may stay.
+"""DaemonSet node eligibility: where a daemon pod should run and where it may keep running.
 
 A node fits when its labels match the template's node selector and affinity and the template
 tolerates its taints, with the tolerations Kubernetes gives every daemon: it stays on nodes that are

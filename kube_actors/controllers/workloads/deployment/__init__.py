@@ -1,7 +1,6 @@
-"""Rolls a Deployment's pods from one template to the next through ReplicaSets.
+"""The Deployment controller, which rolls out pod templates through ReplicaSets.
 
-How large each ReplicaSet should be, which has which revision, and what the status says are
-decided apart from each other.
+ReplicaSet sizes, revisions and the status are computed separately.
 """
 
 from kube_actors.controllers.workloads.deployment.deployment import DEPLOYMENT

@@ -1,4 +1,4 @@
-"""Rolls a Deployment's pods from one template to the next through ReplicaSets.
+"""Deployment controller: rolls out pod templates through ReplicaSets.
 
 Each round looks at the ReplicaSets as they are and takes at most one step: adopt, make the new set,
 follow a change of scale, scale up, or scale down; what the step changed wakes the next round. So a

@@ -1,7 +1,7 @@
-"""Asks for other sizes of a Deployment's ReplicaSets, and says so in events.
+"""Deployment scaling: resizes ReplicaSets and emits the events.
 
-A change of the Deployment's scale is spread over the sets there are, without rolling anything. Each
-set remembers in annotations for what scale it was sized; that tells a change from a rollout.
+A replica change is spread proportionally over the existing sets. Annotations record the scale each
+set was sized for, which distinguishes scaling from a rollout.
 """
 
 from typing import Any

@@ -1,4 +1,4 @@
-"""Where a Deployment stands: its ReplicaSets sorted into the present template's and older ones."""
+"""Rollout state: a Deployment's ReplicaSets, split into the new one and the old ones."""
 
 from collections.abc import Sequence
 
@@ -13,7 +13,7 @@ from kube_actors.controllers.workloads.deployment.rollout import Strategy
 
 @frozen
 class Situation:
-    """The ReplicaSets sorted by what they are: the present template's, and older ones."""
+    """A Deployment's rollout state: its strategy, new ReplicaSet and old ReplicaSets."""
 
     deployment: Object
     plan: Strategy

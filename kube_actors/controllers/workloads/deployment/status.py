@@ -1,4 +1,4 @@
-"""What a Deployment's status says: counts, availability, and whether its rollout progresses.
+"""Deployment status: replica counts and the Available and Progressing conditions.
 
 Reasons and messages are Kubernetes' (pkg/controller/deployment/progress.go). A rollout is complete
 when every replica is updated and available and no old one is left; it has timed out when nothing

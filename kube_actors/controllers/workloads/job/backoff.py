@@ -1,4 +1,4 @@
-"""How long a Job waits before it replaces a failed pod.
+"""Job backoff: the delay before a failed pod is replaced.
 
 Ten seconds, doubled with each failure since the last success, ten minutes at most
 (pkg/controller/job/backoff_utils.go). Counted from the pods that are still there: a master that

@@ -1,4 +1,4 @@
-"""Counts a Job's pods: each once, whatever is lost on the way.
+"""Job pod accounting: counts each finished pod exactly once, even if writes are lost.
 
 What the status already counts, what it has noted and not counted yet (``uncountedTerminatedPods``),
 and what ended since then are kept apart by the tracking finalizer. A pod noted whose finalizer is
@@ -16,7 +16,7 @@ from kube_actors.controllers.workloads.job.records import JobPod, JobState
 
 @frozen
 class Noted:
-    """Uids in the status that are not counted in its numbers yet."""
+    """The pod UIDs in ``status.uncountedTerminatedPods``."""
 
     succeeded: tuple[str, ...]
     failed: tuple[str, ...]

@@ -1,4 +1,4 @@
-"""Judges whether a Job has come to an end, and why.
+"""Job completion: decides whether a Job has succeeded or failed, and why.
 
 An end once announced in a condition is not judged again. Failures are looked for before successes
 (``syncJob`` in pkg/controller/job); reasons and messages are Kubernetes'.

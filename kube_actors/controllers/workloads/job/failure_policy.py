@@ -1,4 +1,4 @@
-"""What a Job's ``podFailurePolicy`` says about one failed pod.
+"""Matches a failed pod against a Job's ``podFailurePolicy``.
 
 The first rule that matches decides; a pod that no rule matches counts as a failure
 (pkg/controller/job/pod_failure_policy.go).

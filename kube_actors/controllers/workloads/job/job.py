@@ -1,9 +1,8 @@
-"""Runs a Job's pods until enough have succeeded or too many have failed.
+"""Job controller: runs pods until enough have succeeded or too many have failed.
 
-Pods are claimed, counted, judged, then added or removed. What is written comes first, so that a
-stale view stops at it; a pod's finalizer goes last. When the Job ends, for good or bad, the pods
-still active are deleted and the final condition is written when none is left. What goes when it has
-finished is ``ttl_after_finished.py``'s.
+The status is written first, so that a stale cache fails with a conflict before pods are changed.
+When the Job finishes, active pods are deleted, and the final condition is written once none is
+left. ``ttl_after_finished.py`` deletes finished Jobs.
 """
 
 from collections.abc import Iterable

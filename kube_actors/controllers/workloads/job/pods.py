@@ -1,4 +1,4 @@
-"""Which pods a Job adds or removes now, and what the pods it makes look like.
+"""Selects the Job pods to create or delete, and builds new pods.
 
 New pods are named after the Job's uid and what was seen, so a lost answer makes nothing twice;
 Indexed Jobs give each index to one pod. Either pods are removed or some are added, never both

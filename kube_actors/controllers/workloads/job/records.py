@@ -1,4 +1,4 @@
-"""What the Job controller keeps of Jobs and pods, and when a pod ended.
+"""Cache records of Jobs and their pods.
 
 A pod that is not counted yet carries the tracking finalizer, so none goes uncounted: it is taken
 off when the status has its uid, and the uid leaves the status when the finalizer is gone.

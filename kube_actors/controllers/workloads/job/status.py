@@ -1,4 +1,4 @@
-"""What a Job's status says: counts, suspension, indexes, and its end.
+"""Job status: pod counts, suspension, indexes and terminal conditions.
 
 The end is announced first (``FailureTarget``, ``SuccessCriteriaMet``); the final condition waits
 until every pod is counted and none is left running. Reasons and messages are Kubernetes'
@@ -18,7 +18,7 @@ from kube_actors.controllers.workloads.job.records import JobPod, JobState
 
 @frozen
 class Moved:
-    """What this round does to pods: ``removed`` are deleted; ``settled`` need no tracking more.
+    """Pod changes of one reconcile: ``removed`` are deleted, ``settled`` lose their finalizer.
 
     ``failures`` are those of the settled that count as failed from now on.
     """

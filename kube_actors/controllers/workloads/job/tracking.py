@@ -1,4 +1,4 @@
-"""Takes the tracking finalizer off pods: those that are counted, and those whose Job is gone.
+"""Removes the Job tracking finalizer from counted pods and from pods whose Job is gone.
 
 The second is a controller of its own, because it concerns pods, not Jobs. It asks the API server
 about the Job first: a view that does not show a new Job yet must not make its pods uncountable.

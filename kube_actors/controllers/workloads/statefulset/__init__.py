@@ -1,7 +1,6 @@
-"""Gives a StatefulSet's pods stable names and their own claims, one after the other.
+"""The StatefulSet controller: ordered pods with stable names and their own PVCs.
 
-Which template each number has, what its pod and its claims look like, whose the claims are, and
-which step may be taken next are decided apart from each other.
+Each ordinal's revision, pod construction, PVC ownership and the next step are computed separately.
 """
 
 from kube_actors.controllers.workloads.statefulset.statefulset import STATEFULSET

@@ -1,4 +1,4 @@
-"""The claims of a StatefulSet's pods: their names, and who takes them along when it goes.
+"""StatefulSet PVCs: naming, creation and retention policy.
 
 ``persistentVolumeClaimRetentionPolicy`` is carried out by owner references: a claim that goes with
 the set is the set's, one that goes with a pod that is scaled away is that pod's, and the garbage

@@ -1,4 +1,4 @@
-"""What a StatefulSet asks for: its numbers, and the template that each should have."""
+"""Desired state of a StatefulSet: its ordinals and the revision of each."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any

@@ -1,4 +1,4 @@
-"""What a StatefulSet's pod looks like: its name, its host and its own claims."""
+"""Builds a StatefulSet's pods: name, hostname and PVC volumes."""
 
 from collections.abc import Mapping
 from typing import Any

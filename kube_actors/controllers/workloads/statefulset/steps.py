@@ -1,4 +1,4 @@
-"""Which pods a StatefulSet may add, remove or replace now.
+"""Selects the StatefulSet pods to create, delete or replace next.
 
 With ``OrderedReady`` each pod waits until all before it are available, and they go in the opposite
 order; ``Parallel`` waits for none. Scaling goes before updating. An update replaces pods from the
