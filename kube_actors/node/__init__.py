@@ -1,9 +1,8 @@
-"""The nodes: a kubelet per node that makes pods happen, and the runtimes that run them.
+"""The kubelet and its container runtimes.
 
-``run_kubelet`` is the actor ``kubelet/<node>``. ``lifecycle`` decides, purely, what is done for a
-pod and what is reported of it; ``pods`` carries that out for one pod at a time on a runtime of
-``runtimes``: real processes, or simulated ones. What runs outlives the kubelet, and is adopted by
-the next one.
+``run_kubelet`` is the actor ``kubelet/<node>``. ``lifecycle`` computes a pod's actions and status
+in pure functions; ``pods`` executes them on a real or simulated runtime from ``runtimes``.
+Containers outlive the kubelet and are adopted by the next one.
 """
 
 from kube_actors.node.config import DEFAULT_CAPACITY, KubeletConfig

@@ -1,4 +1,4 @@
-"""Where a pod's address comes from: the node's proxy, or the node's own range when it has none."""
+"""Pod IP allocation (IPAM): by the node's proxy, or from the pod CIDR if there is no proxy."""
 
 from ipaddress import ip_network
 

@@ -1,4 +1,4 @@
-"""How long a failing thing waits before it is tried again.
+"""Exponential backoff for container restarts and image pulls.
 
 The first retry is free, then the delay doubles from a base to a ceiling; a thing that has been
 quiet for twice the ceiling starts afresh. Pure: the caller keeps the value and gives the time.

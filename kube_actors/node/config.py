@@ -1,7 +1,7 @@
-"""What one node is: its name, capacity, addresses and how patient its kubelet is.
+"""Kubelet configuration: node name, capacity, addresses and timeouts.
 
-Defaults are Kubernetes' own times; a test or a demonstration shortens them here and nowhere else.
-The runtime belongs to whoever made it and outlives the kubelet that borrows it.
+Default times are Kubernetes'; tests and demos shorten them only here. The runtime is owned by its
+creator and outlives the kubelet.
 """
 
 from collections.abc import Mapping

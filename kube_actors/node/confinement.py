@@ -1,8 +1,8 @@
-"""Paths that others choose, kept below the directory they belong to.
+"""Path traversal protection: keeps pod-supplied paths inside their base directory.
 
-Pods name paths, and what runs in a pod may put symbolic links anywhere in its volumes, also between
-a check and a use. So nothing is checked first: every component is opened from the descriptor of the
-one above it and never through a link (``openat`` with ``O_NOFOLLOW``).
+A pod can create symbolic links in its volumes between a check and a use (TOCTOU). So each path
+component is opened from its parent's descriptor, never through a link (``openat`` with
+``O_NOFOLLOW``).
 """
 
 import errno

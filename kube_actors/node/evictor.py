@@ -1,4 +1,4 @@
-"""Ends pods for the node's own sake: when something runs out, and before the machine goes off.
+"""Eviction manager: node-pressure eviction and graceful node shutdown.
 
 Kubernetes' "Node-pressure Eviction" and "Node Shutdowns". Critical pods are never evicted, and are
 the last to be shut down.
@@ -36,7 +36,7 @@ _SHUTDOWN = "Pod was terminated in response to imminent node shutdown."
 
 
 class Evictor:
-    """One per kubelet; what is wrong with the node it says in the context's ``troubles``."""
+    """A kubelet's eviction manager; reports pressure conditions in the context's ``troubles``."""
 
     def __init__(self, context: NodeContext, usage: UsageMeter) -> None:
         self._context = context

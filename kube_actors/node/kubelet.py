@@ -1,9 +1,8 @@
-"""The actor ``kubelet/<node>``: makes the pods bound to its node happen, and reports on them.
+"""The kubelet actor ``kubelet/<node>``: runs the pods bound to its node and reports status.
 
-It owns the node's pods in memory and nothing else: the runtime outlives it, so an actor that
-crashes and starts again finds its containers running and goes on. Its function keeps the view of
-its pods, and may rest; news, a pod or a timer costs a task only while something is done for it.
-Its mailbox answers ``ReadLog``, ``ReadPods``, ``ReadUsage``, ``ReadMetrics`` and ``ShutDown``.
+It holds only in-memory pod state. The runtime outlives it, so after a crash it adopts the running
+containers. Its main function runs the pod informer and may hibernate; tasks exist only while there
+is work. It handles ``ReadLog``, ``ReadPods``, ``ReadUsage``, ``ReadMetrics`` and ``ShutDown``.
 """
 
 from collections.abc import Awaitable
@@ -32,7 +31,7 @@ from kube_actors.node.serving import LogServer, UsageMeter
 
 
 async def run_kubelet(actor: Actor, config: KubeletConfig) -> None:
-    """Run one node until cancelled. Crashes only by a programmer's error, never by the world."""
+    """Run one node until cancelled. Only a bug, never an external failure, crashes it."""
     kubelet = Kubelet(actor, config)
     try:
         await kubelet.run()
@@ -41,7 +40,7 @@ async def run_kubelet(actor: Actor, config: KubeletConfig) -> None:
 
 
 class Kubelet:
-    """The node's pods in memory, and what has each decided on in its turn."""
+    """One node's kubelet: holds its pods and connects the informer, queue and workers."""
 
     def __init__(self, actor: Actor, config: KubeletConfig) -> None:
         self._actor = actor

@@ -1,4 +1,4 @@
-"""What a kubelet tells Prometheus, by the names of the kubelet and of its resource metrics."""
+"""The kubelet's Prometheus metrics, under the upstream kubelet and resource metric names."""
 
 from collections import Counter
 from collections.abc import Mapping

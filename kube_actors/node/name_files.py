@@ -1,4 +1,4 @@
-"""What a pod's /etc/hosts and /etc/hostname say: its own name, and ``hostAliases``. Pure.
+"""Generates a pod's /etc/hosts and /etc/hostname, including ``hostAliases``. Pure.
 
 As the kubelet and the runtimes below it have it. Sources: the API reference of PodSpec, and "DNS
 for Services and Pods" in Kubernetes' documentation.

@@ -1,8 +1,7 @@
-"""Keeps the node in the API: registers it, renews its Lease, repeats its status.
+"""Node heartbeats: registers the Node, renews its Lease and updates its status.
 
-A failed heartbeat is tried again soon, and the lease's version is read afresh when somebody else
-wrote it. A Node that was deleted stays deleted until this kubelet starts anew, or until somebody
-makes one of its name: whoever deletes a Node means it.
+A failed heartbeat is retried soon, and the Lease is reread after a conflict. A deleted Node is not
+registered again until the kubelet restarts or someone recreates it.
 """
 
 import logging

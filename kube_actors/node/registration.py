@@ -1,4 +1,4 @@
-"""What a node says of itself: its Node object, its status and its Lease. Pure.
+"""Builds the Node object, node status and Lease that a kubelet reports. Pure.
 
 Conditions keep their transition time while their status is the same; labels and taints that others
 put on the node are left alone.

@@ -1,4 +1,4 @@
-"""What a pod's ``/etc/resolv.conf`` says, by ``dnsPolicy`` and ``dnsConfig``. Pure.
+"""Generates a pod's ``/etc/resolv.conf`` from ``dnsPolicy`` and ``dnsConfig``. Pure.
 
 https://kubernetes.io/docs/concepts/services-networking/dns-pod-service/ has the rules; what does
 not fit into the file's limits is left out, and said.

@@ -1,7 +1,6 @@
-"""When a node is short of disk or of process numbers: a kubelet's ``--eviction-…``. Pure.
+"""Eviction thresholds for disk and PID pressure (the kubelet's ``--eviction-…`` flags). Pure.
 
-There is none unless it is asked for: the machine is somebody's own, and may be nearly full for
-reasons that no pod's end would change.
+There are none by default: the host may be nearly full for reasons that evicting pods would not fix.
 """
 
 import re

@@ -1,4 +1,4 @@
-"""The environment of a container, and ``$(NAME)`` in what is said about it. Pure."""
+"""Container environment variables and ``$(NAME)`` expansion. Pure."""
 
 from kube_actors.node.env.encoding import to_bytes, valid_utf8
 from kube_actors.node.env.env import (

@@ -1,4 +1,4 @@
-"""``fieldRef`` paths: what a pod may be told about itself. Pure."""
+"""Downward API: resolves ``fieldRef`` paths against a pod. Pure."""
 
 import re
 

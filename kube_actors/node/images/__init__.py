@@ -1,4 +1,4 @@
-"""Images: programs of the machine that stand in for them, and real ones.
+"""Container images: OCI images, and host programs that substitute for them.
 
 A ``Catalogue`` maps image names, with or without a tag, to what is executed. Real images are
 loaded from files or pulled from registries into the machine's ``ImageStore``.

@@ -1,4 +1,4 @@
-"""Which program an image name stands for on nodes that run processes instead of containers.
+"""Image catalogue: maps image names to host programs for the process runtime.
 
 An image needs an entry here or a ``command`` in the pod; without either it cannot be pulled, and
 the message says so. A name matches with its tag first, then without it, and a pattern such as

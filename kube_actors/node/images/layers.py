@@ -1,4 +1,4 @@
-"""Unpacks a layer of an image and lays it over the others, whatever its archive says.
+"""Safe unpacking and merging of untrusted OCI image layers.
 
 Unpacked, it is its files by number and a list of its entries. An image's root is made of hard links
 to these, so images that have a layer in common have its bytes once.
@@ -33,12 +33,12 @@ _STEPS_MAX = 256
 
 
 class BadImage(ValueError):
-    """It is no image, or not the one that it claims to be; nothing of it was kept."""
+    """The image is invalid or does not match its digest; nothing was stored."""
 
 
 @define
 class Allowance:
-    """What an image may still unpack to."""
+    """The remaining byte and file budget for unpacking an image."""
 
     bytes: int = 16 << 30
     files: int = 1_000_000

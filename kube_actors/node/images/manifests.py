@@ -1,4 +1,4 @@
-"""From an image's index or manifest to its parts, each as its digest says; and images in files."""
+"""Resolves OCI indexes and manifests, verifying digests, and loads images from files."""
 
 import hashlib
 import tarfile

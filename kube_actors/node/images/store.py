@@ -1,4 +1,4 @@
-"""The machine's images, shared by all its clusters: each is unpacked once and known by names.
+"""Local image store with garbage collection, shared by all clusters on the machine.
 
 ``images/ID`` is whole from the moment it is there; ``names/NAME`` is a link to one. Who uses one
 holds a lock on it, and one that has neither a name nor a user is collected. Those that can be
@@ -86,14 +86,14 @@ def _id(text: str) -> int:
 
 @frozen
 class HeldImage:
-    """An image that need not be pulled, by all that it is called."""
+    """A locally available image: its names and size."""
 
     names: tuple[str, ...]
     size_bytes: int
 
 
 class StoredImage:
-    """It stays in the store until it is closed. Raises OSError if it is not there."""
+    """An open image, safe from garbage collection until closed. Raises OSError if missing."""
 
     def __init__(self, place: Path) -> None:
         self.id, self.root = f"sha256:{place.name}", place / "root"

@@ -1,8 +1,8 @@
-"""What is done for a pod next, and what is reported of it: decided from what is known, purely.
+"""Pod lifecycle logic: pure functions that compute a pod's next actions and its status.
 
-Everything a kubelet knows of a pod beside its object is one ``Observed``. ``decide`` turns it into
-a ``Plan``, ``compute_status`` into the pod's status, a ``Room`` refuses what does not fit the node.
-Nothing here waits or knows an event loop, so every rule is tested as a table.
+``Observed`` holds the kubelet's knowledge of a pod. ``decide`` turns it into a ``Plan``, and
+``compute_status`` into the pod's status; ``Room`` rejects pods that do not fit. Nothing here is
+async, so every rule has a table test.
 """
 
 from kube_actors.node.lifecycle.actions import (

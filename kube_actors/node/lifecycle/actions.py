@@ -1,4 +1,4 @@
-"""What is done for a pod next: the kubelet's decision, from what is wanted and what is so.
+"""Computes a pod's next actions from desired and observed state (the kubelet's SyncPod).
 
 ``decide`` is level-triggered: given the same pod and the same observation it answers the same, so a
 kubelet that died halfway simply asks again. Containers start in their order (init containers one

@@ -1,8 +1,8 @@
-"""Whether a pod that was bound to the node fits it: the kubelet's own last check. Pure.
+"""Kubelet admission: checks whether a bound pod fits the node. Pure.
 
-The scheduler may have decided on old news, and a pod may name its node itself. A pod that does not
-fit fails at once with the reason (OutOfcpu, NodePorts, NodeAffinity …); a resize that does not fit
-waits. The room that is taken is kept as sums, so the thousandth pod costs what the first did.
+The scheduler may have used stale data, and a pod may set ``nodeName`` itself. A pod that does not
+fit fails at once (OutOfcpu, NodePorts, NodeAffinity …); a resize that does not fit waits. Usage is
+kept as running totals, so the cost does not grow with the pod count.
 """
 
 from collections import Counter
@@ -46,7 +46,7 @@ _SAFE_SYSCTLS = frozenset(
 
 @frozen
 class Offer:
-    """What a Node says of itself; anybody may have changed that, not only its kubelet."""
+    """A Node's labels, taints and allocatable resources, which any client may have changed."""
 
     name: str
     labels: Mapping[str, str]
@@ -64,7 +64,7 @@ def offer_of(node: Object) -> Offer:
 
 @frozen
 class Share:
-    """What a pod takes of its node; ``resources`` is how its spec said so, by container."""
+    """A pod's resource requests and host ports; ``resources`` is its spec's, by container."""
 
     requests: Mapping[str, int]
     ports: tuple[HostPort, ...]
@@ -113,7 +113,7 @@ def _predicate(name: str, text: str) -> Rejection:
 
 
 class Room:
-    """What the pods that have not ended take together."""
+    """The total resources and host ports allocated to the node's non-terminal pods."""
 
     __slots__ = ("_ports", "_used")
 

@@ -1,7 +1,7 @@
-"""What each container of a pod needs next: start, a pull, patience, or nothing more.
+"""Determines each container's next step: start, pull, wait, or nothing.
 
-One ``Assessment`` per container is the ground on which both the actions and the status stand, so
-that what a pod's status says (CrashLoopBackOff, ImagePullBackOff) is always what is being done.
+Actions and status derive from the same ``Assessment``, so the reported state (CrashLoopBackOff,
+ImagePullBackOff) always matches what the kubelet does.
 """
 
 from collections.abc import Iterator
@@ -27,7 +27,7 @@ ERROR_SHOWN_S = 1.0
 
 @frozen
 class Patience:
-    """The delays between restarts and between pulls."""
+    """The backoff policies for container restarts and image pulls."""
 
     restart: BackoffPolicy
     image: BackoffPolicy

@@ -1,6 +1,6 @@
-"""Who goes first when a node is short of something, and who has written more than he may. Pure.
+"""Eviction ranking under node pressure, and ephemeral storage limit checks. Pure.
 
-Kubernetes' "Node-pressure Eviction" and "Local ephemeral storage"; the words are its kubelet's.
+See Kubernetes' "Node-pressure Eviction" and "Local ephemeral storage"; messages are the kubelet's.
 """
 
 from collections.abc import Mapping
@@ -14,9 +14,9 @@ STORAGE = "ephemeral-storage"
 
 @frozen
 class Written:
-    """What a pod has on its node's disk; bytes ``in_volumes`` and ``in_containers`` by their names.
+    """A pod's disk usage, in total and in bytes by volume and by container.
 
-    A container's are its log and what it wrote beside its volumes.
+    A container's usage is its log plus what it wrote outside volumes.
     """
 
     size_bytes: int

@@ -1,8 +1,7 @@
-"""Everything a kubelet knows of one pod beside its object, as one value.
+"""Observed state of a pod: everything the kubelet knows apart from the API object.
 
-The deciders (actions, status) read a pod's JSON and an ``Observed`` and nothing else, so each of
-their tables is data. Runs that the runtime has lost are rebuilt from the pod's last status:
-that is how a kubelet that starts on an empty machine knows what ran before.
+Actions and status depend only on the pod and an ``Observed``. Container runs that the runtime has
+lost are rebuilt from the last status, so a kubelet on an empty machine knows what ran before.
 """
 
 from collections.abc import Mapping, Sequence
@@ -42,7 +41,7 @@ class Problem:
 
 @frozen
 class Rejection:
-    """Why the node does not give a pod, or a resize of one, what it asks for (OutOfcpu …)."""
+    """The reason and message for rejecting a pod or a resize (OutOfcpu …)."""
 
     reason: str
     message: str

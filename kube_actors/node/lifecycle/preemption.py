@@ -1,4 +1,4 @@
-"""Who makes room for a critical pod that does not fit its node (pkg/kubelet/preemption). Pure.
+"""Critical pod preemption: selects the pods to evict (pkg/kubelet/preemption). Pure.
 
 Guaranteed pods go only as far as all others together would not do, then Burstable ones as far as
 the BestEffort ones would not do. Within a class the pod goes first that leaves least lacking.
@@ -17,7 +17,7 @@ Amounts = Mapping[str, int]
 
 @frozen
 class Tenant:
-    """A pod that could go, its class of service, and what it would give back."""
+    """A preemption candidate: its UID, QoS class and resource requests."""
 
     uid: str
     quality: str

@@ -1,4 +1,4 @@
-"""Whether a container that has ended runs again, alone or with all the others. Pure.
+"""Restart policy: decides whether an exited container, or its whole pod, restarts. Pure.
 
 Its own rules come first, then its own policy, then the pod's (Kubernetes' "Pod Lifecycle").
 """

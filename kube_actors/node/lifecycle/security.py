@@ -1,4 +1,4 @@
-"""What a pod's spec asks of a real runtime, and which of that it does not get. Pure."""
+"""Reads a pod's security context, limits and namespaces, and lists unenforced fields. Pure."""
 
 from collections.abc import Container
 

@@ -1,8 +1,7 @@
-"""The pods of one node: what is known of each, and making happen what ``lifecycle`` decides.
+"""Pod workers: per-pod state, and execution of the plans from ``lifecycle``.
 
-The worker carries out one plan for one pod at a time and reports what became of it, with the help
-of starter, mounter and prober; the queue says whose turn it is. All of them share a ``NodeContext``
-and none knows the kubelet, which gives them its pods and drives them.
+The worker executes a pod's plan with the starter, mounter and prober, and reports its status; the
+queue schedules syncs. They share a ``NodeContext`` and do not depend on the kubelet.
 """
 
 from kube_actors.node.pods.allocator import Allocator

@@ -1,7 +1,7 @@
-"""Gives pods their share of the node, changes it when they are resized, and takes it back.
+"""Allocation manager: admits pods, resizes them in place and releases their resources.
 
-Nobody is refused by what was read of the Node a while ago: a label, a taint or a resource may have
-been given to it since, and the scheduler has seen that. It is read anew first.
+The Node is reread before a pod is rejected: the scheduler may have seen newer labels, taints or
+resources.
 """
 
 import math

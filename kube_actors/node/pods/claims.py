@@ -1,4 +1,4 @@
-"""Where on this node the volumes of a pod's claims are.
+"""Resolves a pod's PersistentVolumeClaims to directories on this node.
 
 A volume of our own provisioner is a directory of this node's, which outlives the pods that use it;
 one that an administrator made is the path that it names.

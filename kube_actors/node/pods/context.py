@@ -1,4 +1,4 @@
-"""What all that makes a node's pods happen has in common, so that none of it knows the kubelet."""
+"""State shared by a node's pod workers, so that they need no reference to the kubelet."""
 
 from attrs import frozen
 

@@ -1,7 +1,7 @@
-"""What a kubelet keeps in memory for one pod: little, because there are thousands.
+"""The kubelet's in-memory state for one pod, kept small because there are thousands.
 
-The pod itself stays as the bytes that the view shares with everyone; parts that only a pod in
-trouble needs (back-offs, problems) are made when first used.
+The pod stays encoded, in bytes shared with the informer. Backoffs and problems are allocated on
+first use.
 """
 
 import orjson
@@ -28,7 +28,7 @@ class Reported:
 
 @define(slots=True, eq=False)
 class Probe:
-    """One probe of one run; ``flying`` while it is asked."""
+    """One probe of one container run; ``flying`` is true while it is in flight."""
 
     container_id: str
     spec: ProbeSpec

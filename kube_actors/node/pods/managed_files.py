@@ -1,4 +1,4 @@
-"""The files in a container that are the kubelet's own: names, addresses and who resolves them."""
+"""Kubelet-managed files in a container: /etc/hosts, /etc/hostname and /etc/resolv.conf."""
 
 from collections.abc import Mapping
 from contextlib import suppress

@@ -1,4 +1,4 @@
-"""A pod's volumes on a node that uses files: written before the sandbox, refreshed while it runs.
+"""Volume manager: writes a pod's volumes before its sandbox starts, and refreshes them.
 
 Below the pod's directory each volume is ``volumes/<name>``; hostPath volumes are the host's own
 paths, and images are the runtime's to find. Disk work runs in a thread.
@@ -57,7 +57,7 @@ def _not_set_up(volume: str, why: object) -> VolumeProblem:
 
 
 class VolumeMounter:
-    """One per kubelet; does nothing for a runtime without files."""
+    """A kubelet's volume manager; does nothing for a runtime without files."""
 
     def __init__(self, config: KubeletConfig, referenced: ReferencedObjects) -> None:
         self._config = config

@@ -1,4 +1,4 @@
-"""What a kubelet counts while it works on its pods, by the kubelet's own names and buckets."""
+"""Pod worker metrics, with the upstream kubelet's names and histogram buckets."""
 
 from kube_actors.actor import Metrics, read_meanings
 from kube_actors.node.lifecycle import Action, Pull, RunSandbox, Start, Stop, StopSandbox

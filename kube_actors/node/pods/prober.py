@@ -1,8 +1,8 @@
-"""Runs the probes of a node's containers on the node's timers.
+"""Probe manager: schedules startup, liveness and readiness probes on the node's timers.
 
-A real probe is a short task when its time has come; a scripted one is answered on the spot and
-not asked again before its answer can change, so a thousand simulated pods cost nothing while
-nothing happens to them. A pod is looked at again only when a verdict changed.
+A real probe runs in a short task. A scripted one returns at once and is not repeated until its
+result can change, so idle simulated pods cost nothing. A pod is resynced only when a result
+changes.
 """
 
 from functools import partial

@@ -1,8 +1,7 @@
-"""Which of the node's pods are decided on again: at once, or at a moment.
+"""Pod work queue: schedules pod syncs, immediately or at a given time.
 
-A pod is decided on by one task at a time, which goes round once more for whatever happened
-meanwhile. No task waits here: the first timer of the node or its runtime is one among those of the
-actor's system.
+One task at a time syncs a pod, and repeats if events arrived meanwhile. No task sleeps here: the
+earliest deadline of the node or its runtime is a timer of the actor system.
 """
 
 from collections.abc import Awaitable, Callable, Mapping

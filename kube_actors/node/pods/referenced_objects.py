@@ -1,9 +1,8 @@
-"""Fetches what pods refer to: ConfigMaps, Secrets, services; ``tokens`` has their accounts' tokens.
+"""Fetches the ConfigMaps, Secrets and Services that pods refer to.
 
-Every container start reads them afresh; when no apiserver answers, what the pod was last given is
-good enough, so a crashed container restarts while the control plane is away. Objects mounted as
-volumes are watched, and a change calls ``changed`` with the uids of the pods that mount them; as
-in kubelets, volumes are then filled from what the watch has brought.
+Each container start rereads them and falls back to the last values if no API server responds, so
+containers restart during a control plane outage. Mounted objects are watched: a change calls
+``changed`` with each affected pod's UID, and volumes are refilled from the watch cache.
 """
 
 from collections.abc import Callable, Iterable
@@ -37,7 +36,7 @@ class _Mounted:
 
 
 class ReferencedObjects:
-    """One per kubelet whose runtime uses files."""
+    """A kubelet's cache of referenced objects, for runtimes that use files."""
 
     def __init__(self, client: Client, tasks: Tasks, changed: Callable[[str], None]) -> None:
         self._client = client.hurried(attempt_s=ATTEMPT_S)

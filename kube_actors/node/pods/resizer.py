@@ -1,4 +1,4 @@
-"""Applies the resources that a resize was allocated to the pod's running containers.
+"""In-place pod resize: applies newly allocated resources to running containers.
 
 Until that is done the pod has the condition ``PodResizeInProgress`` and reports its old resources.
 """
@@ -23,7 +23,7 @@ from kube_actors.node.runtimes import (
 
 
 class Resizer:
-    """One per kubelet."""
+    """Applies in-place resizes for one kubelet."""
 
     def __init__(self, context: NodeContext) -> None:
         self._runtime = context.runtime

@@ -1,8 +1,7 @@
-"""Writes pod statuses: the newest only, one at a time, until the API has it.
+"""Status manager: writes each pod's latest status to the API server, one at a time.
 
-A status that changes while its predecessor waits is written once. The task lives only while there
-is something to write; failures are retried with growing patience, and other pods go first
-meanwhile. What was acknowledged is kept with the pod until its view has caught up.
+Pending updates of a pod are coalesced. The task runs only while there is work; failures are retried
+with backoff, after other pods. The response is kept until the informer catches up.
 """
 
 from collections.abc import Callable

@@ -1,4 +1,4 @@
-"""Service account tokens of a node's pods: asked for, kept, and renewed before they end.
+"""Token manager: requests, caches and renews pods' service account tokens.
 
 As kubelets do, a token is renewed when a fifth of its life is left, or it is a day old. One that
 cannot be renewed serves while it lasts. Source: pkg/kubelet/token.

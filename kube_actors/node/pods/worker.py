@@ -1,8 +1,8 @@
-"""Carries out the lifecycle's decisions for one pod at a time, and reports what became of it.
+"""Pod worker: executes a pod's lifecycle actions and reports its status.
 
-``step`` decides, acts and decides again until nothing is left to do; at most one step per pod is
-under way, and news that come meanwhile make it go round once more. Nothing here remembers a plan:
-after a crash the next decision is made from what the runtime says is so.
+``step`` plans and acts until nothing is left to do. At most one step runs per pod, and it repeats
+if events arrive meanwhile. Plans are not stored: after a crash the next is computed from the
+runtime's state.
 """
 
 from math import inf
@@ -65,7 +65,7 @@ _GONE = (404, 409)
 
 
 class PodWorker:
-    """One per kubelet; ``entry`` is the pod in every method."""
+    """Syncs the pods of one kubelet; ``entry`` is the pod in every method."""
 
     def __init__(self, context: NodeContext, addresses: Addresses, allocator: Allocator) -> None:
         config = context.config

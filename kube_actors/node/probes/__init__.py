@@ -1,7 +1,7 @@
-"""When a container is probed, what a result means, and how http, tcp and exec are asked.
+"""Container probes and lifecycle hooks: scheduling, thresholds and handlers.
 
-``thresholds`` turns results into verdicts, purely; ``handlers`` carries out what a probe or a hook
-names. Nothing here decides what becomes of a container: ``lifecycle`` does, from a ``ProbeView``.
+``thresholds`` turns results into verdicts; ``handlers`` runs a probe or hook. ``lifecycle`` decides
+what happens to the container, from a ``ProbeView``.
 """
 
 from kube_actors.node.probes.connections import ProbeErrored, ProbeFailed

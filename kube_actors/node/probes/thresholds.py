@@ -1,4 +1,4 @@
-"""When a container is probed next, and what a result means.
+"""Probe scheduling and success and failure thresholds.
 
 One ``ProbeTrack`` follows one probe of one container run: it counts successes and failures in a row
 and turns them into a verdict by the probe's thresholds. Pure: results and times are given.

@@ -1,4 +1,4 @@
-"""What runs a node's containers: one protocol, and the runtimes that keep it."""
+"""Container runtimes: the ``ContainerRuntime`` protocol and its implementations."""
 
 from kube_actors.node.runtimes.abilities import Distant, Limiting, Stocked
 from kube_actors.node.runtimes.process import ProcessRuntime

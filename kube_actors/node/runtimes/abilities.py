@@ -1,4 +1,4 @@
-"""What only some runtimes can, beside what ``protocol`` asks of all."""
+"""Optional container runtime interfaces beyond ``ContainerRuntime``."""
 
 from collections.abc import Sequence
 from typing import Protocol, runtime_checkable
@@ -17,14 +17,14 @@ class Limiting(Protocol):
 
 @runtime_checkable
 class Distant(Protocol):
-    """A runtime that is another program; ``outage`` says why that is of no use now, or is ""."""
+    """An external runtime; ``outage`` is the reason it is unavailable, or ""."""
 
     outage: str
 
 
 @runtime_checkable
 class Stocked(Protocol):
-    """A runtime that may keep images of some size."""
+    """A runtime that can list its stored images."""
 
     async def list_images(self) -> Sequence[HeldImage]:
         """Return those that its pods need not wait for. Raises OSError."""

@@ -1,9 +1,8 @@
-"""What a kubelet asks of whatever runs its containers, shaped like CRI.
+"""The container runtime interface, modelled on CRI.
 
-A runtime is told to make something so (run this sandbox, pull this image, stop that container)
-and is asked what is so; how long it takes is its own affair. No command waits for its outcome:
-when a state changes the runtime calls its listener with the pod's uid, and the kubelet looks again.
-So a runtime may outlive the kubelet, and a restarted kubelet adopts what it finds running.
+Commands (run a sandbox, pull an image, stop a container) do not wait for their outcome. On each
+state change the runtime calls its listener with the pod's UID, and the kubelet rereads the state. A
+runtime can therefore outlive the kubelet, which adopts running containers after a restart.
 """
 
 from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
@@ -77,7 +76,7 @@ class MemoryVolume:
 
 @frozen
 class SandboxConfig:
-    """One pod's place: its address, its directory and what scripts may look at.
+    """A pod sandbox's configuration: IP address, directory and annotations.
 
     ``hostname`` is what its containers are called; "" means the pod's name. ``handler`` is its
     RuntimeClass's. ``of_node`` are the namespaces that it shares with its node: net, pid, ipc.
@@ -103,7 +102,7 @@ class SandboxConfig:
 
 @frozen
 class SandboxStatus:
-    """A pod's place as the runtime knows it; ``created_at`` is in unix seconds.
+    """A pod sandbox's state in the runtime; ``created_at`` is in unix seconds.
 
     ``enforces`` names the fields of a pod that not every runtime follows, and this one does here.
     ``former`` are the ids of runs in a sandbox before this one.

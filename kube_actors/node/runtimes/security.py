@@ -1,4 +1,4 @@
-"""As whom a container runs, what it may do and how much it may use. Pure."""
+"""A container's user, capabilities, seccomp profile and resource limits. Pure."""
 
 import math
 from collections.abc import Iterable

@@ -1,4 +1,4 @@
-"""Talking to a container's program: what a runtime offers for ``exec``, ``attach`` and ports."""
+"""Runtime streaming interfaces for exec, attach and port-forward."""
 
 from collections.abc import AsyncGenerator
 from contextlib import AbstractAsyncContextManager
@@ -20,7 +20,7 @@ class SessionConfig:
 
 
 class Session(Protocol):
-    """One conversation, held by one reader and one writer."""
+    """One exec, attach or port-forward stream, with one reader and one writer."""
 
     @property
     def exit_code(self) -> int:

@@ -1,6 +1,6 @@
-"""What a kubelet answers: logs, talks with programs, what its pods use.
+"""The kubelet API: logs, exec, attach, port-forward and resource usage.
 
-All of it looks at the node's pods and their runtime, and changes neither.
+It reads the node's pods and runtime, and changes neither.
 """
 
 from kube_actors.node.serving.log_server import LogServer

@@ -1,6 +1,6 @@
-"""What a kubelet is asked: ``ReadLog`` for ``kubectl logs``, ``ReadUsage`` for ``kubectl top``.
+"""Kubelet request handler: ``ReadLog`` for ``kubectl logs``, ``ReadUsage`` for ``kubectl top``.
 
-What belongs to talks with programs (``kubectl exec``) it passes on.
+Streaming requests (``kubectl exec``) are passed to the session server.
 """
 
 from collections.abc import Callable, Mapping

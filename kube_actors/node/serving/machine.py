@@ -1,6 +1,6 @@
-"""What is left of the machine's disk and process numbers, and what a pod has on that disk.
+"""Measures free disk space, inodes and PIDs, and a pod's disk usage.
 
-All of it may keep its caller waiting: it is for a thread.
+These calls block: run them in a thread.
 """
 
 import os

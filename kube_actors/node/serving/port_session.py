@@ -1,4 +1,4 @@
-"""A TCP connection to a pod, held as any talk with a program is: ``kubectl port-forward``."""
+"""``kubectl port-forward``: a TCP connection to a pod, wrapped as a ``Session``."""
 
 from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager, suppress

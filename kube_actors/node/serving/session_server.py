@@ -1,7 +1,7 @@
-"""The kubelet's part in ``exec``, ``attach`` and ``port-forward``: talks with the node's programs.
+"""The kubelet's streaming server for exec, attach and port-forward.
 
-Who opened a session, and nobody else, may write to it. A session costs its tasks only while it is
-held; when its reader leaves, or the kubelet ends, the command that was begun for it ends as well.
+Only the client that opened a session may write to it. When that client disconnects or the kubelet
+stops, the session's command is ended.
 """
 
 from collections.abc import Callable

@@ -1,7 +1,7 @@
-"""What the node's pods use: measured when somebody asks, so that nobody asking costs nothing.
+"""Pod resource usage, measured on demand.
 
-CPU is a rate and takes two looks. The first is remembered for whoever asks next; if there is none
-of the last minute, the answer comes a second later. Simulated pods use what they say they do.
+CPU is a rate and needs two samples. Samples are kept for later requests; without one from the last
+minute, the response takes a second. Simulated pods report their declared usage.
 """
 
 from collections.abc import Iterator, Mapping

@@ -1,4 +1,4 @@
-"""What is in a pod's volumes, and its files on disk: all of an update is seen, or nothing of it."""
+"""Pod volume contents, and atomic updates of their files on disk."""
 
 from kube_actors.node.volumes.files import make_volume, write_volume
 from kube_actors.node.volumes.sources import (

@@ -1,4 +1,4 @@
-"""Puts a volume's files on disk so that a reader sees all of an update or nothing of it.
+"""Atomic writer for volume files: a reader sees all of an update or none of it.
 
 As Kubernetes does: the files live in a directory of their own, ``..data`` is a symbolic link to
 it, each top-level name is a link through ``..data``, and an update swaps that one link by rename.

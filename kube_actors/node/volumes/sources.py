@@ -1,4 +1,4 @@
-"""What is in a pod's volumes: a pure translation of volume sources to files.
+"""Converts a pod's volume sources to file contents. Pure.
 
 ``contents`` turns configMap, secret, downwardAPI and projected volumes into a flat mapping of
 relative paths to bytes and mode; emptyDir and hostPath are directories, and nothing is written into

@@ -1,4 +1,4 @@
-"""Our sandboxes and containers in CRI's words. Pure."""
+"""Converts sandbox and container configurations to CRI messages. Pure."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any

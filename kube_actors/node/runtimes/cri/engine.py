@@ -1,4 +1,4 @@
-"""Calls to the engine, each on a connection of its own: it may restart whenever it likes."""
+"""CRI gRPC client. Each call uses a new connection, since the engine may restart at any time."""
 
 import math
 import re
@@ -57,7 +57,7 @@ async def _dial(path: str) -> BareStream:
 
 
 class EngineError(OSError):
-    """It refuses, is silent or makes no sense; ``code`` is gRPC's name for that."""
+    """A CRI call failed, timed out or got an invalid response; ``code`` is the gRPC status."""
 
     def __init__(self, code: str, text: str) -> None:
         super().__init__(text)
@@ -65,7 +65,7 @@ class EngineError(OSError):
 
 
 class Engine:
-    """Whoever listens at ``path``."""
+    """Client for the CRI engine at the Unix socket ``path``."""
 
     def __init__(self, path: str) -> None:
         self._path = path

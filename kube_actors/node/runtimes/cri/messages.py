@@ -1,7 +1,7 @@
-"""As much of CRI v1 as is said here, by the numbers of cri-api's api.proto.
+"""The subset of CRI v1 protobuf messages used here, with field numbers from api.proto.
 
-The wire knows no names: every message of which only a first text counts is a ``Word``, an id or an
-image; a first integer is a ``Number``, and a map is many a ``Pair``.
+Names are not on the wire, so ``Word`` stands for any message whose only relevant field is a first
+string, ``Number`` for a first integer, and repeated ``Pair`` for a map.
 """
 
 from kube_actors.grpc import messages_of

@@ -1,4 +1,4 @@
-"""What a sandbox needs beside the engine's network: Services and DNS are on the node's loopback."""
+"""Routes a CRI sandbox to Services and DNS, which listen on the node's loopback."""
 
 import logging
 from ipaddress import ip_address, ip_network

@@ -1,8 +1,8 @@
-"""Asks the engine again and again what still runs, as a kubelet's generic PLEG does.
+"""Pod lifecycle event generator (PLEG): polls the engine for container state.
 
-An engine with events (containerd 1.7 and later) is asked as soon as it tells of an end. An event
-is only a reason to ask (KEP 3386): it may be late or lost, and containerd 1.7 gives each to one
-of those who listen, which may be another node.
+With container events (containerd 1.7 and later) an exit triggers a relist at once. Events are only
+hints (KEP 3386): they may be late or lost, and containerd 1.7 sends each to just one listener,
+which may be another node.
 """
 
 from collections.abc import Awaitable, Callable, Mapping

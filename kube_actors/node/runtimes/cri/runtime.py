@@ -1,4 +1,4 @@
-"""Tells the engine what to do: sandboxes, images, containers, and talks with them."""
+"""CRI runtime: manages sandboxes, images, containers and streams through the engine."""
 
 import math
 from collections.abc import (

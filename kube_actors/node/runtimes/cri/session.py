@@ -1,6 +1,6 @@
-"""Talking to a program or a port through the engine's streaming server, by SPDY.
+"""Exec, attach and port-forward through the engine's streaming server, over SPDY.
 
-Engines take WebSockets too, but before containerd 2 those have no word for the end of input.
+Engines also accept WebSockets, but before containerd 2 those cannot signal the end of input.
 """
 
 from collections.abc import AsyncGenerator, Callable, Mapping, Sequence

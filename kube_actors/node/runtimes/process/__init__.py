@@ -1,4 +1,4 @@
-"""Containers as real processes: no root, no daemon, and images only if they are wanted.
+"""Process runtime: containers as host processes, without root or a daemon; images are optional.
 
 Each runs in a session and group of its own below its own directory, is watched through one epoll
 descriptor, and dies with the process that owns it, however that dies.

@@ -1,4 +1,4 @@
-"""Limits of memory and processor time, by control groups of either version; it takes root.
+"""CPU and memory limits with cgroups v1 or v2; requires root.
 
 Only a container with limits, or of a pod that requests processor time, gets a group: to move a
 process into one waits for every processor. It lies in one of its pod, which has the limits of the

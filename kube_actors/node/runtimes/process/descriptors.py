@@ -1,4 +1,4 @@
-"""Descriptors of processes and of memory, by the C library; each call raises OSError.
+"""pidfd and memfd system calls through libc; each raises OSError.
 
 ``os`` has these only if the machine that built Python knew them, and conda's did not.
 """

@@ -1,4 +1,4 @@
-"""Kills every container when the process that owns them dies, however it dies.
+"""Reaper: kills all containers when the process that owns them dies, however it dies.
 
 A kubelet's process can be killed with SIGKILL, and then no handler of its own runs. The keeper is
 one tiny shell per runtime in a session of its own that reads process groups from a pipe; when the

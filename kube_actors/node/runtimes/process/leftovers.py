@@ -1,4 +1,4 @@
-"""What is left running: by a node that was killed, and by containers that share their processes."""
+"""Kills orphaned processes left by a killed node or by containers sharing a PID namespace."""
 
 from pathlib import Path
 

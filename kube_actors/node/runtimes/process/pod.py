@@ -1,4 +1,4 @@
-"""One pod of the process runtime: its namespaces, its images, and which place a container gets."""
+"""A pod in the process runtime: its namespaces, images and container sandboxes."""
 
 import hashlib
 import os

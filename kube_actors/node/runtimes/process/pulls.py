@@ -1,4 +1,4 @@
-"""Which images the pods of a node have, and getting those that they lack: one after the other."""
+"""Image status and serialized image pulls for the process runtime."""
 
 import threading
 from collections import deque

@@ -1,4 +1,4 @@
-"""Talking to real processes: a command beside a container's program, or that program itself.
+"""Exec and attach streams for the process runtime.
 
 A command's output is read here as fast as the reader takes it, so that a slow reader slows the
 command. The container's own program also writes its log, which nobody may hold up: who attaches to
@@ -48,7 +48,7 @@ def _resize_at(path: str, size: bytes) -> None:
 
 
 class Keyboard:
-    """What a group reads, and the size of its terminal."""
+    """The standard input and terminal size of a process group."""
 
     def __init__(self, group: ProcessGroup) -> None:
         self._group = group

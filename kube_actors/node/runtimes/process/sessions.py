@@ -1,4 +1,4 @@
-"""Beginning and ending a talk with a program of a container."""
+"""Opens and closes exec and attach sessions in the process runtime."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager

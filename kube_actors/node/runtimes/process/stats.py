@@ -1,4 +1,4 @@
-"""What containers use, read from /proc: each a leader with everything that came from it."""
+"""Container CPU and memory usage, summed over each process tree from /proc."""
 
 import os
 from collections.abc import Mapping

@@ -1,4 +1,4 @@
-"""Containers that are only told about: any image, no process, times and failures by script."""
+"""Simulated runtime: any image, no processes, scripted timing and failures."""
 
 from kube_actors.node.runtimes.simulated.runtime import SimulatedRuntime
 from kube_actors.node.runtimes.simulated.script import (

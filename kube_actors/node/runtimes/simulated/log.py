@@ -1,4 +1,4 @@
-"""What a program that is not there has said: that it began, and how it ended."""
+"""The log of a simulated container: one line for its start and one for its exit."""
 
 from kube_actors.node.runtimes.protocol import ContainerStatus, LogQuery
 from kube_actors.node.timestamps import format_log_timestamp

@@ -1,4 +1,4 @@
-"""Containers that are only told about: any image, no process, times and failures by script.
+"""Simulated runtime: any image, no processes, scripted timing and failures.
 
 Everything that takes time is an entry in one heap per node, so an idle pod costs no task and no
 timer; the kubelet calls ``advance`` when the first is due. All randomness comes from the generator

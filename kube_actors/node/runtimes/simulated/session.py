@@ -1,4 +1,4 @@
-"""Talking to a program that is not there: it says what its script says, and takes all input."""
+"""Simulated exec and attach sessions: scripted output, input discarded."""
 
 from collections.abc import AsyncGenerator
 

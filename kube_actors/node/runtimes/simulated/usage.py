@@ -1,4 +1,4 @@
-"""What simulated containers would use, as no process does it: what the pod says, purely.
+"""Resource usage of simulated containers, from pod annotations or requests. Pure.
 
 ``simulate.kube-actors.dev/cpu: 250m`` and ``…/memory: 64Mi`` are what each container of the pod
 uses from now on; whoever annotates the pod anew changes its load. Without them a container uses

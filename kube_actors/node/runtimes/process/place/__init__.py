@@ -1,4 +1,4 @@
-"""What a container's program is started in, in one of three ways.
+"""Container sandboxes of the process runtime, in three implementations.
 
 ``MountedPlace`` has namespaces of its own, where volumes lie at their true paths; ``LinkedPlace``
 is a directory with links to them, for kernels that refuse the first. Neither needs root or images:

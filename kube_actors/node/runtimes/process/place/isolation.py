@@ -1,4 +1,4 @@
-"""Whether containers get namespaces on this machine, found out once; and what they enforce then."""
+"""Detects once whether Linux namespaces are available, and which pod fields they enforce."""
 
 from collections.abc import Sequence
 

@@ -1,4 +1,4 @@
-"""Asks the launcher to start programs, and hears from them until they are let in.
+"""Launcher client: requests new processes and waits until they are ready to exec.
 
 Starting is synchronous, as in ``group``, and done in threads: no cancellation can come between a
 process and the record of it.

@@ -1,4 +1,4 @@
-"""Where a process finds "its" files when there is no mount namespace.
+"""Fallback sandbox without a mount namespace: a directory with symbolic links to volumes.
 
 Where nobody may mount, the convention is: a container's root is a directory of its own,
 its working directory lies in it, ``KUBE_ACTORS_ROOT`` names it, and a volume mounted at
@@ -21,7 +21,7 @@ from kube_actors.node.runtimes.security import User
 
 
 class LinkedPlace:
-    """Raises RuntimeRefused, OSError."""
+    """A container sandbox made of symbolic links. Raises RuntimeRefused, OSError."""
 
     def __init__(
         self, root: Path, config: ContainerConfig, working_dir: str, namespace: str

@@ -1,4 +1,4 @@
-"""The namespaces of one pod, held by processes that wait for the end of a pipe from here.
+"""A pod's Linux namespaces, held open by pause processes that wait for EOF on a pipe.
 
 Such a holder is the first process of a container, as with ``docker run --init``: the program takes
 signals as anywhere else, and when the pipe ends, however that comes, the kernel kills all in there.

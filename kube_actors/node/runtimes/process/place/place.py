@@ -1,4 +1,4 @@
-"""What a container's program is started in, and what is found there when it has ended."""
+"""The interface of a container's sandbox in the process runtime."""
 
 from collections.abc import Mapping, Sequence
 from typing import Protocol

@@ -1,4 +1,4 @@
-"""Stands in for a command that runc or crun starts in a container and then leaves to itself.
+"""Shim process for a command that runc or crun executes detached in a container.
 
 In the foreground runc would not end before all that the command began has closed its output.
 """

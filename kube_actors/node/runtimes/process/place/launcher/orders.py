@@ -1,4 +1,4 @@
-"""The launcher's loop, and the way of one new process from its fork to its program."""
+"""The launcher's request loop, and the setup of each new process from fork to exec."""
 
 import _socket  # ``socket`` itself would double the time that this program takes to start
 import ctypes

@@ -1,4 +1,4 @@
-"""Builds a container's root around the process that is to become its program."""
+"""Builds a container's root file system in its new process, before exec."""
 
 import os
 import stat
