@@ -1,8 +1,8 @@
-"""The way of every request, from both doors, in one readable function.
+"""The request pipeline (handler chain) that both transports use.
 
-Decode the target, authenticate, authorize, only then bring the body in, then the verb: it admits,
-defaults, validates, runs the store transaction and answers. Every failure becomes a ``Status``. A
-bug answers 500 and is logged; it never takes the apiserver down.
+It parses the target, authenticates, authorizes, and only then reads the body. The verb handler then
+admits, defaults, validates, runs the store transaction and responds. Every failure becomes a
+``Status``. A bug is logged and returns 500; it never crashes the apiserver.
 """
 
 import contextlib
@@ -76,7 +76,7 @@ _NO_FIELDS = FieldSelector()
 _log = logging.getLogger(__name__)
 Handler = Callable[[Call], Awaitable[AnyAnswer]]
 Bring = Callable[[Request, User, Target], Awaitable[Request]]
-"""Returns a request that is known to be allowed with its body; raises ``StatusError``."""
+"""Reads the body of an authorized request and returns the request; raises ``StatusError``."""
 _VERBS: dict[str, Handler] = {
     "get": get,
     "list": list_objects,
@@ -102,9 +102,9 @@ _OWN_OBJECT = frozenset(("status", "approval", "ephemeralcontainers", "resize"))
 
 
 async def handle(server: Server, request: Request, bring: Bring | None = None) -> AnyAnswer:
-    """Answer one request; never raises but for cancellation.
+    """Serve one request; never raises, except on cancellation.
 
-    With ``bring`` only the head of ``request`` has come yet.
+    With ``bring``, the body of ``request`` has not been read yet.
     """
     target = _target(server, request)
     audit = begin_audit(server, request, target)
@@ -152,7 +152,7 @@ def _measured(pieces: Iterator[bytes], sizes: Histogram) -> Iterator[bytes]:
 
 
 def _fault(request: Request, target: Target, error: Exception) -> errors.StatusError:
-    """Log what should not have happened, and return what the client is told."""
+    """Log an unexpected exception and return the error for the client."""
     missing = shortage(error)
     if missing:
         text = f"this apiserver has no more {missing}"
@@ -240,7 +240,7 @@ async def _act(
     audit: Audit | None,
     waited: Waited,
 ) -> AnyAnswer:
-    """Do what an allowed request asks; raises ``KindChanged`` if it has to be done again."""
+    """Run an authorized request's handler; raises ``KindChanged`` if it must be retried."""
     kind = check_served(target, request.method)
     restrict_subresource(user, kind, target.name, target.subresource, target.verb)
     # What a proxied request accepts and asks is for who is behind the proxy.
@@ -282,7 +282,7 @@ async def _act(
 
 
 async def _in_time(handler: Handler, call: Call, limit_s: float) -> AnyAnswer:
-    """What is streamed has begun by then, or not at all."""
+    """Run a handler with a timeout; for a stream, the timeout covers only its start."""
     if limit_s == math.inf:
         return await handler(call)
     with anyio.move_on_after(limit_s):
@@ -317,7 +317,7 @@ def _handler(target: Target, call: Call) -> Handler:
 
 
 def attributes(target: Target, query: Query) -> Attributes:
-    """Return what authorization is asked; a collection of one name is asked for by that name."""
+    """Return the authorization attributes; a list or watch of one name is checked for that name."""
     if not target.is_resource:
         return Attributes(target.verb, path=target.path)
     fields = _NO_FIELDS

@@ -1,4 +1,4 @@
-"""What comes in and what goes out of the pipeline, the same for both doors."""
+"""The pipeline's request and response types, shared by both transports."""
 
 from collections import deque
 from collections.abc import (
@@ -37,7 +37,7 @@ _NODE_PREFIX, _NODES = "system:node:", "system:nodes"
 
 @readonly
 class User:
-    """Who asks, as far as authentication has established it."""
+    """An authenticated user: name, groups, uid and extra attributes."""
 
     name: str
     groups: tuple[str, ...] = ()
@@ -59,9 +59,9 @@ ANONYMOUS = User("system:anonymous", ("system:unauthenticated",))
 
 @readonly
 class Credentials:
-    """What a request shows: a user vouched for by its channel or certificate, or a token.
+    """A request's credentials: a user vouched for by channel or certificate, or a bearer token.
 
-    ``bearer`` is None without a token; "" is one that was shown and is empty.
+    ``bearer`` is None without a token, and "" for an empty one.
     """
 
     user: User | None = None
@@ -140,7 +140,9 @@ def _plain(text: str) -> str:
 
 
 def _first_choices(accept: str) -> str:
-    """What they mean is remembered, for strangers too, and takes a hundred times their room."""
+    """Truncate an Accept header: it is cached, even for anonymous clients, at 100 times
+    its size.
+    """
     if len(accept) <= _ACCEPT_CHARS_MAX and accept.count(",") < _CHOICES_MAX:
         return accept
     return ",".join(accept[:_ACCEPT_CHARS_MAX].split(",")[:_CHOICES_MAX])
@@ -148,12 +150,11 @@ def _first_choices(accept: str) -> str:
 
 @attrs.define(kw_only=True)
 class Request:
-    """``path`` has no query; ``body`` is whole, once the door has brought it.
+    """An API request. ``path`` has no query; ``body`` is complete once the transport has read it.
 
-    ``headers`` are as they came, names in lower case.
-    ``source_ips`` are the client's and its proxies', as far as they say; ``audit_id`` is what the
-    client calls this request in the audit log. ``as_of`` is the revision of which a read is
-    answered because of a fault on purpose; 0: it is as new as it must be.
+    ``headers`` are raw, with lower-case names. ``source_ips`` are the addresses of the client and
+    its proxies, as they report them; ``audit_id`` is the client's ID for the audit log. ``as_of``
+    is the revision of an injected stale read, or 0.
     """
 
     method: str
@@ -183,10 +184,10 @@ class Answer:
 
 @attrs.frozen
 class PiecesAnswer:
-    """A long response with status 200, whose pieces are made when they are asked for, once.
+    """A long 200 response whose chunks are generated lazily, once.
 
-    ``held_bytes`` is about what it keeps in memory until then, beside what others keep anyway.
-    With ``rewrite`` a piece is sent as that gives it back: what takes long is done beside the loop.
+    ``held_bytes`` estimates the memory that it alone holds until then. ``rewrite`` transforms each
+    chunk before it is sent, so that slow work can run off the event loop.
     """
 
     pieces: Iterator[bytes] = attrs.field(repr=False)
@@ -208,7 +209,7 @@ class PiecesAnswer:
 
 @attrs.define(eq=False)
 class KeptPieces:
-    """Pieces that were made before they are asked for, and the bytes that they had together."""
+    """Chunks that were encoded in advance, and their total size."""
 
     pieces: deque[bytes] = attrs.field(factory=deque, repr=False)
     size: int = 0
@@ -216,7 +217,7 @@ class KeptPieces:
 
 @attrs.frozen
 class WatchAnswer:
-    """A watch that was opened; the door must call ``end`` when it is done."""
+    """An open watch; the transport must call ``end`` when it is done."""
 
     watcher: Watcher | Refusal
     timeout_s: float
@@ -226,7 +227,7 @@ class WatchAnswer:
     ended: Callable[[], None] | None = None
 
     def end(self) -> None:
-        """Let go of the watch and tell whoever wants to know."""
+        """Close the watcher and call ``ended``."""
         self.watcher.end()
         if self.ended is not None:
             self.ended()
@@ -242,7 +243,7 @@ class StreamAnswer:
 
 
 class Talk(Protocol):
-    """What somebody says to a program in a pod, and what it says."""
+    """An exec, attach or port-forward session with a process in a pod."""
 
     def output(self) -> AsyncGenerator[tuple[str, bytes], None]:
         """Give ``stdout`` or ``stderr`` with bytes of it until the program ends; raises
@@ -265,11 +266,11 @@ class Talk(Protocol):
 
 @attrs.frozen
 class TalkAnswer:
-    """A conversation that begins when ``talk`` is entered, which raises ``StatusError``.
+    """A streaming session that starts when ``talk`` is entered, which may raise ``StatusError``.
 
-    It needs an upgrade. Who comes without one can still be told, by entering ``look``, what else
-    there would be to refuse; nothing begins then. ``streams`` are those that the client asked for.
-    With ``dial`` it is about a pod's ports, a conversation each; ``ports`` are the query's.
+    It needs a connection upgrade. For a client without one, entering ``look`` reports any other
+    error without starting a session. ``streams`` are those that the client requested. For
+    port-forward, ``dial`` opens one session per connection, and ``ports`` come from the query.
     """
 
     talk: AbstractAsyncContextManager[Talk]
@@ -284,9 +285,9 @@ class TalkAnswer:
 
 @attrs.frozen
 class Relayed:
-    """Another server's answer; ``pieces`` is None where there can be no body.
+    """A proxied response; ``pieces`` is None if it cannot have a body.
 
-    After a 101 they are the other protocol's bytes, and ``say`` sends such.
+    After a 101, ``pieces`` are the upgraded protocol's bytes, and ``say`` sends bytes back.
     """
 
     status: int
@@ -297,7 +298,9 @@ class Relayed:
 
 @attrs.frozen
 class ProxyAnswer:
-    """What another server answers, once ``relayed`` is entered; that raises ``StatusError``."""
+    """A response from a backend, fetched by entering ``relayed``, which may raise
+    ``StatusError``.
+    """
 
     relayed: AbstractAsyncContextManager[Relayed]
     content_type: str = JSON
@@ -314,7 +317,7 @@ def answer_object(obj: Any, status: int = 200) -> Answer:
 
 
 def answer_error(error: errors.StatusError) -> Answer:
-    """Answer with an error's Status, and Retry-After where it says when to come again."""
+    """Return an error's Status as a response, with Retry-After if the error has one."""
     headers: tuple[tuple[str, str], ...] = ()
     if error.retry_after_s:
         headers = (("retry-after", str(error.retry_after_s)),)

@@ -1,4 +1,4 @@
-"""Everything the pipeline's steps reach for, gathered once per apiserver."""
+"""The apiserver's shared state and dependencies, which all pipeline steps use."""
 
 from collections.abc import Awaitable, Callable
 from random import Random
@@ -35,17 +35,17 @@ class Ask(Protocol):
 
 
 class Identity(Protocol):
-    """Where uids come from."""
+    """Generates uids."""
 
     def __call__(self) -> str: ...
 
 
 @attrs.frozen(kw_only=True, eq=False)
 class Server:
-    """``open_stream`` opens a stream to another actor (a kubelet) by its address.
+    """One apiserver's state. ``open_stream`` opens a stream to another actor, such as a kubelet.
 
-    In ``turns`` those wait who are charged to the quotas of one namespace, or vie for one object.
-    ``kept_lists`` are those of protobuf lists that are being made or sent, however these end.
+    ``turns`` serializes writers that contend for one object or for one namespace's quotas.
+    ``kept_lists`` tracks the buffers of protobuf lists that are being built or sent.
     """
 
     name: str
@@ -76,12 +76,12 @@ class Server:
 
     @property
     def kinds(self) -> Kinds:
-        """Every kind that is served now; take it once and keep to it."""
+        """The kinds that are served now; read it once and use that snapshot."""
         return self.served.kinds
 
     @property
     def discovered(self) -> Kinds:
-        """What clients are told of: the served kinds, and those of other API servers."""
+        """The kinds for discovery: those served here and by extension API servers."""
         return self.api_services.discovered(self.kinds)
 
     def storage_kind(self, kind: Kind) -> Kind:

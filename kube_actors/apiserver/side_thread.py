@@ -1,9 +1,9 @@
-"""The thread beside the event loop in which the work on large objects is done.
+"""The worker thread that processes large objects off the event loop.
 
-What is pure and takes long runs here, one piece at a time: a second busy thread would double how
-long the loop waits for the interpreter, which a thread gives up every five milliseconds, though
-never within a call into C; ``api.manifest`` bounds those. Small objects are worked on in the loop,
-for two changes of thread cost more than they do. A simulated run does a thread's work at once.
+Slow pure work runs here, one job at a time: a second busy thread would double the loop's wait for
+the GIL, which a thread releases every five milliseconds but never inside a C call; ``api.manifest``
+bounds those calls. Small objects stay on the loop, because two thread switches would cost more. A
+simulation runs the work inline.
 """
 
 import gc
@@ -29,7 +29,7 @@ _MARKS = b",{["
 
 
 def is_heavy(data: bytes) -> bool:
-    """Whether work on this JSON takes so long that it is done aside."""
+    """Check whether this JSON is large enough to process in the worker thread."""
     if len(data) <= LIGHT_BYTES:
         return False
     return len(data) > HEAVY_BYTES or _values(data) > HEAVY_VALUES
@@ -42,7 +42,9 @@ def _values(data: bytes) -> int:
 
 
 class SideThread:
-    """One per apiserver, made in its loop's thread; requests wait for it in turn."""
+    """An apiserver's worker thread; create it in the event loop's thread. Jobs run one at
+    a time.
+    """
 
     def __init__(self) -> None:
         self._limiter: anyio.CapacityLimiter | None = None
@@ -59,9 +61,9 @@ class SideThread:
         return await run_aside(partial(_uncollected, work), self._limiter)
 
     def ask(self, question: Callable[[], T]) -> T:
-        """Answer a question of ``work`` about what the loop changes: there, wherever it is asked.
+        """Run ``question`` on the event loop, from either thread, to read state that the loop owns.
 
-        Raises what the question raises.
+        Its exceptions propagate.
         """
         if threading.get_ident() == self._loop_thread:
             return question()
@@ -69,10 +71,10 @@ class SideThread:
 
 
 def _uncollected(work: Callable[[], T]) -> T:
-    """Do ``work`` without a garbage collection.
+    """Run ``work`` with the garbage collector disabled.
 
-    The many values of one body would start full ones, each of which walks all of the process in one
-    piece; and they go as they came, when the last that held them lets go.
+    A large body's many values would trigger full collections, each of which pauses the whole
+    process; reference counting frees those values anyway.
     """
     if not has_room():
         raise MemoryError

@@ -1,4 +1,4 @@
-"""What a method and a path mean: which kind, which object, which verb. Pure."""
+"""Parse a method and a path into verb, kind and object (RequestInfo). Pure."""
 
 from kube_actors.api import Kind, Kinds, errors, readonly
 
@@ -22,10 +22,11 @@ _LONG_RUNNING = frozenset(("log", "proxy", "exec", "attach", "portforward"))
 
 @readonly
 class Target:
-    """``kind`` is None for a path that is no resource; then ``verb`` is the lower-case method.
+    """A parsed request. For a non-resource URL, ``kind`` is None and ``verb`` the lower-case
+    method.
 
-    ``group`` and ``resource`` name what was asked, even when it is not served. What follows
-    ``proxy`` is no part of the ``subresource``.
+    ``group`` and ``resource`` are set even if the resource is not served. The path after ``proxy``
+    is not part of ``subresource``.
     """
 
     verb: str
@@ -40,7 +41,7 @@ class Target:
 
     @property
     def is_resource(self) -> bool:
-        """Whether the path means a resource rather than a page."""
+        """True for a resource request, false for a non-resource URL."""
         return bool(self.resource)
 
     @property

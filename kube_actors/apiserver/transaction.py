@@ -1,9 +1,8 @@
-"""Read-modify-write on one object: guarded transactions, decided again when a guard fails.
+"""GuaranteedUpdate: optimistic read-modify-write of one object, retried when a guard fails.
 
-A decision leads from the stored state to a ``Plan`` and changes nothing; it may wait for the thread
-that works on large objects. It may be made on the cache's state, which can be behind; then every
-refusal, no-op and dry run is confirmed on a fresh read before it is believed, as Kubernetes'
-GuaranteedUpdate does.
+A decision function maps the stored state to a ``Plan`` without side effects; it may wait for the
+worker thread. It may start from the cache, which can be stale, so every rejection, no-op and dry
+run is confirmed by a fresh read, as in Kubernetes.
 """
 
 from collections.abc import Awaitable, Callable, Iterator
@@ -55,10 +54,7 @@ class Stored:
 
 
 class KindChanged(Exception):
-    """A custom kind's definition changed under a request, which has to begin anew.
-
-    It had at ``revision``.
-    """
+    """A CRD changed during a request, at or before ``revision``; the request must restart."""
 
     def __init__(self, revision: int) -> None:
         super().__init__(f"the definition changed by revision {revision}")
@@ -67,10 +63,10 @@ class KindChanged(Exception):
 
 @readonly(kw_only=True)
 class Plan:
-    """What to do: put ``value``, or delete, with other operations and guards of the same txn.
+    """A planned write: put ``value`` or delete, with further operations and guards in one txn.
 
-    With a deletion ``value`` is what the caller is shown, if not what was stored. ``pins`` are
-    guards that no new decision can mend. An ``applied`` value must keep its ``managedFields``.
+    For a deletion, ``value`` is returned to the caller in place of the stored one. ``pins`` are
+    guards that a retry cannot fix. An ``applied`` value must keep its ``managedFields``.
     """
 
     value: bytes = attrs.field(default=b"", repr=False)
@@ -176,11 +172,11 @@ async def change(
     dry_run: bool = False,
     known: Stored | None = None,
 ) -> Stored:
-    """Apply ``decide`` (None: leave it) until it sticks; returns the state it led to.
+    """Run ``decide`` and commit its plan (None: no change), retrying; return the new state.
 
-    For a deletion that is the last state with the deletion's revision. ``decide`` must not keep
-    or change what it is given; that is first ``known``, else what the cache has. Raises
-    ``StatusError`` (404, or what ``decide`` raises).
+    For a deletion that is the last state, with the deletion's revision. ``decide`` must not keep or
+    modify its argument, which is first ``known`` or the cached state. Raises ``StatusError`` (404,
+    or what ``decide`` raises).
     """
     entry = server.cached(kind).get(namespace, name)
     cached = Stored(entry.value, entry.revision) if entry is not None else None

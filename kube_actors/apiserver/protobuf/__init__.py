@@ -1,8 +1,8 @@
-"""Kubernetes' protobuf: bodies of Go clients into JSON trees, and answers back.
+"""Kubernetes' protobuf serialization: converts bodies to and from JSON trees.
 
-Go clients speak of built-in kinds as ``application/vnd.kubernetes.protobuf``; custom kinds have
-none. What each field is called comes from a data file made of the published Go types; the bytes are
-read and written by Google's library. Neither is loaded before the first body.
+Go clients use ``application/vnd.kubernetes.protobuf`` for built-in kinds; custom kinds have no
+protobuf. Field names come from a data file generated from the published Go types, and Google's
+library handles the bytes. Both are loaded on first use.
 """
 
 from kube_actors.apiserver.protobuf.decoder import decode

@@ -1,8 +1,9 @@
-"""How many values a message makes, counted before any is made.
+"""Limit the number of values in a protobuf message before parsing it.
 
-The library keeps the whole process from doing anything else until it has parsed a message, and two
-bytes can be an object: what bounds JSON bounds protobuf too (``api.manifest``). Only bodies that
-are long enough to break the bound are counted; a long text in them is one value.
+The library blocks the whole process while it parses, and two bytes can make an object, so the JSON
+limit (``api.manifest``) applies to protobuf too. Only bodies long enough to exceed it are counted;
+a long string is one value.
+
 Format: https://protobuf.dev/programming-guides/encoding
 """
 

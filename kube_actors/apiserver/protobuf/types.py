@@ -35,7 +35,7 @@ _PACKAGES = {
 
 
 class MalformedProtobuf(ValueError):
-    """The bytes are no protobuf of a type that is known here."""
+    """The bytes are not a valid protobuf message of a known type."""
 
 
 @cache

@@ -1,4 +1,4 @@
-"""pods/binding: the scheduler's choice of a node, once and for all."""
+"""pods/binding: assigns a pod to a node, once."""
 
 from functools import partial
 from typing import Any
@@ -64,7 +64,7 @@ async def bind(call: Call) -> Answer:
 
 
 def check_bindable(pod: Object, binding: Object) -> None:
-    """Raise ``StatusError`` 409 unless the pod is that of a ``binding``'s metadata, and waits."""
+    """Raise ``StatusError`` 409 unless the pod meets the preconditions and can be scheduled."""
     metadata, spec = pod["metadata"], pod.get("spec") or {}
     name = metadata["name"]
     for what, key in (("UID", "uid"), ("ResourceVersion", "resourceVersion")):

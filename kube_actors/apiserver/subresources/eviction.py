@@ -1,8 +1,8 @@
-"""pods/eviction: a deletion that asks the pod's disruption budget first.
+"""pods/eviction: deletes a pod if its PodDisruptionBudget allows it.
 
-A budget is asked about pods that serve. One that is not ready goes if the budget's policy always
-allows it, or while enough others are healthy; it must then still be as it was seen, so that nobody
-evicts a pod that has just become ready (pkg/registry/core/pod/storage/eviction.go).
+The budget protects running pods. An unready pod may go if the budget's policy is AlwaysAllow or
+enough others are healthy. Its resourceVersion is then a precondition, so that a pod that has just
+become ready is not evicted (pkg/registry/core/pod/storage/eviction.go).
 """
 
 from typing import Any
@@ -85,7 +85,7 @@ def _is_over(pod: Object) -> bool:
 
 
 def _is_harmless(pod: Object) -> bool:
-    """Tell whether nobody loses anything when the pod goes."""
+    """Check whether the pod is pending, finished or terminating, so that no budget applies."""
     return _is_over(pod) or (pod.get("status") or {}).get("phase") == "Pending"
 
 

@@ -1,4 +1,4 @@
-"""namespaces/finalize: the namespace controller takes off its finalizer; the last one removes."""
+"""namespaces/finalize: replaces a namespace's finalizers; removing the last completes deletion."""
 
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.request import Answer

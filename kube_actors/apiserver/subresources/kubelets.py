@@ -1,4 +1,4 @@
-"""What a request about a container needs of its pod, and what is said when the kubelet refuses."""
+"""Find the pod, kubelet and container of a request, and convert kubelet errors."""
 
 from kube_actors.actor import ActorError, DeadlineExceeded, Unreachable
 from kube_actors.api import Object, containers_of, errors

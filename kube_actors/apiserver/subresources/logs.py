@@ -1,4 +1,4 @@
-"""pods/log: the kubelet of the pod's node streams it; this only finds out whom to ask."""
+"""pods/log: streams a container's log from the kubelet of the pod's node."""
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -1,9 +1,8 @@
-"""pods/proxy, services/proxy and nodes/proxy: HTTP and WebSockets to what listens there.
+"""pods/proxy, services/proxy and nodes/proxy: proxy HTTP and WebSockets to a backend.
 
-Names may carry a port and a scheme, as in ``https:web:8443``. Whom a server behind it can trust is
-its own affair: neither its certificate is verified, nor is the caller's credential passed on.
-Addresses are those of the cluster's pods and nodes, whatever a status says. Simulated ones are
-answered with 503 and never dialled.
+Names may include a scheme and a port, as in ``https:web:8443``. The backend's certificate is not
+verified, and the caller's credentials are not forwarded. Only addresses of the cluster's pods and
+nodes are allowed, whatever a status claims. Simulated ones get a 503 and are never dialled.
 """
 
 import ipaddress
@@ -59,7 +58,7 @@ _Headers = list[tuple[bytes, bytes]]
 
 @attrs.frozen
 class _Place:
-    """Where a request goes; ``host`` is what it is called there."""
+    """The backend's address; ``host`` is the Host header."""
 
     address: str
     port: int
@@ -259,7 +258,7 @@ async def _page(
     pieces: AsyncIterator[bytes],
     where: tuple[bytes, bytes],
 ) -> tuple[_Headers, bytes]:
-    """Return a page whose links lead through here, or as it is its beginning; raises ``Away``."""
+    """Return HTML with rewritten links, or its unchanged beginning; raises ``Away``."""
     read = bytearray()
     try:
         async for piece in pieces:

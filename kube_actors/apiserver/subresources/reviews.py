@@ -1,4 +1,4 @@
-"""Reviews: questions about tokens and permissions, answered at once and never stored."""
+"""Token, access and rules reviews, which are evaluated at once and never stored."""
 
 import contextlib
 import re

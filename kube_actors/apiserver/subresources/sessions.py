@@ -1,7 +1,7 @@
-"""pods/exec, attach and portforward: the pod's kubelet lets the client talk to a program.
+"""pods/exec, attach and portforward: open a streaming session through the pod's kubelet.
 
-This finds out whom to ask, and whether the client may: over a WebSocket the request is a GET, and
-yet it must be allowed to ``create``, as kube-apiserver has it since 1.35.
+This module finds the kubelet and authorizes the client. A WebSocket request is a GET, yet it needs
+the ``create`` permission, as in kube-apiserver since 1.35.
 """
 
 from collections.abc import AsyncGenerator, AsyncIterator
@@ -59,7 +59,7 @@ async def execute(call: Call) -> TalkAnswer:
 
 
 async def attach(call: Call) -> TalkAnswer:
-    """Talk to a container's own program; raises ``StatusError`` 400, 403 or 404."""
+    """Attach to a container's main process; raises ``StatusError`` 400, 403 or 404."""
     return await _open(call, _ATTACH, {})
 
 
@@ -139,7 +139,7 @@ async def _talk(server: Server, kubelet: str, message: OpenSession) -> AsyncIter
 
 
 class KubeletTalk:
-    """One session of a kubelet, as the client's door holds it."""
+    """The apiserver's side of one kubelet session."""
 
     def __init__(
         self, server: Server, kubelet: str, stream: StreamReader, number: int, port: int

@@ -1,4 +1,4 @@
-"""Which function serves which subresource."""
+"""The routing table from subresource and verb to handler."""
 
 from collections.abc import Awaitable, Callable
 

@@ -1,7 +1,8 @@
-"""serviceaccounts/token: a token for a service account, good for a while and for an audience.
+"""serviceaccounts/token: issues a service account token with an expiry and audiences.
 
-It may be bound to a pod that runs as the account, to a secret or to a node: it is refused when that
-object is another one than was meant, and dies with it. Source: the API reference, TokenRequest.
+It may be bound to a pod that runs as the account, a secret or a node. The request is rejected if
+that object's uid differs, and the token is invalid once the object is gone. Source: the API
+reference, TokenRequest.
 """
 
 from datetime import UTC, datetime

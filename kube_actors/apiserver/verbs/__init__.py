@@ -1,4 +1,4 @@
-"""The verbs of the API, one file each: from an admitted call to an answer."""
+"""Handlers for the API verbs, one file each. They turn an authorized ``Call`` into a response."""
 
 from kube_actors.apiserver.verbs.admitting import changed_as_sent, connected, judged_as_sent
 from kube_actors.apiserver.verbs.applying import apply, configuration

@@ -1,8 +1,8 @@
-"""Service addresses and node ports: chosen here, reserved in the Service's own transaction.
+"""Allocate Service cluster IPs and node ports within the Service's own transaction.
 
-An address is reserved by its IPAddress object, a node port by a key of its own; both are guarded
-to be absent, so two masters can never give one twice. They are released with the Service.
-Many ports are guarded by a few key ranges instead, since a transaction holds few guards.
+An IPAddress object reserves an address, and a dedicated key reserves a node port. Both are guarded
+to be absent, so two masters never allocate one twice. They are released with the Service. Many
+ports are guarded by a few key ranges instead, since a transaction holds few guards.
 """
 
 import ipaddress
@@ -52,12 +52,12 @@ def _ip_key(ip: str) -> bytes:
 
 
 def on_create(call: "Call", obj: Object) -> Placed:
-    """Give a new Service what it needs, in place; raises ``StatusError`` 422."""
+    """Allocate a new Service's addresses and ports, in place; raises ``StatusError`` 422."""
     return _place(call, obj, {}) if _is_service(call) else NOTHING
 
 
 def on_update(call: "Call", new: Object, old: Object) -> Placed:
-    """Give and take what changed, in place; raises ``StatusError`` 422."""
+    """Allocate and release for a changed Service, in place; raises ``StatusError`` 422."""
     if not _is_service(call) or call.target.subresource:
         return NOTHING
     return _place(call, new, old)

@@ -1,4 +1,4 @@
-"""apply: a configuration is merged into the object, which is created if it is not there."""
+"""Server-side apply: merges a configuration into an object, creating it if it is missing."""
 
 from functools import partial
 from typing import Any

@@ -1,4 +1,4 @@
-"""update and patch: decided on the stored state, validated, put if the state is still that one."""
+"""The update and patch verbs: admit, validate, and write if the stored state is unchanged."""
 
 from collections.abc import Callable
 from functools import partial
@@ -89,9 +89,9 @@ def _tracked(call: Call, given: Object, old: Object, writer: Writer, convert: Co
 
 
 async def plan_change(call: Call, given: Object, old: Object, stored: bytes) -> Plan | None:
-    """Return what to store for ``given``, which has its defaults and says who holds its fields.
+    """Return the write for ``given``, which already has its defaults and ``managedFields``.
 
-    None where it is no change. Raises ``StatusError``.
+    None if nothing changes. Raises ``StatusError``.
     """
     subresource = call.target.subresource
     restrict_update(call.user, call.kind, subresource, given, old)

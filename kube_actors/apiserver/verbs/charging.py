@@ -1,9 +1,9 @@
-"""Quotas are charged in the very transaction that stores what uses them.
+"""ResourceQuota admission: usage is charged in the transaction that stores the object.
 
-Of two writers, on whichever masters, the second finds the quota changed and is judged again: what
-is stored never exceeds what it allows. A key of each namespace tells when the terms of its quotas
-last changed; its guard is all that a namespace without quotas costs, and stops who has not heard of
-a new one. Whatever makes less use is left to the controller, which counts.
+Of two concurrent writers, on any masters, the second finds the quota changed and is checked again,
+so stored objects never exceed it. A key per namespace records when its quota specs last changed.
+Guarding that key is the only cost for a namespace without quotas, and stops a writer that has not
+seen a new quota. Decreases in usage are left to the quota controller.
 """
 
 from collections.abc import Awaitable, Callable, Mapping
@@ -94,7 +94,7 @@ async def check(call: Call, obj: Object) -> None:
 
 
 async def hear_of(call: Call, revision: int) -> None:
-    """Let the cache see why a guard failed before deciding again."""
+    """Wait for the cache to reach the revision at which a guard failed, before retrying."""
     with anyio.move_on_after(call.server.config.read_timeout_s):
         await call.server.cache.wait_revision(revision)
 
@@ -124,7 +124,7 @@ def on_delete(call: Call, old: Object) -> Placed:
 
 @attrs.frozen
 class _Judged:
-    """``quotas`` are those that change, as they were seen, ``charged`` what becomes of them."""
+    """A quota check's result: the affected ``quotas`` as read, and ``charged`` as updated."""
 
     placed: Placed
     quotas: tuple[Entry, ...] = ()

@@ -1,7 +1,7 @@
-"""componentstatuses: what the cluster's parts are like now, made up when asked and never stored.
+"""componentstatuses: control plane health, computed on request and never stored.
 
-The store is healthy while a majority answers; the scheduler and the controllers are while
-somebody holds their Lease. A scheduler without an election is while it answers.
+The store is healthy while a majority responds, the scheduler and the controllers while their Lease
+is held. A scheduler without leader election is healthy while it responds.
 """
 
 from datetime import datetime

@@ -1,7 +1,7 @@
-"""create: admitted, defaulted, validated, then put where nothing is yet.
+"""The create verb: default, admit, validate, then write if the key is absent.
 
-The transaction also guards the namespace as it was admitted: an object never lands in a namespace
-that vanished or began to terminate meanwhile. If it did, everything is decided again.
+The transaction also guards the namespace as admission saw it, so an object never lands in one that
+was deleted or began terminating meanwhile. In that case the request is processed again.
 """
 
 from functools import partial
@@ -43,9 +43,9 @@ async def create(call: Call) -> Answer:
 
 
 async def create_instead(call: Call, given: Object, *, applied: bool = False) -> Stored:
-    """Store what was to be changed and is not there: that takes the right to create it as well.
+    """Create a missing object on update or apply, which also needs the ``create`` permission.
 
-    Which version it was made from means nothing then. Raises ``StatusError``.
+    Its resourceVersion is ignored. Raises ``StatusError``.
     """
     target, server = call.target, call.server
     asked = Attributes("create", target.group, target.resource, "", call.namespace, call.name)

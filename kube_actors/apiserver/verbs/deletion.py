@@ -1,7 +1,7 @@
-"""delete and deletecollection: preconditions, grace, finalizers, and then the removal.
+"""The delete and deletecollection verbs: preconditions, grace periods and finalizers.
 
-An object that something must still be done about is only marked (deletionTimestamp) and goes when
-its last finalizer is taken off, a bound pod when its kubelet says that it has ended (grace 0).
+An object with finalizers only gets a deletionTimestamp, and is removed with its last finalizer. A
+bound pod is removed when its kubelet deletes it with grace period 0.
 """
 
 from collections.abc import Callable
@@ -33,7 +33,7 @@ _JOB_WARNING = (
 
 
 async def delete(call: Call) -> Answer:
-    """Answer the object that now waits to go, or what went; raises ``StatusError``."""
+    """Delete an object and return it or a Status; raises ``StatusError``."""
     options = _options(call)
     if call.kind.plural == "namespaces" and not call.kind.group:
         refuse_immortal(call.name)
@@ -218,7 +218,7 @@ def _finalizers(kind: Kind, given: list[str], propagation: str) -> list[str]:
 
 
 def finished(kind: Kind, new: Object) -> bool:
-    """Whether an object is marked, and waits for nothing any more."""
+    """Check whether an object is marked for deletion and has no finalizers or grace period left."""
     metadata = new["metadata"]
     if not metadata.get("deletionTimestamp") or metadata.get("finalizers"):
         return False

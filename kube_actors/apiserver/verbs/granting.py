@@ -1,4 +1,4 @@
-"""Roles, bindings and trust bundles on their way in: their writer must hold what they give."""
+"""Privilege escalation checks on writes of roles, bindings and trust bundles."""
 
 from functools import partial
 

@@ -1,8 +1,7 @@
-"""Lists as bytes: spliced from what is stored, in pieces when they are long.
+"""Encode list responses from stored bytes, in chunks if they are long.
 
-A long list is made while it is sent: what waits for a reader who does not read is one piece and a
-row of references to bytes that the cache has anyway. Nothing is decoded that is asked for as it is
-stored.
+A long list is encoded while it is sent, so a stalled reader holds only one chunk and references to
+bytes in the cache. Objects that are requested in their stored form are never decoded.
 """
 
 from collections.abc import Callable, Iterator, Sequence

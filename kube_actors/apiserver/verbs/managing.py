@@ -1,4 +1,4 @@
-"""Who a write is by, and objects in the versions in which others wrote theirs."""
+"""Field management support: a write's field manager, and conversion to other managers' versions."""
 
 from collections.abc import Callable
 from functools import lru_cache, partial
@@ -36,7 +36,7 @@ def program(user_agent: str) -> str:
 
 
 class _Unknown(Exception):
-    """Only a webhook can tell what an object is in another version."""
+    """Raised when a conversion needs a webhook call."""
 
     def __init__(self, obj: Object, api_version: str) -> None:
         super().__init__(api_version)
@@ -44,10 +44,10 @@ class _Unknown(Exception):
 
 
 async def told(call: Call, work: Callable[[Convert], T], stored: bytes = b"") -> T:
-    """Do pure ``work`` that looks at objects of the call's kind in other versions.
+    """Run pure ``work`` that converts objects of the call's kind to other versions.
 
-    What only a webhook can convert is asked for when it is first missed, and the work done again.
-    Raises what it raises, and ``StatusError`` 500 for the webhook.
+    If a conversion needs a webhook, it is called and ``work`` is rerun. Exceptions of ``work``
+    propagate; a webhook failure raises ``StatusError`` 500.
     """
     known: dict[bytes, Object] = {}
 

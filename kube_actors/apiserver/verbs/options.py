@@ -26,10 +26,10 @@ _OPTIONS = errors.Resource("meta.k8s.io", "", "DeleteOptions")
 
 @attrs.frozen
 class DeleteOptions:
-    """``grace_s`` None: the object's own; ``propagation`` "": the kind's default.
+    """Parsed DeleteOptions. ``grace_s`` None and ``propagation`` "" select the defaults.
 
-    ``cascades`` is the old way to ask for that, ``orphanDependents: false``. ``given`` is what
-    the client said, for admission.
+    ``cascades`` is the legacy ``orphanDependents: false``. ``given`` holds the client's options,
+    for admission.
     """
 
     grace_s: int | None = None

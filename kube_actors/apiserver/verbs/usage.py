@@ -1,6 +1,6 @@
-"""metrics.k8s.io: what nodes and pods use, asked of the kubelets that are concerned, never stored.
+"""metrics.k8s.io: node and pod resource usage, fetched from the kubelets and never stored.
 
-A kubelet that does not answer in time is left out, as metrics-server leaves it out. See
+As in metrics-server, a kubelet that does not respond in time is omitted. See
 https://github.com/kubernetes/metrics/blob/master/pkg/apis/metrics/v1beta1/types.go.
 """
 

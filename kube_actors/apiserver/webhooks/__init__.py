@@ -1,11 +1,11 @@
-"""Calls to webhooks: one JSON document is posted over HTTPS, one comes back, or an error says why.
+"""HTTPS client for admission and conversion webhooks: posts JSON and returns the response.
 
-A hook is a URL or a Service, whose endpoint is chosen from the watch cache as kube-apiserver's
-endpoint routing does: no node has to carry the connection. Certificates are always verified, by
-the hook's own bundle where it has one. A call has a deadline and an answer a size; nobody is
-redirected. Connections are kept for the next call. ``WebhookFailed`` speaks client-go's words, so
-that callers only put their own before them. A Service whose pods are simulated is never called:
-it raises ``SimulatedBackend``, and the caller plays its ``WebhookScript``.
+A hook is a URL or a Service. A Service's endpoint is chosen from the watch cache, as in
+kube-apiserver's endpoint routing, so no node carries the connection. Certificates are always
+verified, with the hook's CA bundle if it has one. Calls have a deadline and a response size limit,
+and follow redirects only within the same server. Connections are reused. ``WebhookFailed`` has
+client-go's messages, so callers only add a prefix. A Service with simulated pods is never called:
+it raises ``SimulatedBackend``, and the caller runs its ``WebhookScript``.
 """
 
 from kube_actors.apiserver.webhooks.client import WebhookClient

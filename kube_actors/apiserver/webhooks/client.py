@@ -1,4 +1,4 @@
-"""Posts to webhooks over connections that are kept for the next call."""
+"""Webhook HTTP client with a connection pool."""
 
 import ssl
 from contextlib import suppress
@@ -53,7 +53,7 @@ def _trust(bundle: bytes) -> ssl.SSLContext:
 
 
 class WebhookClient:
-    """One per apiserver; ``run`` closes what has been idle for long, and everything at its end."""
+    """An apiserver's webhook client; ``run`` closes idle connections, and all when it ends."""
 
     def __init__(
         self, cache: WatchCache, clock: Clock, random: Random, *, bytes_max: int = ANSWER_BYTES_MAX

@@ -1,4 +1,4 @@
-"""Why a webhook could not be asked, in the words of Go's ``net/http`` and of client-go."""
+"""Webhook call errors, with the messages of Go's ``net/http`` and client-go."""
 
 import ssl
 
@@ -13,10 +13,9 @@ _OTHER_HOST = (62, 64)
 
 
 class WebhookFailed(Exception):
-    """The hook gave no answer that could be read; ``str()`` of it says why.
+    """A webhook call gave no usable response.
 
-    ``timed_out`` says that the time was over, ``code`` is the HTTP status that was answered, 0 for
-    none.
+    ``timed_out`` marks a timeout; ``code`` is the response's HTTP status, or 0.
     """
 
     def __init__(self, text: str, *, timed_out: bool = False, code: int = 0) -> None:
@@ -26,7 +25,7 @@ class WebhookFailed(Exception):
 
 
 def told(error: BaseException, host: str, port: int) -> str:
-    """Say what broke a connection to ``host``, at ``port``."""
+    """Return Go's error message for a failed connection to ``host`` and ``port``."""
     if isinstance(error, ssl.SSLCertVerificationError):
         return f"tls: failed to verify certificate: x509: {_certificate(error, host)}"
     if isinstance(error, ssl.SSLError):

@@ -1,4 +1,4 @@
-"""Where a webhook is: what ``clientConfig`` of three kinds of objects says. Pure."""
+"""A webhook's address, parsed from its ``clientConfig``. Pure."""
 
 import base64
 import binascii
@@ -31,7 +31,7 @@ class ServiceReference:
 
 @attrs.frozen
 class Hook:
-    """``url`` or ``service``; ``ca_bundle`` is PEM, empty for the machine's own authorities."""
+    """A webhook's ``url`` or ``service``; ``ca_bundle`` is PEM, empty for the system's CAs."""
 
     url: str = ""
     service: ServiceReference | None = None

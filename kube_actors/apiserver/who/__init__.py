@@ -1,9 +1,8 @@
-"""Who is asking, and what they may do: keys, certificates, tokens, RBAC, what nodes may.
+"""Authentication and authorization: keys, certificates, tokens, RBAC and the node authorizer.
 
-``authenticate`` judges the head of a request, ``Authorizer`` decides by the stored roles and
-bindings, ``check_grant`` lets nobody give away more than they hold, ``NodeAuthorizer`` lets
-kubelets do what their node's pods need besides. Certificates and tokens are made here too, for the
-cluster and its accounts.
+``authenticate`` identifies a request's user, ``Authorizer`` applies the stored roles and bindings,
+``check_grant`` prevents privilege escalation, and ``NodeAuthorizer`` also allows kubelets what
+their pods need. The cluster's certificates and service account tokens are issued here too.
 """
 
 from kube_actors.apiserver.who.authentication import Tokens, audiences, authenticate

@@ -1,8 +1,8 @@
-"""Whose service account a token's claims name, while all that it is bound to is still there.
+"""Validate service account tokens against the account and the objects they are bound to.
 
-A token dies with its account, and with the pod, the secret or the node that it was bound to: each
-is looked up by name and must have the uid of the claim. What is marked as deleted still counts for
-a moment, as long as clocks may differ. Source: the concepts page "Bound service account tokens".
+A token is invalid once its account or its bound pod, secret or node is gone: each is looked up by
+name and must have the claimed uid. An object marked for deletion counts a little longer, to allow
+for clock skew. Source: the concepts page "Bound service account tokens".
 """
 
 import base64

@@ -1,8 +1,7 @@
-"""Who is asking: client certificates, tokens of accounts, new nodes and other issuers, nobody.
+"""Authentication by client certificate, or by static, service account, bootstrap or OIDC token.
 
-Says nothing about what they may do. A credential that is shown and wrong is refused (401), an
-empty token as well; none at all makes ``system:anonymous``, whom authorization mostly refuses
-(403).
+An invalid credential, including an empty token, gets a 401. A request without one is
+``system:anonymous``, which authorization mostly denies (403).
 """
 
 import hmac
@@ -31,7 +30,7 @@ def audiences(config: ApiServerConfig) -> tuple[str, ...]:
 
 @attrs.frozen
 class Verified:
-    """Whose token it is, and which of the audiences that were asked for it is for."""
+    """A verified token's user, and the requested audiences that it is valid for."""
 
     user: User
     audiences: tuple[str, ...]
@@ -39,7 +38,9 @@ class Verified:
 
 @attrs.frozen
 class Tokens:
-    """Judges bearer tokens by the keys of ``config`` and by what ``cache`` holds."""
+    """The bearer token authenticator; it uses the keys in ``config`` and the objects in
+    ``cache``.
+    """
 
     config: ApiServerConfig
     signer: Signer | None
@@ -53,11 +54,11 @@ class Tokens:
         catch_up: Callable[[], Awaitable[object]],
         wanted: tuple[str, ...] = (),
     ) -> Verified | None:
-        """Return whose token this is, None if nobody's that is here.
+        """Return the token's user and audiences, or None if it is invalid.
 
-        ``wanted`` are the audiences to accept, by default the API's. One that we signed for what
-        is not in the cache is judged once more after ``catch_up``: its account or pod may be news
-        here, though not to whoever issued it.
+        ``wanted`` are the audiences to accept, by default the API's. If we signed the token but its
+        account or pod is not cached, it is checked again after ``catch_up``: this cache may lag
+        behind the issuer's.
         """
         own = audiences(self.config)
         claims = self._claims(token, now_s, wanted or own)

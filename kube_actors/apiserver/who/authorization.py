@@ -1,6 +1,6 @@
-"""What a user may do: RBAC from the stored roles and bindings.
+"""RBAC authorizer, based on the stored roles and bindings.
 
-Rules are gathered per user from the watch cache and kept until a role or binding changes.
+Rules are collected per user from the watch cache, and cached until a role or binding changes.
 ``system:masters`` may do everything.
 """
 
@@ -22,8 +22,10 @@ _NO_FIELDS = FieldSelector()
 
 @readonly
 class Attributes:
-    """What is to be done. ``path`` is set for a request that is about no resource, ``fields`` for
-    one that is about some objects of many.
+    """A request's authorization attributes.
+
+    ``path`` is set for a non-resource URL, ``fields`` for a collection request with a field
+    selector.
     """
 
     verb: str
@@ -84,7 +86,7 @@ class _Bound:
 
 
 class Authorizer:
-    """Decides from what ``cache`` holds now."""
+    """The RBAC authorizer; it reads the current roles and bindings from ``cache``."""
 
     def __init__(self, cache: WatchCache) -> None:
         self._sources = tuple(
@@ -122,7 +124,7 @@ class Authorizer:
         return ""
 
     def unresolved(self, user: User, namespace: str) -> str:
-        """Say which roles are not there that the user is bound to: often why somebody may not."""
+        """Return a message that lists the user's bound roles that do not exist."""
         absent = self._bound_to(user).absent
         texts = list(dict.fromkeys(text for where, text in absent if where in ("", namespace)))
         return f"[{', '.join(texts)}]" if texts[1:] else "".join(texts)

@@ -1,8 +1,8 @@
-"""Bootstrap tokens: what a new node shows until it has a certificate, ``abcdef.0123456789abcdef``.
+"""Bootstrap token authentication (``abcdef.0123456789abcdef``) for nodes without a certificate.
 
-Each is a Secret ``bootstrap-token-ID`` in kube-system of a type of its own. Whoever may write those
-can make members of ``system:bootstrappers`` and its subgroups, and of no other group. Source: the
-reference page "Authenticating with Bootstrap Tokens".
+Each token is a Secret ``bootstrap-token-ID`` of a dedicated type in kube-system. Writing those can
+create members only of ``system:bootstrappers`` and its subgroups. Source: the reference page
+"Authenticating with Bootstrap Tokens".
 """
 
 import base64
@@ -22,7 +22,7 @@ _SUBGROUP = re.compile(r"system:bootstrappers:[a-z0-9:-]{0,255}[a-z0-9]", re.ASC
 
 
 def bootstrap_user(token: str, cache: WatchCache, now_s: float) -> User | None:
-    """Return who shows a token of this kind, None if it is none or no longer good."""
+    """Return a bootstrap token's user, or None if the token is invalid or expired."""
     shown = _TOKEN.fullmatch(token)
     if shown is None:
         return None

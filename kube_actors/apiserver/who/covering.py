@@ -1,8 +1,8 @@
-"""Whether some rules allow all that other rules allow. Pure.
+"""Check whether one set of RBAC rules covers another. Pure.
 
-A rule is broken into atoms: one verb, one group, one resource and at most one name, or one verb and
-one URL. An atom is allowed by one rule as a whole or not at all, so rules need not be looked at
-together. A wildcard is only covered by a wildcard: resources that nobody has named yet count too.
+A rule is split into atoms: one verb, group and resource with at most one name, or one verb and URL.
+A single rule allows an atom entirely or not at all, so rules never need combining. Only a wildcard
+covers a wildcard, since it includes future resources.
 """
 
 from collections.abc import Iterable, Iterator

@@ -1,8 +1,8 @@
-"""Nobody gives away more than they hold: what writing a role or a binding needs beyond its verb.
+"""RBAC privilege escalation prevention for writes of roles and bindings.
 
-A role may only allow what its writer is allowed where it applies, and a binding may only refer to
-such a role. ``escalate`` on the role, ``bind`` on the one referred to, or ``system:masters`` lift
-that. Sources: pkg/registry/rbac and its ``policybased`` stores.
+A role may grant only permissions that its writer holds in its scope, and a binding may refer only
+to such a role. ``escalate`` on the role, ``bind`` on the referenced role, or ``system:masters``
+lift this. Sources: pkg/registry/rbac and its ``policybased`` stores.
 """
 
 from typing import Any

@@ -1,8 +1,8 @@
-"""Who this apiserver is to other API servers: the front proxy, by a certificate of its own.
+"""The front-proxy CA and client certificate that identify us to extension API servers.
 
-The authority that signs it follows from the key that all masters share for tokens, so each master
-makes the same one and nothing has to be kept. It signs nothing else: whoever trusts it for the name
-``front-proxy-client`` trusts the masters alone.
+The CA is derived from the masters' shared token key, so each master builds the same one and nothing
+is stored. It signs nothing else: trusting it for the name ``front-proxy-client`` trusts only the
+masters.
 """
 
 import hashlib

@@ -1,7 +1,7 @@
-"""Who acts as somebody else, and whether they may: every part of that identity is asked for.
+"""Authorize user impersonation: every part of the requested identity is checked.
 
-The verb is ``impersonate``, on users, groups, uids, userextras/KEY, and on a service account in
-its namespace, whose groups follow from its name. Source: the API reference, "User impersonation".
+The verb is ``impersonate``, on users, groups, uids, userextras/KEY, and on a service account in its
+namespace, whose groups follow from its name. Source: the API reference, "User impersonation".
 """
 
 from collections.abc import Callable, Iterator

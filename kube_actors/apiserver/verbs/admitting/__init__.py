@@ -1,10 +1,9 @@
-"""The way of a write through admission: rules, policies and webhooks change it, others judge it.
+"""Admission pipeline: runs plugins, policies and webhooks on a write.
 
-``changed`` comes before an object is completed and validated, ``judged`` before it is stored or
-deleted; what a subresource was sent in the object's place goes through those ``as_sent``, and what
-a connection is asked for through ``connected``. Whoever
-refuses raises the ``StatusError`` that kube-apiserver gives; without policies and webhooks nothing
-is done. ``plan_renewal`` is the short way, for a Lease that is only renewed.
+``changed`` is the mutating phase, before validation; ``judged`` is the validating phase, before an
+object is stored or deleted. The ``as_sent`` variants handle subresource bodies, and ``connected``
+handles CONNECT options. A denial raises the same ``StatusError`` as kube-apiserver; policy and
+webhook steps are skipped if there are none. ``plan_renewal`` is the fast path for Lease renewals.
 """
 
 from kube_actors.apiserver.verbs.admitting.renewal import plan_renewal

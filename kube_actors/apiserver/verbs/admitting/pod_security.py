@@ -1,4 +1,4 @@
-"""Where the Pod Security Standards come in: before policies and webhooks judge an object."""
+"""Run PodSecurity admission, before validating policies and webhooks."""
 
 from functools import partial
 from typing import Any
@@ -29,9 +29,9 @@ _SUBRESOURCES = ("", "ephemeralcontainers", "resize")
 
 
 async def judged(call: Call, obj: Object, old: Object | None) -> None:
-    """Have the standards judge a pod, a workload or a namespace that is about to be stored.
+    """Check a pod, workload or namespace against the Pod Security Standards.
 
-    Raises ``StatusError`` 403 for a pod, 422 for labels of a namespace that say nothing.
+    Raises ``StatusError`` 403 for a pod, 422 for invalid namespace labels.
     """
     kind, subresource = call.kind, call.target.subresource
     key = kind.group, kind.plural

@@ -1,7 +1,7 @@
-"""Where policies come in: before an object is defaulted for good, and before it is stored.
+"""Run mutating and validating admission policies on a write.
 
-What they need is read here, at the versions they want it at; what they make of it is decided in
-``admission/policies``. Without any policy nothing is done.
+This module reads their inputs at the required versions; ``admission/policies`` evaluates them.
+Without policies it does nothing.
 """
 
 import contextlib
@@ -76,9 +76,9 @@ Invoked = set[tuple[str, str, bytes]]
 async def mutated(
     call: Call, request: AdmissionRequest, invoked: Invoked, *, again: bool = False
 ) -> AdmissionRequest:
-    """Return the request with its object as policies want it: the very same if nothing changes.
+    """Return the request after mutating policies; the same object if nothing changed.
 
-    ``again`` asks only those in ``invoked``, which the first time fills. Raises ``StatusError``.
+    The first pass fills ``invoked``, and ``again`` reinvokes only those. Raises ``StatusError``.
     """
     judged_at = call.server.cache.revision
     made, refusals = await _mutation(call, request, invoked, again)
@@ -147,7 +147,7 @@ async def _verdict(call: Call, request: AdmissionRequest) -> Verdict:
 
 
 class _Seen:
-    """What the invocations of one request are shown."""
+    """The objects, params and namespace that one request's policies see."""
 
     def __init__(self, call: Call, request: AdmissionRequest) -> None:
         self._call = call
@@ -213,7 +213,7 @@ async def _param(call: Call, kind: Kind, entry: Entry) -> Object:
 
 
 def authorizer_of(call: Call, request: AdmissionRequest) -> dict[str, Any]:
-    """Return what expressions ask about rights: the loop answers, for only it knows them."""
+    """Return the CEL ``authorizer`` variables; checks run on the event loop, which owns RBAC."""
     ask = call.server.side_thread.ask
     authorizer = Authorizer(lambda check, verb: ask(partial(_decide, call, check, verb)))
     kind = request.kind

@@ -1,8 +1,8 @@
-"""The update of a Lease that only says a new ``renewTime``: nearly all that an idle cluster writes.
+"""Fast path for Lease updates that change only ``renewTime``: most of an idle cluster's writes.
 
-What was admitted and valid stays so, and who held the fields still does. So the stored bytes get
-two new times, and are what the long way would have made. Whatever is not exactly this goes the
-long way, as all does once a policy or a webhook may want to see it.
+Admission, validity and field ownership cannot change, so the stored bytes just get two new
+timestamps, with the same result as the full path. Any other update takes the full path, as do all
+once a policy or webhook exists.
 """
 
 import orjson

@@ -1,7 +1,7 @@
-"""Who is asked in which order.
+"""The order of admission: built-in plugins, then policies, then webhooks.
 
-What policies or webhooks changed goes the same way once more, as in kube-apiserver; there only
-those are asked again who want to be.
+As in kube-apiserver, an object that policies or webhooks changed goes through a second pass, which
+reinvokes only those that ask for it.
 """
 
 from collections.abc import Callable
@@ -36,9 +36,9 @@ async def changed(
     obj: Object,
     old: Object | None = None,
 ) -> Object:
-    """Return a copy of ``obj`` as all want it; ``admit`` applies the cluster's own rules in place.
+    """Run mutating admission on a copy of ``obj``; ``admit`` applies built-in plugins in place.
 
-    Raises the ``StatusError`` of who refuses it.
+    Raises ``StatusError`` on denial.
     """
     with Admitting(call.server.metrics, "admit", operation):
         obj = await call.confirmed(partial(_admitted, admit, obj))
@@ -61,10 +61,10 @@ def _admitted(admit: Callable[[Object], object], obj: Object) -> Object:
 async def changed_as_sent(
     call: Call, kind: Kind, body: Object, old: Object | None = None
 ) -> Object:
-    """Return what a subresource was sent, an object of ``kind``, as policies and webhooks want it.
+    """Run mutating policies and webhooks on a subresource's body, an object of ``kind``.
 
-    It is created, as an Eviction, unless it would have answered ``old`` before, as a Scale. Raises
-    the ``StatusError`` of who refuses it.
+    The operation is CREATE, as for an Eviction, or with ``old`` UPDATE, as for a Scale. Raises
+    ``StatusError`` on denial.
     """
     sent = {"apiVersion": kind.api_version, "kind": kind.kind, "metadata": {}, **body}
     call = attrs.evolve(call, shown=_as_it_is, taken=kind)
@@ -72,9 +72,9 @@ async def changed_as_sent(
 
 
 async def connected(call: Call, kind: Kind, options: Object) -> Object:
-    """Return what a connection is asked for, an object of ``kind``, as all want and allow it.
+    """Run admission on the options of a CONNECT request, of ``kind``, and return them.
 
-    Raises the ``StatusError`` of who refuses it.
+    Raises ``StatusError`` on denial.
     """
     call = attrs.evolve(call, shown=_as_it_is, taken=kind)
     sent = {"apiVersion": kind.api_version, "kind": kind.kind, **options}
@@ -119,9 +119,9 @@ async def _mutated(
 
 
 async def judged(call: Call, operation: str, obj: Object | None, old: Object | None = None) -> None:
-    """Have limits, standards, policies, then webhooks judge what is to be stored or deleted.
+    """Run validating admission: limits, Pod Security, policies, then webhooks.
 
-    Raises the ``StatusError`` of who refuses it.
+    Raises ``StatusError`` on denial.
     """
     if obj is None:
         # Those that change objects are asked about a deletion as well.
@@ -153,8 +153,5 @@ async def _judged(call: Call, operation: str, obj: Object | None, old: Object | 
 
 
 async def judged_as_sent(call: Call, sent: Object) -> None:
-    """Have judged what ``changed_as_sent`` gave for an Eviction or its like.
-
-    Raises ``StatusError``.
-    """
+    """Run validating admission on the result of ``changed_as_sent``; raises ``StatusError``."""
     await judged(attrs.evolve(call, shown=_as_it_is), "CREATE", sent)

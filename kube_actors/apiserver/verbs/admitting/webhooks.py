@@ -1,7 +1,7 @@
-"""Webhooks on the way of a write: some change it, one after another, then others judge it at once.
+"""Call admission webhooks: mutating ones in sequence, then validating ones concurrently.
 
-Order, failures and annotations are those of kube-apiserver's ``admission/plugin/webhook``. Nothing
-is held while a webhook is waited for: one that hangs or calls back delays its own request only.
+Order, failures and annotations are those of kube-apiserver's ``admission/plugin/webhook``. No lock
+is held during a call, so a webhook that hangs or calls back delays only its own request.
 """
 
 import logging
@@ -52,14 +52,13 @@ _DURATION = "apiserver_admission_webhook_admission_duration_seconds"
 
 
 class _Failed(Exception):
-    """A webhook could not be asked, which counts by its failure policy."""
+    """A webhook call failed; its failure policy decides the outcome."""
 
 
 async def mutated(call: Call, request: AdmissionRequest, rounds: Rounds) -> AdmissionRequest:
-    """Return the request with its object as webhooks want it: the very same if nothing changes.
+    """Return the request after mutating webhooks; the same object if nothing changed.
 
-    They are asked one after another, each about what the one before it made. Raises the
-    ``StatusError`` of who refuses it.
+    Each webhook sees the previous one's result. Raises ``StatusError`` on denial.
     """
     hooks = call.server.admission_webhooks.mutating.current(call.server.cache)
     if not hooks or request.is_exempt:
@@ -144,9 +143,9 @@ def _patched(kind: Kind, obj: Object, operations: Any) -> Object:
 
 
 async def judged(call: Call, operation: str, obj: Object | None, old: Object | None = None) -> None:
-    """Have all webhooks judge at once what is about to be stored or deleted.
+    """Call all matching validating webhooks concurrently.
 
-    Raises the ``StatusError`` of the first, in their order, that refuses it.
+    Raises the ``StatusError`` of the first, in configuration order, that denies the request.
     """
     hooks = call.server.admission_webhooks.validating.current(call.server.cache)
     request = admission_request(call, operation, obj, old)

@@ -1,7 +1,7 @@
-"""What a kubelet may do: what it needs for the pods that are bound to its node, and no more.
+"""Node authorizer: a kubelet may access only what the pods on its node need.
 
-``NodeAuthorizer`` is RBAC, and for nodes these rules first. It decides by names alone; what only
-the object tells is left to admission (``apiserver/admission/node``).
+``NodeAuthorizer`` applies the node rules first, then RBAC. It decides by names alone; checks that
+need the object are left to admission (``apiserver/admission/node``).
 """
 
 from kube_actors.apiserver.who.node.authorizer import NodeAuthorizer

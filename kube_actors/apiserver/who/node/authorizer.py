@@ -1,4 +1,4 @@
-"""Nodes by the rules for nodes, then everybody by RBAC: whoever is allowed by one is allowed."""
+"""Union of the node authorizer and RBAC: a request is allowed if either allows it."""
 
 from collections.abc import Awaitable, Callable
 
@@ -10,7 +10,7 @@ from kube_actors.apiserver.who.node.rules import NodeRules
 
 
 class NodeAuthorizer(Authorizer):
-    """Decides from what ``cache`` holds now; ``authorize`` waits before it refuses a node."""
+    """The node and RBAC authorizer; ``authorize`` lets the cache catch up before denying a node."""
 
     def __init__(self, cache: WatchCache) -> None:
         super().__init__(cache)

@@ -1,8 +1,8 @@
-"""Which nodes have a reason to read what: from pods to all that they refer to.
+"""The node authorizer's graph, from nodes through their pods to the objects that those reference.
 
-It follows the caches of pods and volumes: a change only marks its object, and is worked in when the
-graph is next asked. So writes pay next to nothing for it, a question costs what changed since the
-last one, and no question looks through all pods.
+It follows the pod and volume caches lazily: a change only marks its object, and the next query
+applies it. Writes cost almost nothing, a query costs what changed since the last, and no query
+scans all pods.
 """
 
 from collections.abc import Callable, Iterator
@@ -72,8 +72,8 @@ class _Changed:
 
 
 class NodeGraph:
-    """Pods bound to a node lead it to their secrets, config maps, accounts and claims, claims to
-    their volumes, and volumes to the secrets that mounting them takes.
+    """Edges from nodes to their pods' secrets, config maps, accounts and claims, from claims to
+    volumes, and from volumes to their secrets.
     """
 
     def __init__(self, cache: WatchCache) -> None:

@@ -1,7 +1,7 @@
-"""What a kubelet may ask for, request by request. Pure but for the graph and the cache it looks in.
+"""The node authorizer's rules per resource. Pure, apart from reading the graph and the cache.
 
-What needs the object itself (whose pod a status is of, which labels a node sets) is let through
-here and judged by admission. Source: the reference page "Using Node Authorization".
+Checks that need the object (whose pod a status belongs to, which labels a node sets) are left to
+admission. Source: the reference page "Using Node Authorization".
 """
 
 from collections.abc import Callable
@@ -31,7 +31,7 @@ _ALIKE: dict[tuple[str, str], frozenset[str]] = {
 
 
 class NodeRules:
-    """``refusal`` says why a node may not do something, None if it may; "" is a plain no."""
+    """The rules for kubelets. ``refusal`` returns None if allowed, else the reason, possibly ""."""
 
     def __init__(self, cache: WatchCache) -> None:
         self.graph = NodeGraph(cache)
