@@ -2,8 +2,52 @@ site_name: kube_actors
 docs_dir: ../docs
 site_dir: ../build/docs
 use_directory_urls: false
-theme: {name: readthedocs, highlightjs: false}
-nav: [index.md, embedding.md, platforms.md, simulated-pods.md, images.md, connecting.md, operators.md, consensus.md, etcd-engine.md, etcd-api.md, recipes.md, compatibility.md, pod-lifecycle.md, file-formats.md, limits.md, conformance.md, reference.md]
+theme: {name: readthedocs, highlightjs: false, navigation_depth: 2}
+extra_css: [style.css]
+hooks: [mkdocs_hooks.py]
+validation: {omitted_files: warn, unrecognized_links: warn, anchors: warn}
+nav:
+  - Start: [Overview: index.md, install.md, quickstart.md, concepts.md, platforms.md]
+  - Guides:
+      - embedding.md
+      - pytest.md
+      - recipes.md
+      - connecting.md
+      - faults.md
+      - operators.md
+      - simulation.md
+      - linearizability.md
+      - consensus.md
+      - runtimes.md
+      - simulated-pods.md
+      - images.md
+      - exec.md
+      - networking.md
+      - scheduling.md
+      - processes.md
+      - backup.md
+      - etcd-api.md
+      - etcd-engine.md
+      - auth.md
+      - observability.md
+  - Reference:
+      - cli.md
+      - reference.md
+      - file-formats.md
+      - limits.md
+      - pod-lifecycle.md
+      - differences.md
+      - conformance.md
+      - compatibility.md
+      - benchmarks.md
+  - Internals:
+      - architecture.md
+      - packages.md
+      - invariants.md
+      - design.md
+      - Security policy: security-policy.md
+      - security.md
+      - contributing.md
 plugins:
   - search
   - mkdocstrings:

@@ -1,12 +1,20 @@
-"""ARCHITECTURE.md and CONTRIBUTING.md are true: what they name exists, every folder is named."""
+"""The pages on the internals are true: what they name exists, and every folder is named."""
 
 import re
 from pathlib import Path
 
 ROOT = Path(__file__).parent.parent
-TEXT = (ROOT / "ARCHITECTURE.md").read_text(encoding="utf-8")
-WHERE = (ROOT / "CONTRIBUTING.md").read_text(encoding="utf-8")
 LIBRARY = ROOT / "kube_actors"
+
+
+def read(*pages: str) -> str:
+    return "".join((ROOT / page).read_text(encoding="utf-8") for page in pages)
+
+
+PACKAGES = read("docs/packages.md")
+INVARIANTS = read("docs/invariants.md")
+TEXT = PACKAGES + INVARIANTS + read("ARCHITECTURE.md", "docs/design.md")
+WHERE = read("CONTRIBUTING.md", "docs/security.md", "docs/benchmarks.md", "docs/conformance.md")
 
 
 def named(ending: str, text: str = TEXT) -> list[str]:
@@ -32,17 +40,29 @@ def test_every_folder_has_its_line() -> None:
         for path in LIBRARY.rglob("__init__.py")
         if path.parent != LIBRARY and path.parent.parent != LIBRARY
     }
-    assert sorted(folders - set(lines)) == []
+    assert sorted(folders - set(named("/", PACKAGES))) == []
     known = {f"{path.parent.name}/" for path in LIBRARY.rglob("__init__.py")} | {"benchmarks/"}
     assert [each for each in lines if each.split("/")[-2] + "/" not in known] == []
 
 
 def test_every_invariant_names_who_keeps_it_and_who_shows_it() -> None:
-    section = TEXT.split("## Invariants")[1].split("\n## ")[0]
-    rows = [line for line in section.splitlines() if line.startswith("| ")][1:]
+    rows = re.findall(r"^\| (?!Invariant \|).*", INVARIANTS, re.MULTILINE)
     assert len(rows) > 10
     silent = [row for row in rows if not named(".py", row.split("|")[-2])]
     assert silent == []
+
+
+def test_the_conformance_page_names_tests_that_exist() -> None:
+    sources = read(*map(str, ROOT.glob("tests/node/real/test_*.py")))
+    names = re.findall(r"`(test_\w+)`", read("docs/conformance.md"))
+    assert len(names) > 10
+    assert [name for name in names if f"def {name}(" not in sources] == []
+
+
+def test_the_readme_links_to_files_that_exist() -> None:
+    links = re.findall(r"\]\(([^)#]+)", read("README.md"))
+    assert len(links) > 10
+    assert [link for link in links if not (ROOT / link).is_file()] == []
 
 
 def test_paths_are_found_in_a_text() -> None:

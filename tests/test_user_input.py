@@ -7,6 +7,8 @@ from collections.abc import Iterator
 import attrs
 
 from kube_actors import boundary, debug
+from kube_actors.actor.talk import window
+from kube_actors.actor.tcp import TcpConfig
 from kube_actors.api import manifest
 from kube_actors.api.manifest import json_text
 from kube_actors.api.patches.json_patch import COPIED_BYTES_MAX, OPERATIONS_MAX
@@ -124,6 +126,12 @@ def test_the_documented_limits_are_those_in_force() -> None:
         "Data of a ConfigMap": configuration.SIZE_MAX_BYTES,
         "Annotations": metadata.ANNOTATIONS_MAX_BYTES,
         "One write": store.request_bytes_max.default,
+        "HTTPS connections": Limits().connections_max,
+        "Long-running": server.long_running_max.default,
+        "Streams of a node": server.node_streams_max.default,
+        "Open calls": attrs.fields(TcpConfig).conversations_max.default,
+        "Items that a stream": window.KEPT_MAX,
+        "Data that a stream": window.KEPT_BYTES_MAX,
     }
     for (what, number), (start, limit) in zip(documented.items(), in_force.items(), strict=True):
         assert (what[: len(start)], number) == (start, limit)

@@ -1,4 +1,4 @@
-"""The README's table of operators is true: each bug shows in its run, and no twin's does."""
+"""The manual's table of operators is true: each bug shows in its run, and no twin's does."""
 
 import re
 
@@ -7,11 +7,11 @@ import pytest
 from kube_actors.trials import Mishap, live_through, search
 from tests.trials.corpus import FOLDER, NAMES, trial
 
-README = (FOLDER.parents[1] / "README.md").read_text(encoding="utf-8")
+PAGE = (FOLDER.parents[1] / "docs" / "operators.md").read_text(encoding="utf-8")
 TABLE = {
     name: (fault, oracle, int(run))
     for name, fault, oracle, run in re.findall(
-        r"\| `(\w+)` \|[^|]+\| (\S+) \| (\S+) \| (\d+) \|", README
+        r"\| `(\w+)` \|[^|]+\| (\S+) \| (\S+) \| (\d+) \|", PAGE
     )
 }
 

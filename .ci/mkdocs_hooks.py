@@ -1,0 +1,68 @@
+"""mkdocs hooks: generate the CLI reference, and add the repository's top-level pages."""
+
+import html
+import inspect
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+import click
+from mkdocs.config.defaults import MkDocsConfig
+from mkdocs.structure.files import File, Files
+
+from kube_actors.cli import main
+
+ROOT = Path(__file__).parent.parent
+TOP_LEVEL = {
+    "ARCHITECTURE.md": "architecture.md",
+    "CONTRIBUTING.md": "contributing.md",
+    "SECURITY.md": "security-policy.md",
+}
+
+
+def on_files(files: Files, config: MkDocsConfig) -> Files:
+    """Add the top-level pages, whose links into ``docs/`` become links to siblings."""
+    for source, page in TOP_LEVEL.items():
+        text = (ROOT / source).read_text(encoding="utf-8").replace("](docs/", "](")
+        files.append(File.generated(config, page, content=text))
+    return files
+
+
+def on_page_markdown(markdown: str, **_: object) -> str:
+    """Point links to top-level pages at their copies, and fill in the CLI reference."""
+    for source, page in TOP_LEVEL.items():
+        markdown = markdown.replace(f"](../{source}", f"]({page}")
+        markdown = markdown.replace(f"]({source}", f"]({page}")
+    if "<!-- commands -->" in markdown:
+        root = click.Context(main, info_name="kube-actors")
+        markdown = markdown.replace("<!-- commands -->", "\n".join(_subcommands(root)))
+    return markdown
+
+
+def _subcommands(parent: click.Context) -> Iterator[str]:
+    """Yield the lines that describe every command below ``parent``."""
+    if not isinstance(parent.command, click.Group):
+        return
+    for name, command in sorted(parent.command.commands.items()):
+        if command.hidden:
+            continue
+        context = click.Context(command, info_name=name, parent=parent)
+        path = context.command_path
+        yield f"{'###' if parent.parent else '##'} {path.removeprefix('kube-actors ')}\n"
+        yield f"```text\n{path} {' '.join(command.collect_usage_pieces(context))}\n```\n"
+        yield _escaped(inspect.cleandoc(command.help or "").replace("\b", "")) + "\n"
+        options = [each.get_help_record(context) for each in command.params]
+        if any(options):
+            yield "| Option | Meaning |\n|---|---|"
+            for flags, meaning in filter(None, options):
+                cell = _escaped(" ".join(meaning.split())).replace("|", "&#124;")
+                yield f"| `{flags}` | {cell} |"
+            yield ""
+        yield from _subcommands(context)
+
+
+def _escaped(text: str) -> str:
+    """Escape what Markdown would interpret in a help text, except in its code spans."""
+    parts = re.split(r"(`[^`]*`)", text)
+    parts[::2] = [re.sub(r"([*_\[])", r"\\\1", html.escape(part, False)) for part in parts[::2]]
+    return "".join(parts)

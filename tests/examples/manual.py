@@ -1,0 +1,149 @@
+"""Reads the code blocks of the manual, and runs its commands. CONTRIBUTING.md has the notation."""
+
+import os
+import re
+import shutil
+import subprocess
+import sys
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+from typing import NamedTuple
+
+import anyio
+
+from tests.polling import until
+
+ROOT = Path(__file__).parents[2]
+TIMEOUT_S = 500
+_BLOCK = re.compile(r"^(?:<!-- test: ([^\n]*) -->\n)?```(\w+)\n(.*?)^```", re.DOTALL | re.MULTILINE)
+_NOTE = re.compile(r"|soak|(soak, )?exit \d+|parse; .+")
+_SERVER = re.compile(r"kube-actors (up|master|node|store serve)\b")
+_READY = re.compile(r"export KUBECONFIG|is Ready|etcdctl")
+
+
+class Block(NamedTuple):
+    """A fenced code block, and the ``test:`` comment before it."""
+
+    page: str
+    note: str
+    language: str
+    text: str
+
+    @property
+    def tier(self) -> str:
+        """When the block runs: "default", "soak", or "parse" for never."""
+        return next((each for each in ("soak", "parse") if self.note.startswith(each)), "default")
+
+    @property
+    def file(self) -> str | None:
+        """The file name in its first line, if any."""
+        found = re.match(r"[#;] (\w+\.\w+)\n", self.text)
+        return found[1] if found else None
+
+    @property
+    def commands(self) -> list[tuple[str, list[str]]]:
+        """Each command without its comment, and the lines of output that are shown."""
+        if self.language != "console":
+            return []
+        found = []
+        for part in re.split(r"^\$ ", self.text.replace("\\\n", ""), flags=re.MULTILINE)[1:]:
+            command, *output = part.splitlines()
+            found.append((re.sub(r"\s+# .*", "", command), output))
+        return found
+
+
+def read_blocks() -> list[Block]:
+    blocks = [
+        Block(page.name, *found)
+        for page in (ROOT / "README.md", *sorted(ROOT.glob("docs/*.md")))
+        for found in _BLOCK.findall(page.read_text(encoding="utf-8"))
+    ]
+    assert [each for each in blocks if not _NOTE.fullmatch(each.note)] == []
+    return blocks
+
+
+def shows(output: str, line: str) -> bool:
+    """Return whether the output contains the line; ``…`` matches anything."""
+    return bool(re.search(".*".join(map(re.escape, line.strip().split("…"))), output))
+
+
+class Terminal:
+    """A shell in a directory with the examples and the manual's files."""
+
+    def __init__(self, directory: Path, blocks: list[Block], kubeconfig: Path) -> None:
+        shutil.copytree(ROOT / "examples", directory / "examples")
+        for block in blocks:
+            if block.file:
+                (directory / block.file).write_text(block.text, encoding="utf-8")
+        self._directory = directory
+        path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
+        self._env = {**os.environ, "PATH": path, "KUBECONFIG": str(kubeconfig)}
+        self._env |= {"KUBECACHEDIR": str(directory / "cache"), "PYTHONUNBUFFERED": "1"}
+        self._state = ""
+        self._starting: list[tuple[subprocess.Popen[bytes], Path]] = []
+        self._servers = ExitStack()
+        self._logs = 0
+
+    def close(self) -> None:
+        """Stop the servers that were started."""
+        self._servers.close()
+
+    def follow(self, block: Block) -> None:
+        """Run a block's commands, and check their exit codes and the output that is shown."""
+        code = re.fullmatch(r"(?:soak, )?exit (\d+)", block.note)
+        for number, (command, shown) in enumerate(block.commands, 1):
+            last = number == len(block.commands)
+            self.run(command, shown, int(code[1]) if code and last else 0)
+
+    def run(self, command: str, shown: list[str], code: int = 0) -> None:
+        """Run one command. A server is left running, and is ready before the next command."""
+        if re.match(r"cd |export |\w+=\"", command):
+            self._state += f"{command}\n"
+        elif _SERVER.match(command):
+            self._logs += 1
+            log = self._directory / f"server-{self._logs}.log"
+            process = self._servers.enter_context(self._serving(command.removesuffix("&"), log))
+            self._starting.append((process, log))
+            if not command.endswith("&"):
+                self._await_servers()
+                assert [line for line in shown if not shows(log.read_text(), line)] == []
+        else:
+            self._await_servers()
+            done = subprocess.run(
+                ["bash", "-ec", self._state + command],
+                cwd=self._directory,
+                env=self._env,
+                stdin=subprocess.DEVNULL,
+                capture_output=True,
+                text=True,
+                timeout=TIMEOUT_S,
+                check=False,
+            )
+            output = f"{done.stdout}{done.stderr}"
+            missing = [line for line in shown if not shows(output, line)]
+            assert (done.returncode, missing) == (code, []), f"$ {command}\n{output}"
+
+    @contextmanager
+    def _serving(self, command: str, log: Path) -> Iterator[subprocess.Popen[bytes]]:
+        argv = ["bash", "-ec", f"{self._state}exec {command}"]
+        with (
+            log.open("wb") as out,
+            subprocess.Popen(argv, cwd=self._directory, env=self._env, stdout=out, stderr=out) as p,
+        ):
+            try:
+                yield p
+            finally:
+                p.terminate()
+
+    def _await_servers(self) -> None:
+        async def wait(process: subprocess.Popen[bytes], log: Path) -> None:
+            def settled() -> object:
+                return process.poll() is not None or _READY.search(log.read_text(errors="replace"))
+
+            await until(settled, timeout_s=TIMEOUT_S)
+
+        while self._starting:
+            process, log = self._starting.pop()
+            anyio.run(wait, process, log)
+            assert process.poll() is None, log.read_text()
