@@ -7,6 +7,7 @@ BIN := $(VENV)/bin
 STAMP := $(VENV)/.installed
 QUICK := tests/test_structure.py tests/test_house_rules.py tests/test_architecture.py tests/compat/test_surface.py \
   tests/actor tests/boundary tests/raft tests/store/state tests/controllers/workloads tests/cluster/test_simulated_nodes.py
+BENCHMARKS := $(subst /,.,$(basename $(filter-out benchmarks/harness/%,$(wildcard benchmarks/*/*.py))))
 
 .PHONY: demo quick wheel lowest test lint types layers docs bench-smoke bench soak check clean setup
 
@@ -59,10 +60,10 @@ docs: $(STAMP)
 	$(BIN)/mkdocs build --quiet --strict --config-file .ci/mkdocs.yml
 
 bench-smoke: $(STAMP)
-	@for each in benchmarks/*_*.py; do echo "== $$each --smoke"; $(BIN)/python $$each --smoke || exit 1; done
+	@for each in $(BENCHMARKS); do echo "== $$each --smoke"; $(BIN)/python -m $$each --smoke || exit 1; done
 
 bench: $(STAMP)
-	@for each in benchmarks/*_*.py; do echo "== $$each"; $(BIN)/python $$each || exit 1; done
+	@for each in $(BENCHMARKS); do echo "== $$each"; $(BIN)/python -m $$each || exit 1; done
 
 check: lint types layers bench-smoke
 

@@ -1,21 +1,35 @@
 """Every benchmark runs at its smoke size and says what it measured."""
 
 import json
+import re
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
 
-BENCHMARKS = Path(__file__).parents[2] / "benchmarks"
-NAMES = sorted(path.name for path in BENCHMARKS.glob("*_*.py"))
+ROOT = Path(__file__).parents[2]
+NAMES = sorted(
+    f"benchmarks.{path.parent.name}.{path.stem}"
+    for path in ROOT.glob("benchmarks/*/*.py")
+    if path.parent.name != "harness"
+)
+
+
+def test_the_manual_names_benchmarks_that_exist() -> None:
+    page = (ROOT / "docs/benchmarks.md").read_text(encoding="utf-8")
+    named = set(re.findall(r"benchmarks\.\w+\.\w+", page))
+    assert len(named) > 5
+    assert named <= set(NAMES)
 
 
 @pytest.mark.real_time
 @pytest.mark.parametrize("name", NAMES)
 def test_a_benchmark_reports_its_figures(name: str) -> None:
-    command = [sys.executable, str(BENCHMARKS / name), "--smoke", "--json"]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=500, check=False)
+    command = [sys.executable, "-m", name, "--smoke", "--json"]
+    done = subprocess.run(
+        command, cwd=ROOT, capture_output=True, text=True, timeout=500, check=False
+    )
     assert done.returncode == 0, done.stderr
     records = [json.loads(line) for line in done.stdout.splitlines()]
     assert records

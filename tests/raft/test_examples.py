@@ -48,7 +48,7 @@ def test_no_example_is_forgotten() -> None:
 
 @pytest.mark.parametrize("option", ["--smoke", "--json"])
 def test_the_benchmark_runs_at_its_smoke_size(option: str) -> None:
-    seen = run("benchmarks/raft_loop.py", "--smoke", option)
+    seen = run("-m", "benchmarks.store.raft_loop", "--smoke", option)
     if option == "--json":
         assert json.loads(seen)["benchmark"] == "raft_loop"
     else:

@@ -13,7 +13,7 @@ ROOT = Path(__file__).parents[2]
 @pytest.mark.real_time
 def test_the_benchmark_runs_at_its_smoke_size() -> None:
     done = subprocess.run(
-        [sys.executable, "benchmarks/simulation_raft.py", "--smoke", "--json"],
+        [sys.executable, "-m", "benchmarks.simulation.raft", "--smoke", "--json"],
         cwd=ROOT,
         capture_output=True,
         text=True,

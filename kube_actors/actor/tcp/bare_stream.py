@@ -1,7 +1,7 @@
 """A connection as a byte stream on its socket alone, with TLS or without.
 
 anyio's own has a transport below it, and for TLS a second stream above: a server pays for them with
-every request and every idle watch (``benchmarks/apiserver_watches.py``).
+every request and every idle watch (``benchmarks/apiserver/watches.py``).
 """
 
 import socket

@@ -1,0 +1,179 @@
+"""Creates and gets over HTTPS of a cluster with three durable members, beside a kube-apiserver.
+
+    python -m benchmarks.apiserver.against_peers [--smoke] [--json] [--rounds N]
+        [--kube-apiserver PROGRAM]
+
+That one stands on a single etcd, the development package's, and uses every core. Ours is measured
+in one process, and with each master in a process of its own, connections spread over the three. All
+take turns under the same load, from another process; without the program only ours are told.
+"""
+
+import argparse
+import base64
+import random
+import socket
+import ssl
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import AsyncIterator, Callable, Sequence
+from contextlib import (
+    AbstractAsyncContextManager,
+    AsyncExitStack,
+    ExitStack,
+    asynccontextmanager,
+    suppress,
+)
+from functools import partial
+from pathlib import Path
+
+import anyio
+import httpx
+import yaml
+
+from benchmarks.apiserver.https import load
+from benchmarks.harness.report import Row, median, publish
+from kube_actors import Cluster
+from kube_actors.actor.loop import short_collections
+from kube_actors.apiserver.who import create_authority, issue_client, issue_server
+
+VERBS = {"POST": "create", "GET": "get"}
+THEIRS = "kube-apiserver"
+Server = Callable[[Path], AbstractAsyncContextManager[list[int]]]
+"""Serves the API with a directory of its own; gives its ports."""
+
+
+def take_keys(kubeconfig: Path, directory: Path) -> ssl.SSLContext:
+    config = yaml.safe_load(kubeconfig.read_text())
+    told = config["clusters"][0]["cluster"] | config["users"][0]["user"]
+    authority, key, certificate = (
+        base64.b64decode(told[f"{name}-data"])
+        for name in ("certificate-authority", "client-key", "client-certificate")
+    )
+    (directory / "ca.pem").write_bytes(authority)
+    (directory / "client.pem").write_bytes(key + certificate)
+    return client_context(directory)
+
+
+def client_context(directory: Path) -> ssl.SSLContext:
+    context = ssl.create_default_context(cafile=directory / "ca.pem")
+    context.load_cert_chain(directory / "client.pem")
+    return context
+
+
+def free_ports(count: int) -> list[int]:
+    with ExitStack() as held:
+        taken = [held.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(count)]
+        return [each.getsockname()[1] for each in taken]
+
+
+@asynccontextmanager
+async def running(directory: Path, *commands: tuple[Path, str]) -> AsyncIterator[None]:
+    async with AsyncExitStack() as stack:
+        for path, flags in commands:
+            process = await anyio.open_process(
+                [path, *flags.split()], cwd=directory, stderr=subprocess.DEVNULL
+            )
+            stack.callback((await stack.enter_async_context(process)).kill)
+        yield
+
+
+async def until_ready(context: Callable[[], ssl.SSLContext], ports: Sequence[int]) -> None:
+    with anyio.fail_after(120):
+        for port in ports:
+            while True:
+                await anyio.sleep(0.5)
+                with suppress(httpx.TransportError, FileNotFoundError):
+                    async with httpx.AsyncClient(verify=context()) as client:
+                        path = "api/v1/namespaces/default"
+                        if (await client.get(f"https://127.0.0.1:{port}/{path}")).is_success:
+                            break
+
+
+@asynccontextmanager
+async def together(directory: Path) -> AsyncIterator[list[int]]:
+    async with Cluster(3, 0, runtime="simulated", data_dir=directory / "data") as cluster:
+        take_keys(cluster.write_kubeconfig(directory / "config"), directory)
+        yield [int(cluster.url.rpartition(":")[2])]
+
+
+@asynccontextmanager
+async def apart(directory: Path) -> AsyncIterator[list[int]]:
+    program, ports = Path(sys.executable).with_name("kube-actors"), free_ports(6)
+    for words in ("init pki", "issue pki m1 m2 m3"):
+        await anyio.run_process([program, "pki", *words.split()], cwd=directory)
+    join = " ".join(f"--join m{n}=127.0.0.1:{ports[n + 2]}" for n in (1, 2, 3))
+    flags = (f"--name m{n} --data-dir d{n} --listen 127.0.0.1:{ports[n - 1]}" for n in (1, 2, 3))
+    async with running(
+        directory, *((program, f"master {each} {join} --pki pki") for each in flags)
+    ):
+        await until_ready(partial(take_keys, directory / "d1/kubeconfig", directory), ports[:3])
+        yield ports[:3]
+
+
+def write_keys(directory: Path) -> None:
+    given = {"now_s": time.time(), "entropy": random.Random(1).randbytes}
+    authority = create_authority("bench", **given)
+    (directory / "ca.pem").write_bytes(authority.certificate_pem)
+    for name, pair in {
+        "server": issue_server(authority, "bench", ["127.0.0.1"], **given),
+        "client": issue_client(authority, "admin", ["system:masters"], **given),
+    }.items():
+        (directory / f"{name}.pem").write_bytes(pair.key_pem + pair.certificate_pem)
+
+
+@asynccontextmanager
+async def theirs(program: Path, directory: Path) -> AsyncIterator[list[int]]:
+    port, store, peer = free_ports(3)
+    write_keys(directory)
+    at = "http://127.0.0.1"
+    commands = {
+        Path(sys.executable).with_name("etcd"): f"""--listen-client-urls={at}:{store}
+            --advertise-client-urls={at}:{store} --listen-peer-urls={at}:{peer}""",
+        program: f"""--etcd-servers={at}:{store} --secure-port={port} --bind-address=127.0.0.1
+            --advertise-address=192.0.2.1 --client-ca-file=ca.pem --tls-cert-file=server.pem
+            --tls-private-key-file=server.pem --authorization-mode=Node,RBAC
+            --service-account-key-file=server.pem --service-account-signing-key-file=server.pem
+            --service-account-issuer=bench --service-cluster-ip-range=10.0.0.0/24""",
+    }
+    async with running(directory, *commands.items()):
+        await until_ready(partial(client_context, directory), [port])
+        yield [port]
+
+
+async def measure(server: Server, connections: int, seconds: float) -> dict[str, float]:
+    with tempfile.TemporaryDirectory() as name:
+        async with server(Path(name)) as ports:
+            return await load(ports, Path(name), seconds, connections, list(VERBS))
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser.add_argument("--smoke", action="store_true", help="a size that only shows it works")
+    parser.add_argument("--json", action="store_true")
+    parser.add_argument("--kube-apiserver", type=lambda text: Path(text).absolute())
+    parser.add_argument("--rounds", type=int, default=3, help="more where the machine is noisy")
+    options = parser.parse_args()
+    rounds, seconds, sizes = (1, 0.1, [16]) if options.smoke else (options.rounds, 5.0, [16, 64])
+    servers: dict[str, Server] = {"one process": together, "three processes": apart}
+    if options.kube_apiserver:
+        servers[THEIRS] = partial(theirs, options.kube_apiserver)
+    rows = []
+    for connections in sizes:
+        runs: dict[str, list[dict[str, float]]] = {name: [] for name in servers}
+        for name in [*servers] * rounds:
+            # As ``up`` does.
+            with short_collections():
+                runs[name].append(anyio.run(measure, servers[name], connections, seconds))
+        for method, verb in VERBS.items():
+            rates = {name: median([run[method] for run in each]) for name, each in runs.items()}
+            for name, rate in rates.items():
+                rows.append(Row(f"{verb}, {connections} connections, {name}", rate, "objects/s"))
+                if THEIRS in rates and name != THEIRS:
+                    rows.append(Row(f"  of {THEIRS}'s", rate / rates[THEIRS], "times"))
+    publish("apiserver beside", f"2 kB ConfigMaps, medians of {rounds}", rows, as_json=options.json)
+
+
+if __name__ == "__main__":
+    main()
