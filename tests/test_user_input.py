@@ -16,9 +16,13 @@ from kube_actors.api.validation import configuration, metadata
 from kube_actors.apiserver import ApiServerConfig, request
 from kube_actors.apiserver.http import Limits
 from kube_actors.boundary import yaml_values
+from kube_actors.etcd.gateway import calls, proto_json
+from kube_actors.etcd.services import lease
+from kube_actors.grpc import server as grpc_server
 from kube_actors.simulation import schedule
 from kube_actors.simulation.linearizability import edn
 from kube_actors.store import MemberConfig
+from kube_actors.store.access import tokens
 from tests.test_structure import ROOT, module_name
 
 # The packages that are handed paths by users. The others read only what they wrote themselves.
@@ -36,7 +40,7 @@ NOT_USERS_TEXT = {
     "trials.operators.program": "Python source, which declares its own encoding",
     "trials.report": "package data",
 }
-UNITS = {"": 1, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30}
+UNITS = {"s": 1, "": 1, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30}
 
 
 def trees(mentioning: str) -> Iterator[tuple[str, ast.Module]]:
@@ -132,6 +136,15 @@ def test_the_documented_limits_are_those_in_force() -> None:
         "Open calls": attrs.fields(TcpConfig).conversations_max.default,
         "Items that a stream": window.KEPT_MAX,
         "Data that a stream": window.KEPT_BYTES_MAX,
+        "A gRPC request": grpc_server.MESSAGE_BYTES_MAX,
+        "The same as JSON": calls.DOCUMENT_BYTES_MAX,
+        "Operations in a transaction": store.txn_operations_max.default,
+        "Nested JSON": proto_json.DEPTH_MAX,
+        "Connections per endpoint": grpc_server.CONNECTIONS_MAX,
+        "Watches": store.watchers_max.default,
+        "Shortest lease": lease.TTL_S_MIN,
+        "Lifetime of an unused token": tokens.TTL_S,
+        "History": store.history_bytes_max.default,
     }
     for (what, number), (start, limit) in zip(documented.items(), in_force.items(), strict=True):
         assert (what[: len(start)], number) == (start, limit)
