@@ -40,6 +40,7 @@ nav:
       - conformance.md
       - compatibility.md
       - benchmarks.md
+      - credits.md
   - Internals:
       - architecture.md
       - packages.md
