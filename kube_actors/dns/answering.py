@@ -86,7 +86,7 @@ class Answering:
             return failed(question)
         for_s = min(read[1], FOREIGN_S)
         if for_s and not tcp and changes == self._answers.changes:
-            # An address may become a Service's: only then another server's name of it is ours.
+            # Any Service may take this address later, so any change invalidates a reverse lookup.
             about = "" if question.name.endswith(".arpa") else "elsewhere"
             self._answers.keep(packet, answer, about, for_s=for_s)
         return answer

@@ -40,7 +40,7 @@ def read_question(packet: bytes) -> Question | bytes | None:
     if len(packet) < _HEADER or packet[2] & 0x80:
         return None
     if packet[2] & 0x78:
-        # No plain query: an update, a notification.
+        # Not a standard query: an update or a notification.
         return refused_bytes(packet, dns.rcode.NOTIMP)
     try:
         message = dns.message.from_wire(packet)
@@ -50,7 +50,7 @@ def read_question(packet: bytes) -> Question | bytes | None:
         return refused_bytes(packet, dns.rcode.FORMERR)
     asked = message.question[0]
     if not packet.startswith(asked.name.to_wire() or b"", _HEADER):
-        # It points into the header for its name: no resolver writes so.
+        # The name is a compression pointer into the header, which no resolver sends.
         return refused_bytes(packet, dns.rcode.FORMERR)
     if message.edns > 0:
         return _refused(message, dns.rcode.BADVERS)
@@ -122,7 +122,7 @@ def payload(question: Question) -> int:
 
 def _fitting(response: dns.message.Message, size: int) -> bytes:
     try:
-        # In the order that was decided, not in one that the library draws.
+        # Keep our record order; dnspython would shuffle it.
         return response.to_wire(max_size=size, want_shuffle=False)
     except dns.exception.TooBig:
         # Nobody needs the additional section to go on.
@@ -136,7 +136,7 @@ def _sets(question: Question, records: tuple[Record, ...], ttl_s: int) -> list[d
         data.setdefault((record.name, record.type), []).append(record.data)
     asked = question.message.question[0].name
     return [
-        # In the client's own case, which some compare.
+        # Use the query's letter case, which some clients compare.
         dns.rrset.from_text_list(
             asked if name == question.name else dns.name.from_text(name), ttl_s, "IN", kind, texts
         )

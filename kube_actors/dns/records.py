@@ -90,7 +90,7 @@ def record_slice(endpoint_slice: Object) -> SliceRecord:
     hosts = [
         Host((endpoint.get("hostname") or dashed(address)).lower(), address)
         for endpoint in endpoint_slice.get("endpoints") or ()
-        # Not said reads as ready, as the API has it.
+        # An unset condition means ready, as the API specifies.
         if (endpoint.get("conditions") or {}).get("ready") is not False
         for address in endpoint.get("addresses") or ()
     ]

@@ -133,7 +133,7 @@ class _Player:
                 await (self._renew if key[0] == _HEARTBEAT else self._advance)(key)
                 self._queue.forget(key)
             except Exception as error:
-                # Objects and templates are anybody's: what one makes fail is no other's end.
+                # Objects and templates are user input: one failure must not stop the others.
                 self._tell(key, error)
                 self._queue.add_rate_limited(key)
             finally:
@@ -173,7 +173,7 @@ class _Player:
             self._queue.add_after(key, cue.due_s - now_s)
             return
         left = await play(self._client, self._events, cue.stage, obj)
-        # What lies between its steps is no cue, what the last one made is.
+        # Intermediate versions trigger no stage; the last step's result does.
         self._cues[key] = _Cue(max(seen.version, int(left["metadata"]["resourceVersion"]) - 1))
 
     async def _renew(self, key: Key) -> None:

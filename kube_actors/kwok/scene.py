@@ -47,7 +47,7 @@ class Scene:
                 resolver=lambda _: (),
             ),
             "Quote": _quoted,
-            # For Go a field that is missing differs from a text; gotpl 0.1 refuses to compare them.
+            # In Go a missing field differs from any string; gotpl 0.1 rejects the comparison.
             "eq": lambda one, *others: one in others,
             "ne": lambda one, other: one != other,
             "YAML": _yaml,

@@ -84,7 +84,7 @@ class Frontends:
 
         def bound(error: OSError | None) -> None:
             known = self._routes.get(frontend)
-            # A frontend that left and came back has another task, and its own luck.
+            # A frontend that was removed and re-added has a new task with its own outcome.
             current = self._scopes.get(frontend) is scope
             if error is not None and known is not None and current:
                 self._failed[frontend] = None

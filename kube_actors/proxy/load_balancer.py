@@ -43,7 +43,7 @@ def _exposed(service: Object) -> Object:
 
 
 def _ingress(address: str) -> str:
-    """A Service's IPv6 address is no twin of its own, so these lie where pods would."""
+    """Return the ingress address; IPv6 Services have no IPv4 counterpart and use the pod range."""
     return str(IPv4Address(int(IPv4Address(on_loopback(address))) ^ (":" in address) << 13))
 
 
@@ -63,7 +63,7 @@ def _routes(service: Object, nodes: Sequence[str]) -> Iterator[tuple[Frontend, R
         ways = [(node, port["nodePort"]) for node in nodes if port.get("nodePort")]
         fronts: dict[Any, Any] = {(on_loopback(way[0]), way[1]): (way,) for way in ways}
         if _is_ours(service):
-            # By the node ports, as a cloud's: a node that must not take it refuses, and is passed.
+            # Use node ports, like a cloud load balancer: a node that refuses is skipped.
             direct = not ways or port["protocol"] != "TCP"
             own = (address, port["port"])
             fronts[_ingress(address), port["port"]] = (own,) if direct else tuple(ways)

@@ -29,7 +29,7 @@ class Nftables:
         if frontends or self._routes is None:
             await self._network.nft(await run_aside(script))
         self._routes = routes
-        # Datagrams have no end at which a client would find the new way.
+        # UDP flows never close, so a client would not move to the new route by itself.
         for each in frontends:
             kept = set(routes[each].backends) if each in routes else set()
             if each.protocol == "UDP" and (

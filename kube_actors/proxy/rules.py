@@ -23,7 +23,7 @@ def empty(pod_cidr: str) -> list[str]:
     ours, key = f"{ip} kube-proxy", f"{ip} daddr . meta l4proto . th dport"
     key_type = f"{_TYPES[ip]} . inet_proto . inet_service"
     hairpins = ", ".join(f"{each} . {each}" for each in ip_network(pod_cidr))
-    # Answers must come back this way: those of a pod to itself, and between two that are elsewhere.
+    # Replies must return through this node: hairpin traffic, and traffic between remote peers.
     chains = {
         "postrouting": [
             "type nat hook postrouting priority 100",
@@ -44,7 +44,7 @@ def empty(pod_cidr: str) -> list[str]:
 
 def changed(old: Routes, new: Routes) -> list[Frontend]:
     """Return the frontends whose route has changed."""
-    # Thousands are the very same at the same place, and to hash a frontend is a call.
+    # Most entries are identical and in the same position, and hashing a frontend costs a call.
     pairs = zip_longest(old.items(), new.items(), fillvalue=(None, None))
     moved = [(f, g, now) for (f, was), (g, now) in pairs if f is not g or was is not now]
     others = [g for _, g, now in moved if g and (was := old.get(g)) is not now and was != now]

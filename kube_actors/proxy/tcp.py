@@ -71,7 +71,7 @@ async def serve_tcp(
     async with listener:
         raw = close_on_fork(listener.extra(SocketAttribute.raw_socket))
         while True:
-            # Room first: a client that nobody can serve yet costs this process nothing.
+            # Acquire a slot before accepting: a client waiting in the backlog costs nothing.
             await room.acquire()
             try:
                 client = await accept_stream(raw, trouble)

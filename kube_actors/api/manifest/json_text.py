@@ -111,7 +111,7 @@ def _duplicates(data: bytes) -> tuple[str, ...]:
             found = True
         return made
 
-    # Numbers mean nothing here, and to read a long one takes the square of its digits.
+    # Numbers are irrelevant here, and parsing a long one takes quadratic time.
     json.loads(data, object_pairs_hook=note, parse_int=len, parse_float=len)
     if not found:
         return ()

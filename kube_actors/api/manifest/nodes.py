@@ -7,7 +7,7 @@ exceed a limit is counted, in chunks, so that counting never blocks for long.
 
 from kube_actors.api.errors import StatusError, too_large
 
-# No object of use comes near: the largest definitions hold some ten thousand of either.
+# Real objects stay far below: the largest CRDs have some ten thousand of either.
 CONTAINERS_MAX = 50_000
 NODES_MAX = 100_000
 _PIECE_BYTES = 1 << 16

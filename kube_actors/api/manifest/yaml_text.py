@@ -24,7 +24,7 @@ def decode_yaml(data: bytes | str) -> Decoded:
     """
     text = data.encode(errors="surrogatepass") if isinstance(data, str) else data
     if text.startswith(b"{") and not any(each.search(text) for each in _FRACTIONS):
-        # What is no JSON after all may be YAML still, which then says what is wrong.
+        # Invalid JSON may still be valid YAML; if not, the YAML parser reports the error.
         with suppress(MalformedManifest):
             return decode_json(text)
     try:

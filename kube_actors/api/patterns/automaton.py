@@ -192,7 +192,7 @@ class Automaton:
         """Check whether the pattern matches; raises ``TooMuchWork``."""
         if len(text) * len(self._places) > _WORK_MAX:
             return any(state.complete for state in self._over(chain(text, ("",)), ""))
-        # Nothing that is so short need be watched.
+        # Input this short cannot exceed the work limit.
         state = self._begin("")
         for char in text:
             state = state[char]

@@ -61,7 +61,7 @@ def charged(
         known = old is not None and _takes_in(account.quota, measure, old)
         more = _more(usage, before if known else {}, account.names)
         if more:
-            # A status tells what is the case: it is counted and not refused.
+            # A status update reports facts: it is counted but never rejected.
             if subresource != "status":
                 _check_room(account, more, kind, new)
             changed.append(_with_used(account, more))

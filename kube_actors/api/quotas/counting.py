@@ -14,8 +14,8 @@ def recounted(
 ) -> dict[str, str]:
     """Return ``status.used`` of a quota.
 
-    ``found`` has the objects of each group resource that the quota is about: all of them, or how
-    many there are where that is all that counts. What nobody counts is left out.
+    ``found`` maps each group resource that the quota limits to its objects, or to their count if
+    only that matters. Resources that are not tracked are omitted.
     """
     hard = (quota.get("spec") or {}).get("hard") or {}
     scopes = scopes_of(quota)

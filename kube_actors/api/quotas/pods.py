@@ -19,7 +19,7 @@ from kube_actors.api.validation import is_extended, is_native
 _MEASURED = ("cpu", "memory", "ephemeral-storage")
 _SIDES = tuple(f"{side}.{name}" for side in ("requests", "limits") for name in _MEASURED)
 _NAMES = frozenset(("count/pods", "pods", *_MEASURED, *_SIDES))
-# Of these, and of no others, every container must say something: upstream regrets it.
+# Every container must specify these, and only these; upstream regrets it.
 _NEEDED = frozenset(
     name for each in ("cpu", "memory") for name in (each, f"requests.{each}", f"limits.{each}")
 )

@@ -1,13 +1,11 @@
-"""Turns a schema into closures that check, prune and default a value in one pass.
+"""Schema compiler: builds closures that check, prune and default a value in one pass.
 
-Every node has a fast half and a slow half. The fast half only says whether a value is already
-exactly as it should be, which nearly every value is; the slow half runs when it is not, and
-prunes unknown fields, drops nulls, fills in defaults and reports what Go's decoder would. Both
-halves leave their input alone: a changed value is a new one that shares what did not change.
-
-Go does not write some fields when they are zero: these are unset here, as null is.
-
-A wrong type is a decoding error here; custom kinds, where it is not, have a compiler of their own.
+Every node has a fast path and a slow path. The fast path only checks whether a value is already
+canonical, which nearly every value is. Otherwise the slow path prunes unknown fields, drops nulls,
+applies defaults and reports the errors that Go's decoder would. Neither modifies its input: a
+changed value is a copy that shares the unchanged parts. Zero values that Go omits are unset here,
+like null. A wrong type is a decoding error; for custom kinds it is not, so they have their own
+compiler.
 """
 
 import threading

@@ -207,7 +207,7 @@ def prepare_for_update(kind: Kind, new: Object, old: Object, subresource: str = 
         merged = {**status, "conditions": new_status.get("conditions", [])}
         return {**old, "metadata": new["metadata"], "status": merged}
     if subresource == "finalize":
-        # None left is none said.
+        # An empty list is stored as unset.
         kept = dropped(old.get("spec") or {}, "finalizers")
         spec = {**kept, **only(new.get("spec") or {}, "finalizers")}
         return {**old, "metadata": new["metadata"], "spec": spec}

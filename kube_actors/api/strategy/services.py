@@ -9,7 +9,7 @@ def with_families(new: Object) -> Object:
     """Fill in a Service's IP families. Not part of defaulting: an update keeps the old ones."""
     spec = new.get("spec") or {}
     if spec.get("type") == "ExternalName":
-        # It has no use for one; what is no policy at all is left to be refused.
+        # The policy is unused here; an invalid value is left for validation to reject.
         known = spec.get("internalTrafficPolicy") in ("Cluster", "Local")
         return replaced(new, "spec", dropped(spec, "internalTrafficPolicy")) if known else new
     return replaced(new, "spec", _ip_families(spec))
@@ -49,7 +49,7 @@ def kept_allocations(new: Object, old: Object) -> Object:
     elif spec.get("clusterIP") and not spec.get("clusterIPs"):
         spec = {**spec, "clusterIPs": [spec["clusterIP"]]}
     if spec.get("ipFamilyPolicy") == "SingleStack" != before.get("ipFamilyPolicy"):
-        # Who gives up the second family need only say that.
+        # To drop the second family, a client need only change the policy.
         for name in ("clusterIPs", "ipFamilies"):
             if spec.get(name) and spec[name] == before.get(name):
                 spec = {**spec, name: spec[name][:1]}

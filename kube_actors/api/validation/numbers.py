@@ -98,7 +98,7 @@ def count_or_percent(value: Any, path: str) -> Causes:
 def percent_of(value: Any) -> int | None:
     """Return a percentage's number, None if it is none."""
     if isinstance(value, str) and not names.percent(value):
-        # What is too long to be read is more than all.
+        # A number too long to parse is certainly above 100%.
         return int(value[:-1].lstrip("0")[:19] or 0)
     return None
 

@@ -28,7 +28,7 @@ _OF_RESOURCES = (
     "must set either a target raw value or a target utilization",
     "may not set both a target raw value and a target utilization",
 )
-# By source: what its target may say, and what is told when it says neither, or both.
+# By metric source: the allowed target fields, and the errors for neither or both.
 _TARGETS = {
     "object": (("averageValue", "value"), "must set either a target value or averageValue", ""),
     "external": (

@@ -112,9 +112,9 @@ def _metadata(schema: Schema, level: str, path: str) -> Causes:
 
 
 def _combinations(schema: Schema, path: str, *, either: bool = False) -> Causes:
-    """Check what stands in the combinations of a schema, and its pattern.
+    """Check a schema's allOf, anyOf, oneOf and not, and its pattern.
 
-    ``either`` lets it say in two ways that it is an integer or a string.
+    ``either`` allows the two ways of specifying int-or-string.
     """
     all_of = schema.get("allOf") or []
     if not either or schema.get("anyOf") != _EITHER:
@@ -161,7 +161,7 @@ def _parts(schema: Schema) -> Iterator[tuple[str, Schema]]:
 
 
 def _complete(asked: Schema, outer: Schema, path: str, place: str) -> Causes:
-    """Check that what the combinations of ``asked`` speak of is there in ``outer`` as well."""
+    """Check that fields named in the combinators of ``asked`` are also declared in ``outer``."""
     for name, each in _parts(asked):
         yield from _complete_nested(each, outer, path, f"{place}.{name}")
 

@@ -77,7 +77,7 @@ def annotations_update(new: Tree, old: Tree) -> Causes:
     notes, before = (each["metadata"].get("annotations") or {} for each in (new, old))
     if notes == before:
         return
-    # What an earlier version took is no reason to refuse every change of the pod.
+    # Values that an earlier version accepted must not block every update of the pod.
     changed = {key: value for key, value in notes.items() if before.get(key) != value}
     for key in (*changed, *(key for key in before if key not in notes)):
         if key == MIRROR or key.startswith(APP_ARMOR):

@@ -93,9 +93,9 @@ def _image(image: Any, path: str) -> Causes:
 
 
 def lively(tree: Tree, path: str, grace_s: int | None) -> Causes:
-    """Check what only containers that keep running may have: probes and hooks.
+    """Check probes and lifecycle hooks, which only long-running containers may have.
 
-    ``grace_s`` is how long the pod may take to end, None if that is not said.
+    ``grace_s`` is the pod's termination grace period, None if unset.
     """
     for key in ("livenessProbe", "readinessProbe", "startupProbe"):
         if key in tree:

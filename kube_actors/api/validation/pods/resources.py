@@ -89,7 +89,7 @@ def whole_resources(spec: Tree, path: str) -> Causes:
 
 
 def resize_policies(policies: list[Tree], path: str, pod_policy: str) -> Causes:
-    """Apply ``validateResizePolicy``: what never restarts does not for a resize either."""
+    """Apply ``validateResizePolicy``: a pod that never restarts cannot restart to resize."""
     yield from once([each["resourceName"] for each in policies], path)
     for policy in policies:
         for key, allowed in (("resourceName", _RESIZED), ("restartPolicy", _RESIZE_POLICIES)):
