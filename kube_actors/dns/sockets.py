@@ -60,7 +60,7 @@ def open_sockets(address: str, make: Callable[[int], socket.socket] | None = Non
         try:
             return _open(address, port, make)
         except OSError as error:
-            logger.debug("DNS not on %s:%d: %s", address, port, error)
+            logger.debug("DNS cannot listen on %s:%d: %s", address, port, error)
     return _open(address, 0, make)
 
 

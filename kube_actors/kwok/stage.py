@@ -41,7 +41,7 @@ def read_stages(objects: Iterable[Object]) -> dict[str, StageSpec]:
         if obj["kind"] != _TYPE[1]:
             continue
         if (obj["apiVersion"], obj["kind"]) != _TYPE:
-            raise InvalidConfiguration(f"{obj['kind']} {name} is no Stage of {_TYPE[0]}")
+            raise InvalidConfiguration(f"{obj['kind']} {name} is not a Stage of {_TYPE[0]}")
         try:
             found[name] = _BOUNDARY.read(StageSpec, obj.get("spec"))
             Stage(name, found[name], scene)
@@ -122,7 +122,7 @@ def _condition(match: Match) -> Callable[[Object], bool]:
     asked = match.jq or match
     query, wanted = _jq(asked.key), asked.operator in ("In", "Exists")
     if bool(asked.values) != asked.operator.endswith("In"):
-        raise ValueError(f"{asked.key}: In and NotIn take values, other operators none")
+        raise ValueError(f"{asked.key}: In and NotIn take values, other operators do not")
 
     def counts(value: Any) -> bool:
         return (

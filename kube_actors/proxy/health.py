@@ -47,7 +47,7 @@ class HealthPorts:
         self._tasks, self._address, self._make = tasks, address, make
         self._said: Mapping[int, Health] = {}
         self._scopes: dict[int, anyio.CancelScope] = {}
-        self._trouble = seldom(lambda text: logger.warning("a healthCheckNodePort: %s", text))
+        self._trouble = seldom(lambda text: logger.warning("healthCheckNodePort error: %s", text))
 
     def apply(self, said: Mapping[int, Health]) -> None:
         """Open what is new and close what is gone."""

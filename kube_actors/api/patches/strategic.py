@@ -262,5 +262,5 @@ def strategic_merge_patch(doc: Json, patch: Any, kind: Kind | MergeRules) -> Jso
     if rules is None:
         raise bad_request("strategic merge patch format is not supported")
     if not isinstance(patch, dict):
-        raise bad_request("invalid JSON document: a patch is an object")
+        raise bad_request("invalid JSON document: a patch must be an object")
     return _objects(doc, patch, rules)
