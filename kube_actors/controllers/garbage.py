@@ -52,12 +52,12 @@ class GraphNode(Record):
 
     @property
     def in_foreground(self) -> bool:
-        """Whether it waits for the dependents that block it, before it goes."""
+        """Return whether it waits for the dependents that block it, before it goes."""
         return self.deleting and FOREGROUND in self.finalizers
 
     @property
     def orphaning(self) -> bool:
-        """Whether it frees its dependents before it goes."""
+        """Return whether it frees its dependents before it goes."""
         return self.deleting and ORPHAN in self.finalizers
 
     @property
@@ -91,7 +91,7 @@ class GraphState:
 
 
 def graph_kinds(kinds: Kinds) -> tuple[Kind, ...]:
-    """Give the kinds whose objects can own or be owned, each resource once; events cannot."""
+    """Return the kinds whose objects can own or be owned, each resource once; events cannot."""
     chosen: dict[str, Kind] = {}
     for kind in kinds.all():
         usable = kind.plural != "events" and all(verb in kind.verbs for verb in _NEEDED_VERBS)
@@ -101,7 +101,7 @@ def graph_kinds(kinds: Kinds) -> tuple[Kind, ...]:
 
 
 def reconcile(state: GraphState, round_: Round) -> tuple[Effect, ...]:
-    """Decide what an object's owners and its own deletion mean for it."""
+    """Delete an object, or update its owner references and finalizers, as its owners require."""
     node = state.node
     if node.orphaning:
         return _let_go(state)
@@ -131,7 +131,7 @@ def _complaints(state: GraphState) -> Iterator[Emit]:
 
 
 def _fate(state: GraphState, round_: Round) -> tuple[Effect, ...]:
-    """Decide for an object of whose owners all is known that can be."""
+    """Decide whether to delete an object once its owners have been looked up."""
     node = state.node
     solid, dangling, waiting = _sorted(state.owners, round_)
     # Its kind is unknown, or the view is behind: it may come and go between two lists, unheard.
@@ -311,7 +311,7 @@ def _placed(view: View, owner: Owner) -> Owner:
 
 
 def keys(view: View, old: GraphNode | None, new: GraphNode | None) -> list[Key]:
-    """Wake an object that has owners or goes, and those whose fate hangs on it."""
+    """Enqueue an object that has owners or is terminating, and affected owners and dependents."""
     if old == new:
         return []
     woken: list[Key] = []
@@ -327,7 +327,7 @@ def keys(view: View, old: GraphNode | None, new: GraphNode | None) -> list[Key]:
 
 
 def _former_owners(view: View, old: GraphNode, new: GraphNode | None) -> list[Key]:
-    """Wake owners that may have waited for this object."""
+    """Enqueue owners that may have waited for this object."""
     now = () if new is None else new.owners
     lost = [reference for reference in old.owners if reference not in now]
     found = [_owner_of(view, old, reference).node for reference in lost]

@@ -64,7 +64,7 @@ from kube_actors.controllers.workloads.deployment import DEPLOYMENT
 
 
 def controllers(config: ControllersConfig) -> tuple[Controller[Any], ...]:
-    """Make the controllers of a cluster; raises ValueError for an unknown name in ``only``."""
+    """Create the controllers of a cluster; raises ValueError for an unknown name in ``only``."""
     grace = Grace(config.node_grace_s, config.node_startup_grace_s, config.node_monitor_s)
     everything: tuple[Controller[Any], ...] = (
         SERVICE_ACCOUNT,

@@ -9,7 +9,7 @@ CALL_S = 10.0
 
 
 class Addresses:
-    """``assign`` is idempotent per pod uid."""
+    """Pod IP allocator; ``assign`` is idempotent per pod UID."""
 
     def __init__(self, actor: Actor, proxy: Address | None, pod_cidr: str) -> None:
         self._actor = actor

@@ -31,7 +31,9 @@ def grow(backoff: Backoff | None, policy: BackoffPolicy, now: float) -> Backoff:
 
 
 def is_forgotten(backoff: Backoff, policy: BackoffPolicy, now: float) -> bool:
-    """Whether it has been quiet for more than twice the ceiling, so that it starts afresh."""
+    """Return whether it has been quiet for more than twice the ceiling, so that it starts
+    afresh.
+    """
     return now - backoff.updated_at > 2 * policy.max_s
 
 

@@ -25,17 +25,17 @@ DEFAULT_CAPACITY: Mapping[str, str] = {
 
 @frozen
 class KubeletConfig:
-    """``proxy`` None: the kubelet itself gives pods their addresses from ``pod_cidr``.
+    """Configuration of one kubelet.
 
-    ``cluster_dns`` are the servers that pods ask for names, on port 53 (``resolv_conf.py``).
-    ``handlers`` are those that a RuntimeClass is known to find here.
-    ``lease_*`` and ``status_report_s`` are the heartbeats; ``restart_*`` delay a crashing
-    container's next start, doubling from the first to the second; ``image_*`` the next pull.
-    ``thresholds`` say when a node with files is short of disk or process numbers. A pressure is
-    said for ``pressure_transition_s`` after it was last so. When the node shuts down, ordinary and
-    then critical pods have ``shutdown_grace_s`` at most.
-    ``record_normal_events`` False keeps only warnings; that is the default of runtimes without
-    files, where Pulled, Created and Started would be most of what a large cluster writes.
+    With ``proxy`` None the kubelet allocates pod IPs from ``pod_cidr`` itself. ``cluster_dns`` are
+    the pods' name servers, on port 53. ``handlers`` are the node's known RuntimeClass handlers.
+    ``lease_*`` and ``status_report_s`` time the heartbeats. ``restart_*`` and ``image_*`` are the
+    initial and maximum backoff for restarts and pulls. ``thresholds`` define disk and PID pressure
+    on a node with files; a pressure condition stays for ``pressure_transition_s`` after it ends.
+    ``shutdown_grace_s`` limits the shutdown of ordinary, then critical pods.
+
+    ``record_normal_events=False`` keeps only warnings. It is the default for runtimes without
+    files, where Pulled, Created and Started would be most of a large cluster's writes.
     """
 
     node_name: str

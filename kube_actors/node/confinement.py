@@ -41,7 +41,7 @@ def segment(name: str) -> str:
 
 @contextmanager
 def opened(base: Path, parts: Sequence[str], *, make: bool = False) -> Iterator[int]:
-    """Give the descriptor of a directory below ``base``, made on the way if ``make``.
+    """Return the descriptor of a directory below ``base``, made on the way if ``make``.
 
     Raises Escapes when something on the way is a link or no directory, OSError.
     """

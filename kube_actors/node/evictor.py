@@ -61,9 +61,10 @@ class Evictor:
             self._expel(victim, f"The node was low on resource: memory. Pod was {numbers}.")
 
     async def watch_machine(self, root: Path) -> None:
-        """Look at the disk and the process numbers as often as the heart beats, until cancelled.
+        """Check disk and PID pressure once per heartbeat period, until cancelled.
 
-        ``root`` is the node's directory. No heartbeat waits for this: a pod may have many files.
+        ``root`` is the node's directory. Heartbeats do not wait for this: a pod may have many
+        files.
         """
         runtime = self._context.runtime
         while True:
@@ -92,7 +93,7 @@ class Evictor:
         return next((lack for lack in lacks if now - since[lack[0]] >= lack[0].after_s), None)
 
     async def _hold_to_limits(self, root: Path) -> list[PodEntry]:
-        """Evict all that have written more than they said they would."""
+        """Evict all pods that exceed their ephemeral storage limits."""
         pods = [e for e in self._context.pods.values() if _MAY_LIMIT.search(bytes(e.record.blob))]
         written, evicted = await self._written(pods, root), []
         for entry in self._evictable() if written else ():

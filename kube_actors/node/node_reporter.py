@@ -34,9 +34,9 @@ _NOT_FOUND, _CONFLICT = 404, 409
 
 
 class NodeReporter:
-    """``due_at`` is when ``report`` should run next (unix seconds).
+    """Sends a node's heartbeats; ``report`` is next due at ``due_at`` (unix seconds).
 
-    ``troubles`` are reported as they change; ``seen`` is shown the Node when it has changed.
+    Changes to ``troubles`` are reported; ``seen`` is called with the Node when it changes.
     """
 
     def __init__(
@@ -105,7 +105,7 @@ class NodeReporter:
             self._registered = False
 
     async def follow_images(self, runtime: Stocked) -> None:
-        """Have the next heartbeat tell when they are others, until cancelled; none waits for it."""
+        """Poll the runtime's images for the next heartbeat to report, until cancelled."""
         while True:
             with suppress(OSError):
                 self._images = listed_images(await runtime.list_images())
@@ -121,7 +121,9 @@ class NodeReporter:
                 log_event(logger, logging.INFO, who, "runtime-up")
 
     async def _is_doubted(self) -> bool:
-        """Whether somebody set a condition of ours, as node lifecycle does, or added a resource."""
+        """Return whether somebody set a condition of ours, as node lifecycle does, or added a
+        resource.
+        """
         # What the server has at hand will do, as in Kubernetes: this is asked again and again.
         node = await self._client.get("nodes", self._config.node_name, resource_version="0")
         self._show(node)

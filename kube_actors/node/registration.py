@@ -37,7 +37,7 @@ def _architecture(config: KubeletConfig) -> str:
 
 
 def outage_of(config: KubeletConfig) -> str:
-    """Say why the node's runtime is of no use now, in a kubelet's words; "" if it is."""
+    """Return why the node's runtime is of no use now, in a kubelet's words; "" if it is."""
     why = config.runtime.outage if isinstance(config.runtime, Distant) else ""
     return why and f"container runtime is down: {why}"
 
@@ -174,7 +174,7 @@ def node_lease(config: KubeletConfig, node_uid: str, now: float, version: str = 
 
 
 def slot_after(now: float, period_s: float, name: str) -> float:
-    """When the next heartbeat is due: on a grid of slots in a period, by the node's name.
+    """Return when the next heartbeat is due: on a grid of slots in a period, by the node's name.
 
     Nodes that share a slot beat in the same instant, so their writes share a store entry; the
     slots spread a large cluster over the period.

@@ -5,7 +5,7 @@ from collections.abc import Callable
 
 
 class Timers:
-    """``due_at`` is when the first is due (inf when none is)."""
+    """A heap of timers; ``due_at`` is the earliest deadline (inf if there is none)."""
 
     __slots__ = ("_heap", "_sequence")
 
@@ -15,7 +15,7 @@ class Timers:
 
     @property
     def due_at(self) -> float:
-        """When the first timer is due (unix seconds), inf when none is set."""
+        """Return when the first timer is due (unix seconds), inf when none is set."""
         return self._heap[0][0] if self._heap else float("inf")
 
     def at(self, when: float, happen: Callable[[], None]) -> None:

@@ -45,7 +45,7 @@ class BootstrapToken(Record):
     secret: str
 
     def over(self, now_s: float) -> bool:
-        """Tell whether the token is no longer good."""
+        """Check whether the token is no longer good."""
         return self.ends_s is not None and self.ends_s <= now_s
 
 
@@ -66,7 +66,7 @@ class Signing:
 
 
 def bootstrap_token(obj: Object) -> BootstrapToken:
-    """Keep what a token is for and until when."""
+    """Cache what a token is for and until when."""
 
     def text(member: str) -> str:
         try:
@@ -81,14 +81,14 @@ def bootstrap_token(obj: Object) -> BootstrapToken:
 
 
 def cluster_info(obj: Object) -> ClusterInfo:
-    """Keep what is signed and its signatures."""
+    """Cache what is signed and its signatures."""
     data = obj.get("data") or {}
     known = {key: text for key, text in data.items() if key.startswith(SIGNATURE)}
     return ClusterInfo(*identity(obj), data.get(KUBECONFIG, ""), known)
 
 
 def signature(content: str, token: BootstrapToken) -> str:
-    """Sign with a token as kubeadm does, which compares texts: each character counts."""
+    """Compute the detached JWS exactly as kubeadm does, which compares it as a string."""
 
     def encoded(data: bytes) -> str:
         return base64.urlsafe_b64encode(data).decode().rstrip("=")
@@ -99,14 +99,14 @@ def signature(content: str, token: BootstrapToken) -> str:
 
 
 def clean(token: BootstrapToken, round_: Round) -> tuple[Effect, ...]:
-    """Delete a token whose time is over, or wait for that."""
+    """Delete an expired token, or requeue for its expiry."""
     if token.over(round_.now_s):
         return (Delete("Secret", token.namespace, token.name, token.uid),)
     return () if token.ends_s is None else (RequeueAfter(token.ends_s - round_.now_s),)
 
 
 def sign(state: Signing, round_: Round) -> tuple[Effect, ...]:
-    """Bring the signatures to the tokens that there are."""
+    """Update the signatures to match the valid signing tokens."""
     info = state.info
     good = [one for one in state.tokens if one.signs and one.id and not one.over(round_.now_s)]
     wanted = {f"{SIGNATURE}{one.id}": signature(info.kubeconfig, one) for one in good}

@@ -45,7 +45,7 @@ class Gathering:
 
 
 def role_record(obj: Object) -> RoleRecord:
-    """Keep what a role gives and what it gathers."""
+    """Cache a role's labels, rules and aggregation selectors."""
     rule = obj.get("aggregationRule")
     selectors = kept_json(rule.get("clusterRoleSelectors") or []) if rule is not None else b""
     return RoleRecord(*identity(obj), labels_of(obj), kept_json(obj.get("rules") or []), selectors)
@@ -56,14 +56,14 @@ def _gathers(role: RoleRecord) -> tuple[str, ...]:
 
 
 def gathering_keys(view: View, old: RoleRecord | None, new: RoleRecord | None) -> tuple[Key, ...]:
-    """Wake every role that gathers, unless nothing changed."""
+    """Enqueue every aggregating role, unless nothing changed."""
     if old == new:
         return ()
     return tuple(role.name for role in view.indexed("clusterroles", "gathers", "yes"))
 
 
 def gather(view: View, key: Key) -> Gathering | None:
-    """Put together what one role should have."""
+    """Compute one role's aggregated rules."""
     role = view.get("clusterroles", "", key)
     if role is None or not role.selectors:
         return None
@@ -76,7 +76,7 @@ def gather(view: View, key: Key) -> Gathering | None:
 
 
 def reconcile(state: Gathering, _round: Round) -> tuple[Effect, ...]:
-    """Replace the role's rules if they are others."""
+    """Replace the role's rules if they differ from the aggregated ones."""
     role = state.role
     if role.rules == state.wanted:
         return ()

@@ -43,7 +43,7 @@ def policy_record(obj: Object) -> PolicyRecord:
 
 
 def policy_keys(_view: View, _: PolicyRecord | None, new: PolicyRecord | None) -> tuple[Key, ...]:
-    """Wake a policy whose status is behind."""
+    """Enqueue a policy whose status is behind."""
     return (new.name,) if new is not None and new.warnings is not None else ()
 
 

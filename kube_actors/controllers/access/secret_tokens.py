@@ -60,7 +60,7 @@ class Kept:
 
 
 def token_secret(obj: Object) -> TokenSecret:
-    """Keep what tells whether a Secret is complete."""
+    """Cache what tells whether a Secret is complete."""
     told = obj["metadata"].get("annotations") or {}
     data = obj.get("data") or {}
     return TokenSecret(
@@ -113,7 +113,7 @@ def _keys_of_account(view: View, old: Record | None, new: Record | None) -> list
 
 
 def secret_tokens(sign: SignToken | None, certificate: str) -> Controller[Kept]:
-    """Make the controller; ``certificate`` is the cluster's CA as PEM."""
+    """Create the controller; ``certificate`` is the cluster's CA as PEM."""
 
     def gather(view: View, key: str) -> Kept | None:
         secret = view.get("secrets", *split_key(key))

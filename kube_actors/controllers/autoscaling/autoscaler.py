@@ -137,7 +137,7 @@ class _Judgement:
         return Tolerance(**shares)
 
     def by_metrics(self, scale: Scale) -> tuple[int, str, list[Effect]]:
-        """Give what the metrics call for, the one that decides, and events; raises Stopped."""
+        """Return what the metrics call for, the one that decides, and events; raises Stopped."""
         if not scale.selector:
             text = "the HPA target's scale is missing a selector"
             raise Stopped("ScalingActive", "InvalidSelector", text, event="selector is required")
@@ -193,7 +193,7 @@ class _Judgement:
         return judged
 
     def paced(self, current: int, wanted: int, bounds: tuple[int, int]) -> int:
-        """Slow a change down, and remember what was recommended."""
+        """Apply stabilization and rate limits, and record the recommendation."""
         behavior, now_s = self.spec.get("behavior") or {}, self.round.now_s
         known = self.past.since(now_s - longest_s(behavior))
         recommended = known.recommended or (Moment(now_s, current),)
@@ -208,7 +208,7 @@ class _Judgement:
 
 
 def reconcile(scaling: Scaling, round_: Round) -> tuple[Effect, ...]:
-    """Judge an autoscaler, and resize its workload."""
+    """Evaluate an HPA's metrics and scale its target."""
     autoscaler = scaling.autoscaler
     if autoscaler["metadata"].get("deletionTimestamp"):
         return ()
@@ -277,7 +277,7 @@ def _resize(judged: _Judgement, path: str, scale: Object, wanted: int, why: str)
 
 
 def autoscaler_record(obj: Object) -> Autoscaler:
-    """Keep an autoscaler whole."""
+    """Cache an autoscaler whole."""
     kept = whole(obj)
     where = (kept.namespace, kept.name, kept.uid, kept.resource_version)
     return Autoscaler(*where, kept.blob, kept_json(obj.get("spec") or {}))
@@ -292,7 +292,7 @@ def _target(autoscaler: Autoscaler) -> tuple[str, ...]:
 
 
 def gather(view: View, key: str) -> Scaling | None:
-    """Give the autoscaler, and who else is about the same workload."""
+    """Return the HPA and the names of all HPAs with the same target."""
     record: Autoscaler | None = view.get("horizontalpodautoscalers", *split_key(key))
     about = () if record is None else _target(record)
     if record is None or not about:

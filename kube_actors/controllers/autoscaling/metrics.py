@@ -77,7 +77,7 @@ class Proposal:
 
 
 def questions(metric: Mapping[str, Any], scale: Scale, round_: Round) -> tuple[Fetch, Fetch]:
-    """Give what must be read to judge a metric: the pods first, then the measurements.
+    """Return what must be read to judge a metric: the pods first, then the measurements.
 
     Raises NoReading, and Unanswered until it is known where that is.
     """
@@ -128,7 +128,7 @@ def _custom_version(round_: Round) -> str:
 def propose(
     metric: Mapping[str, Any], scale: Scale, tolerance: Tolerance, round_: Round
 ) -> Proposal:
-    """Judge a metric; raises NoProposal, and Unanswered until all is read."""
+    """Compute a metric's proposal; raises NoProposal, and Unanswered while reads are pending."""
     type_, source = metric["type"], metric[SOURCES[metric["type"]]]
     api = {"External": "external", "Object": "custom", "Pods": "custom"}.get(type_, "resource")
     unread = f"{_unread(metric, scale)}unable to fetch metrics from {api} metrics API"

@@ -58,7 +58,7 @@ def _window_s(behavior: Mapping[str, Any], direction: str, default: int) -> int:
 
 
 def longest_s(behavior: Mapping[str, Any]) -> int:
-    """Tell how far back anything is asked about."""
+    """Return the longest stabilization window or policy period, in seconds."""
     periods = [
         policy["periodSeconds"]
         for rules in behavior.values()
@@ -71,7 +71,7 @@ def longest_s(behavior: Mapping[str, Any]) -> int:
 def stabilize(
     behavior: Mapping[str, Any], current: int, wanted: int, past: Past, now_s: float
 ) -> Verdict:
-    """Hold to the nearest to the present size of what was recommended within the windows."""
+    """Apply the stabilization windows: use the recent recommendation nearest the current size."""
     lowest = highest = wanted
     up_s = now_s - _window_s(behavior, "scaleUp", 0)
     down_s = now_s - _window_s(behavior, "scaleDown", DOWN_WINDOW_S)
@@ -121,7 +121,7 @@ def limit(
 
 
 def _reach(rules: Mapping[str, Any], current: int, past: Past, now_s: float, *, up: bool) -> int:
-    """Tell how far the policies of one direction let it go now."""
+    """Return how far the policies of one direction let it go now."""
     chosen = rules.get("selectPolicy", "Max")
     if chosen == "Disabled":
         return current

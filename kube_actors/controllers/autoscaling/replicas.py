@@ -42,7 +42,7 @@ class Tolerance:
     up: float = 0.1
 
     def covers(self, ratio: float) -> bool:
-        """Tell whether ``ratio`` of the target is near enough."""
+        """Check whether ``ratio`` of the target is near enough."""
         return 1.0 - self.down <= ratio <= 1.0 + self.up
 
 
@@ -75,7 +75,7 @@ class Pods:
 def sort_pods(
     pods: Iterable[Object], readings: Mapping[str, Reading], resource: str, now_s: float
 ) -> Pods:
-    """Sort pods by name; those that go or have failed are none of them."""
+    """Group pods as ready, starting or missing metrics; skip terminating and failed ones."""
     ready, starting, unmeasured = set(), set(), set()
     for pod in pods:
         name, status = pod["metadata"]["name"], pod.get("status") or {}
@@ -93,7 +93,7 @@ def sort_pods(
 
 
 def _starts(status: Mapping[str, Any], reading: Reading, now_s: float) -> bool:
-    """Tell whether a pod's processor time is that of its start, not that of its work."""
+    """Check whether a pod's processor time is that of its start, not that of its work."""
     condition = find_condition(status.get("conditions"), "Ready")
     started_s = seconds(status.get("startTime"))
     if condition is None or started_s is None:
@@ -106,7 +106,9 @@ def _starts(status: Mapping[str, Any], reading: Reading, now_s: float) -> bool:
 
 
 def requests_of(pods: Iterable[Object], resource: str, container: str) -> dict[str, int]:
-    """Give what each pod requests, or one container of it; raises NoReading where one does not."""
+    """Return what each pod requests, or one container of it; raises NoReading where one
+    does not.
+    """
     result = {}
     for pod in pods:
         name, spec = pod["metadata"]["name"], pod.get("spec") or {}
@@ -152,7 +154,7 @@ def wanted_replicas(
     target: Target,
     tolerance: Tolerance,
 ) -> tuple[int, Use]:
-    """Give how many pods there should be, and what the measured ones use; raises NoReading."""
+    """Return how many pods there should be, and what the measured ones use; raises NoReading."""
     amounts = {name: readings[name].amount for name in sorted(pods.ready)}
     if not amounts:
         raise NoReading("did not receive metrics for targeted pods (pods might be unready)")
@@ -177,14 +179,14 @@ def wanted_replicas(
 
 
 def for_total(current: int, ready: int, ratio: float, tolerance: Tolerance) -> int:
-    """Give how many pods one number calls for that is not counted for each of them."""
+    """Return the replica count for an Object or External metric with a Value target."""
     if current == 0:
         return ceil(ratio)
     return current if tolerance.covers(ratio) else ceil(ratio * ready)
 
 
 def for_shares(present: int, total: int, share: int, tolerance: Tolerance) -> int:
-    """Give how many pods it takes until each has no more than ``share`` of ``total``."""
+    """Return how many pods it takes until each has no more than ``share`` of ``total``."""
     if present and tolerance.covers(total / (share * present)):
         return present
     return ceil(total / share)

@@ -71,7 +71,7 @@ class Requested:
 
 
 def reconcile(state: Requested, round_: Round) -> tuple[Effect, ...]:
-    """Take a request one step further."""
+    """Approve, sign or delete a CSR, according to its state."""
     metadata, told = state.request["metadata"], state.conditions
     left_s = _ends_s(state) - round_.now_s
     if left_s <= 0:
@@ -173,7 +173,7 @@ def _patch(state: Requested, subresource: str, status: dict[str, Any]) -> Effect
 
 
 def certificate_requests(sign: Sign | None) -> Controller[Requested]:
-    """Make the controller; without ``sign`` the cluster has no key to sign with."""
+    """Create the controller; without ``sign`` the cluster has no key to sign with."""
 
     def gather(view: View, key: str) -> Requested | None:
         known = view.get(RESOURCE, "", key)

@@ -23,7 +23,7 @@ Rule = Callable[[x509.CertificateSigningRequest, Sequence[str]], str]
 
 
 def refusal(signer: str, request: x509.CertificateSigningRequest, usages: Sequence[str]) -> str:
-    """Say why ``signer``, one of ``SIGNERS``, does not sign a request for these usages."""
+    """Return why ``signer``, one of ``SIGNERS``, does not sign a request for these usages."""
     names = _values(request, NameOID.COMMON_NAME)
     if set(names) & set(_hosts(request).get("DNS", ())):
         # Such a certificate would open the door that the cluster's own processes have.
@@ -32,7 +32,7 @@ def refusal(signer: str, request: x509.CertificateSigningRequest, usages: Sequen
 
 
 def kubelet_client(request: x509.CertificateSigningRequest, usages: Sequence[str]) -> str:
-    """Sign for nodes that ask the API: for no hosts."""
+    """Validate a kubelet client CSR, which must have no subject alternative names."""
     if _values(request, NameOID.ORGANIZATION_NAME) != _NODES:
         return "subject organization is not system:nodes"
     for kind in _hosts(request):

@@ -30,7 +30,7 @@ _GROWN_S = 5.0
 
 
 def gather(view: View, key: Key) -> Whole | None:
-    """Give a definition that waits for its objects to go."""
+    """Return the CRD if it is terminating and still has the cleanup finalizer."""
     record: Whole | None = view.get(KIND, "", key)
     if record is None:
         return None
@@ -40,7 +40,7 @@ def gather(view: View, key: Key) -> Whole | None:
 
 
 def reconcile(state: Whole, round_: Round) -> tuple[Effect, ...]:
-    """Empty the kind, or let its definition go."""
+    """Delete the CRD's custom resources, or remove its finalizer once none is left."""
     definition = state.object()
     served = [each["name"] for each in definition["spec"]["versions"] if each["served"]]
     if not served or not is_true(definition["status"], "Established"):

@@ -23,7 +23,7 @@ def _groups(record: Whole) -> tuple[str, ...]:
 
 
 def group_keys(_view: View, old: Whole | None, new: Whole | None) -> tuple[Key, ...]:
-    """Wake the group of a definition that came, changed or went."""
+    """Enqueue the group of a definition that came, changed or went."""
     record = new if new is not None else old
     return () if record is None or old == new else _groups(record)
 

@@ -16,7 +16,7 @@ _METADATA = (
 
 
 def definition_record(obj: Object) -> Whole:
-    """Keep names, scope, versions' names and status."""
+    """Cache names, scope, versions' names and status."""
     spec, metadata = obj.get("spec") or {}, obj["metadata"]
     versions = [
         {"name": each["name"], "served": each.get("served", False)}

@@ -36,7 +36,7 @@ _UNSEEN_S = 10.0
 
 @frozen
 class Consumer(Record):
-    """A pod and the keys of its claims; it is ``done`` when nothing of it runs, or ever will."""
+    """A pod and its claim keys; ``done`` means that it has finished or will never run."""
 
     claims: tuple[str, ...]
     bound: bool

@@ -27,25 +27,27 @@ class View(Protocol):
     kinds: Kinds
 
     def get(self, kind: str, namespace: str, name: str) -> Any:
-        """Give the projection, or None."""
+        """Return the projection, or None."""
 
     def shows(self, kind: str) -> bool:
-        """Tell whether a group resource is watched now; custom ones come and go."""
+        """Check whether a group resource is watched now; custom ones come and go."""
 
     def indexed(self, kind: str, index: str, value: str) -> Sequence[Any]:
-        """Give the projections under ``value``, in an order that depends on the events only."""
+        """Return the records indexed under ``value``, in a deterministic order."""
 
     def count(self, kind: str, index: str, value: str) -> int:
         """Count the projections under ``value``, in constant time."""
 
     def values(self, kind: str) -> Sequence[Any]:
-        """Give every projection, in an order that depends on the events only."""
+        """Return every projection, in an order that depends on the events only."""
 
     def changed_at_s(self, kind: str, namespace: str, name: str) -> float | None:
-        """Tell when this controller saw the last heartbeat or the deletion (``timed`` watches)."""
+        """Return when this controller saw the last heartbeat or the deletion (``timed``
+        watches).
+        """
 
     def was_deleted(self, uid: str) -> bool:
-        """Tell whether this controller saw the object with this uid go, since the last restore."""
+        """Check whether this controller saw the object with this uid go, since the last restore."""
 
 
 @frozen
@@ -95,11 +97,11 @@ class Round:
         return [each for each in found if each.verb in verbs and kind in ("", each.kind)]
 
     def asked(self, question: Question) -> bool:
-        """Tell whether a live question has its answer, which may be None."""
+        """Check whether a live read has a result, which may be None."""
         return question in self.answers
 
     def need(self, *questions: Question) -> list[Any]:
-        """Give the answers to live questions; raises Unanswered while some are open."""
+        """Return the results of live reads; raises Unanswered if any is pending."""
         if unknown := tuple(each for each in dict.fromkeys(questions) if not self.asked(each)):
             raise Unanswered(unknown)
         return [self.answers[each] for each in questions]

@@ -27,7 +27,7 @@ class Reference:
 
 @frozen
 class Announce:
-    """Events about ``regarding`` for each effect's outcome.
+    """The events to emit about ``regarding`` when an effect succeeds or fails.
 
     ``{name}`` in ``done_message`` is the name of the object written, ``{error}`` in
     ``failed_message`` the server's message; other braces are text. An empty reason says nothing.
@@ -168,7 +168,7 @@ class Remember:
 
 @frozen
 class Look:
-    """Read one object from the API server, not from the view; the answer is it or None."""
+    """Get one object from the API server, bypassing the cache; the result is it or None."""
 
     kind: str
     namespace: str

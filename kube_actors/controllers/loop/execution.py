@@ -60,7 +60,7 @@ class Api(Protocol):
         """Send any request; the response may be a failure."""
 
     async def discover(self) -> Kinds:
-        """Give every kind that is served now."""
+        """Return every kind that is served now."""
 
     async def list(
         self,
@@ -70,7 +70,9 @@ class Api(Protocol):
         field_selector: str = "",
         limit: int = 0,
     ) -> Object:
-        """Give the List of a kind, its first ``limit`` objects; no namespace means all of them."""
+        """Return the List of a kind, its first ``limit`` objects; no namespace means all
+        of them.
+        """
 
     async def create(self, obj: Object) -> Object:
         """Make an object; raises StatusError (AlreadyExists) for a name that is taken."""
@@ -111,7 +113,7 @@ class Shown(Protocol):
     """The cache methods that the executor uses to turn patches into updates."""
 
     def updated(self, kind: str) -> bool:
-        """Tell whether patches of a kind go out as updates."""
+        """Check whether patches of a kind go out as updates."""
 
     def shown(self, kind: str, namespace: str, name: str) -> Object | None:
         """Give an object of such a kind, None if the view does not show it."""
@@ -379,7 +381,7 @@ def _described(effect: Write) -> tuple[str, str, str]:
 
 
 def _is_settled(effect: Write, error: Exception) -> bool:
-    """Tell whether the error says that nothing is left to do."""
+    """Check whether the error says that nothing is left to do."""
     if not isinstance(error, StatusError):
         return False
     if isinstance(effect, Create):

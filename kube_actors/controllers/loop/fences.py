@@ -45,9 +45,9 @@ class Fences:
             self._expires_s[key] = now_s + self._patience_s
 
     def holds(self, key: Key, now_s: float) -> float:
-        """Tell how long ``key`` may still have to wait; 0 lets it pass.
+        """Return the longest that ``key`` may still wait; 0 if its expectations are met or expired.
 
-        A held key is given back by ``saw`` as soon as the view is far enough.
+        ``saw`` returns a held key as soon as the cache has caught up.
         """
         left = self._expected.get(key)
         while left and self._shown(left[-1]):
@@ -66,7 +66,7 @@ class Fences:
         self._waiting.pop(key, None)
 
     def saw(self, kind: str, resource_version: int, now_s: float) -> list[Key]:
-        """Note how far the view of ``kind`` is; give the keys that need not wait any more."""
+        """Record the cache's resource version for ``kind``; return the keys now unblocked."""
         if resource_version > self._reached.get(kind, 0):
             self._reached[kind] = resource_version
         if not self._waiting:

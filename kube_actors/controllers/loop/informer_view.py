@@ -69,23 +69,23 @@ class InformerView:
         return self._asked(kind).count(index, value)
 
     def values(self, kind: str) -> Sequence[Any]:
-        """Give all projections, in the order in which their objects came."""
+        """Return all projections, in the order in which their objects came."""
         return self._asked(kind).values()
 
     def changed_at_s(self, kind: str, namespace: str, name: str) -> float | None:
-        """Give the unix seconds that ``note_changed`` was told, or None."""
+        """Return the unix seconds that ``note_changed`` was told, or None."""
         return self._changed_s.get((kind, namespace, name))
 
     def was_deleted(self, uid: str) -> bool:
-        """Tell whether ``note_deleted`` was told of this uid, of the last ``DELETED_MAX``."""
+        """Check whether ``note_deleted`` was told of this uid, of the last ``DELETED_MAX``."""
         return uid in self._deleted
 
     def by_resource(self, resource: str, namespace: str, name: str) -> Any:
-        """Give the projection of an object named by its group resource: fences ask so."""
+        """Return the projection of an object named by its group resource: fences ask so."""
         return self._by_resource[resource].get(namespace, name)
 
     def updated(self, kind: str) -> bool:
-        """Tell whether patches of a kind go out as updates (``Watch.updated``)."""
+        """Check whether patches of a kind go out as updates (``Watch.updated``)."""
         return bool(self._updated) and BUILTIN.find(kind).group_resource in self._updated
 
     def shown(self, kind: str, namespace: str, name: str) -> Object | None:
@@ -93,11 +93,11 @@ class InformerView:
         return self._by_resource[BUILTIN.find(kind).group_resource].stored(namespace, name)
 
     def shows(self, kind: str) -> bool:
-        """Tell whether there is an informer of this name."""
+        """Check whether there is an informer of this name."""
         return kind in self._informers
 
     def watches(self, resource: str) -> bool:
-        """Tell whether a group resource is watched: only then can its writes be waited for."""
+        """Check whether a group resource is watched: only then can its writes be waited for."""
         return resource in self._by_resource
 
     def note_revision(self, revision: int) -> None:

@@ -79,7 +79,7 @@ class Loop:
             self.enqueue(key)
 
     def enqueue(self, key: Key) -> None:
-        """Queue a key now, or for when its pace allows."""
+        """Queue a key now, or when its rate limit allows."""
         self.needed.set()
         wait_s = self._pace.wait_s(key, self._clock.monotonic())
         if wait_s <= 0:
@@ -115,7 +115,7 @@ class Loop:
         self._settle(key, outcome)
 
     async def _decide(self, key: Key) -> Outcome | None:
-        """Decide and execute until no question is open; None when there is nothing to decide."""
+        """Reconcile and execute until no live read is pending; None if there is nothing to do."""
         total = Outcome()
         for _ in range(QUESTION_ROUNDS_MAX):
             state = self._controller.gather(self._view, key)
@@ -179,7 +179,7 @@ class Loop:
 async def run_controller(
     actor: Actor, controller: Controller[Any], config: ControllersConfig, metrics: Metrics
 ) -> None:
-    """Serve one controller until cancelled; its queue is told to ``metrics``."""
+    """Run one controller until cancelled, reporting its work queue to ``metrics``."""
     watcher = Client(actor, config.apiservers, user=USER, groups=GROUPS, metrics=metrics)
     client = watcher
     if controller.account:

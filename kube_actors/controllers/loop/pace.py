@@ -29,12 +29,12 @@ class Pace:
         return len(self._full_s)
 
     def wait_s(self, key: Key, now_s: float) -> float:
-        """Tell how long the key must wait for its next decision; 0 if it need not."""
+        """Return how long the key must wait for its next decision; 0 if it need not."""
         full_s = self._full_s.get(key)
         return 0.0 if full_s is None else max(0.0, full_s - self._slack_s - now_s)
 
     def spend(self, key: Key, now_s: float) -> None:
-        """Count a decision. One that a timer brought on an empty bucket makes no debt."""
+        """Take a token. A timer-triggered reconcile on an empty bucket incurs no debt."""
         full_s = max(self._full_s.get(key, now_s), now_s)
         self._full_s[key] = min(full_s, now_s + self._slack_s) + self._interval_s
         if len(self._full_s) >= self._sweep_at:

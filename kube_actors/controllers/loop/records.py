@@ -33,7 +33,7 @@ class Record:
 
     @property
     def guard(self) -> dict[str, str]:
-        """Metadata for a patch: the server refuses it once the object is another or newer."""
+        """Return patch preconditions: the server rejects the patch if UID or version changed."""
         return {"uid": self.uid, "resourceVersion": str(self.resource_version)}
 
 
@@ -65,7 +65,7 @@ _revision = lru_cache(maxsize=256)(int)
 
 
 def identity(obj: Object) -> tuple[str, str, str, int]:
-    """Give the four fields every ``Record`` starts with."""
+    """Return the four fields every ``Record`` starts with."""
     meta = obj["metadata"]
     return (
         sys.intern(meta.get("namespace", "")),
@@ -76,7 +76,7 @@ def identity(obj: Object) -> tuple[str, str, str, int]:
 
 
 def whole(obj: Object) -> Whole:
-    """Keep an object as bytes."""
+    """Cache an object as bytes."""
     return Whole(*identity(obj), kept_json(obj))
 
 
@@ -89,7 +89,7 @@ _owner = lru_cache(maxsize=256)(OwnerReference)
 
 
 def owners_of(obj: Object) -> tuple[OwnerReference, ...]:
-    """Give the owner references in their order."""
+    """Return the owner references in their order."""
     return tuple(
         _owner(
             sys.intern(owner.get("apiVersion", "")),
@@ -104,7 +104,7 @@ def owners_of(obj: Object) -> tuple[OwnerReference, ...]:
 
 
 def controller_uid(obj: Object) -> str:
-    """Give the uid of the controlling owner, "" without one."""
+    """Return the uid of the controlling owner, "" without one."""
     for owner in obj["metadata"].get("ownerReferences") or ():
         if owner.get("controller"):
             return sys.intern(owner.get("uid", ""))

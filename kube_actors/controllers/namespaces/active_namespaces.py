@@ -17,7 +17,7 @@ class NamespaceRecord(Record):
 
 
 def namespace_record(obj: Object) -> NamespaceRecord:
-    """Keep whether a namespace stays."""
+    """Cache whether a namespace stays."""
     phase = (obj.get("status") or {}).get("phase")
     leaving = phase == "Terminating" or obj["metadata"].get("deletionTimestamp")
     return NamespaceRecord(*identity(obj), active=not leaving)
@@ -26,11 +26,11 @@ def namespace_record(obj: Object) -> NamespaceRecord:
 def namespace_keys(
     _view: View, old: NamespaceRecord | None, new: NamespaceRecord | None
 ) -> tuple[str, ...]:
-    """Wake a namespace that stays."""
+    """Enqueue a namespace that stays."""
     return (new.name,) if new is not None and new.active and old != new else ()
 
 
 def namespace_of_object(_view: View, old: Record | None, new: Record | None) -> tuple[str, ...]:
-    """Wake the namespace of an object that came, changed or went."""
+    """Enqueue the namespace of an object that came, changed or went."""
     record = new if new is not None else old
     return () if old == new or record is None else (record.namespace,)

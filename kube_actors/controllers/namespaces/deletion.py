@@ -50,7 +50,7 @@ def _deletable(kind: Kind) -> bool:
 
 
 def reconcile(namespace: Object, round_: Round) -> tuple[Effect, ...]:
-    """List what is left; delete it, or let the namespace go."""
+    """List the remaining content and delete it, or finalize the empty namespace."""
     if not round_.asked(_KINDS):
         return (_KINDS,)
     name, kinds = namespace["metadata"]["name"], round_.answers[_KINDS]
@@ -83,7 +83,7 @@ def _deletes(kind: Kind, namespace: str, items: Sequence[Object]) -> list[Effect
 
 
 def _finalized(namespace: Object) -> Object:
-    """Give the namespace without our finalizer; the version is left to the server."""
+    """Return the namespace without our finalizer; the version is left to the server."""
     spec = namespace.get("spec") or {}
     rest = [name for name in spec.get("finalizers") or () if name != FINALIZER]
     meta = {key: value for key, value in namespace["metadata"].items() if key != "resourceVersion"}

@@ -65,7 +65,7 @@ class QuotaState:
 
 
 def quota_record(obj: Object) -> QuotaRecord:
-    """Keep a quota, and whether its status says all that it should."""
+    """Cache a quota, and whether its status says all that it should."""
     spec, status = obj.get("spec") or {}, obj.get("status") or {}
     hard = spec.get("hard") or {}
     limited = frozenset(resource_limited(name) for name in hard) - {""}
@@ -74,7 +74,7 @@ def quota_record(obj: Object) -> QuotaRecord:
 
 
 def reconcile(state: QuotaState, round_: Round) -> tuple[Effect, ...]:
-    """Count everything that the quota limits, and write it down if it is news."""
+    """Recalculate the quota's usage and write the status if it changed."""
     missing = [each for each in state.questions.values() if not round_.asked(each)]
     if missing:
         return tuple(missing)
@@ -91,7 +91,7 @@ def reconcile(state: QuotaState, round_: Round) -> tuple[Effect, ...]:
 
 
 def gather(view: View, key: Key) -> QuotaState | None:
-    """Find out whom to ask."""
+    """Return the quota and the live read needed for each limited resource."""
     namespace, name = split_key(key)
     record: QuotaRecord | None = view.get(_QUOTAS, namespace, name)
     if record is None:
@@ -109,7 +109,7 @@ def gather(view: View, key: Key) -> QuotaState | None:
 
 
 def _quota_keys(view: View, old: QuotaRecord | None, new: QuotaRecord | None) -> list[Key]:
-    """Wake a quota that is new or says something new; what it is charged is no news."""
+    """Enqueue a quota that is new or says something new; what it is charged is no news."""
     if new is None:
         return _affected(view, _QUOTAS, old)
     if old is not None and old.terms == new.terms and new.is_counted:

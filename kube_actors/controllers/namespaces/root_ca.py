@@ -51,7 +51,7 @@ class NamespaceBundle:
 
 
 def bundle_record(obj: Object) -> BundleRecord:
-    """Keep the certificate in a ConfigMap."""
+    """Cache the certificate in a ConfigMap."""
     data = obj.get("data") or {}
     alone = len(data) == 1 and not obj.get("binaryData")
     return BundleRecord(*identity(obj), certificate=data.get("ca.crt") if alone else None)
@@ -82,7 +82,7 @@ def reconcile(state: NamespaceBundle, _round: Round) -> tuple[Effect, ...]:
 
 
 def root_ca_publisher(certificate: str) -> Controller[NamespaceBundle]:
-    """Make the controller that publishes ``certificate`` (PEM)."""
+    """Create the controller that publishes ``certificate`` (PEM)."""
 
     def gather(view: View, key: str) -> NamespaceBundle | None:
         namespace = view.get("namespaces", "", key)

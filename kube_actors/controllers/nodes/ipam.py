@@ -59,7 +59,7 @@ def _bits(block: IPv4Network) -> str:
 
 
 def node_blocks(obj: Object) -> NodeBlocks:
-    """Keep what a Node takes of the range."""
+    """Cache what a Node takes of the range."""
     given, held = (obj.get("spec") or {}).get("podCIDRs") or (), []
     for text in given:
         with suppress(ValueError):
@@ -69,9 +69,10 @@ def node_blocks(obj: Object) -> NodeBlocks:
 
 
 def reconcile(state: Allocation, round_: Round) -> tuple[Effect, ...]:
-    """Give some of those that wait a block each; what that changes brings on the next.
+    """Assign CIDRs to a batch of waiting nodes; the resulting events trigger the next batch.
 
-    One that was tried stays that node's while it waits: a write without an answer may yet show.
+    A CIDR stays reserved for its node while that waits: a write with a lost response may still
+    appear.
     """
     tried: dict[str, IPv4Network] = dict(round_.memory or ())
     given = {n.uid: b for n in state.waiting if (b := tried.get(n.uid)) and _is_free(state, b)}
@@ -99,7 +100,7 @@ def _is_free(state: Allocation, block: IPv4Network) -> bool:
 
 
 def first_block(name: str) -> int:
-    """Give the number of the block that a node of this name gets, if it is free."""
+    """Return the number of the block that a node of this name gets, if it is free."""
     return crc32(name.encode()) % _BLOCKS
 
 
@@ -114,7 +115,7 @@ def _free(state: Allocation, node: NodeBlocks) -> Iterable[IPv4Network]:
 
 
 def gather(dual_stack: bool, ipv6_alone: bool, view: View, _key: Key) -> Allocation | None:
-    """Collect who waits."""
+    """Collect the nodes that have no pod CIDR."""
     waiting = view.indexed("nodes", "held", _NONE)
     return (
         Allocation(waiting, lambda bits: view.count("nodes", "held", bits), dual_stack, ipv6_alone)
@@ -129,7 +130,7 @@ def _keys(view: View, old: NodeBlocks | None, new: NodeBlocks | None) -> tuple[K
 
 
 def node_ipam(dual_stack: bool, ipv6_alone: bool) -> Controller[Allocation]:
-    """Make the controller; a block comes with its twin, or as that alone, if it is told so."""
+    """Create the controller; it assigns IPv4, dual-stack or IPv6-only CIDRs."""
     return Controller(
         name="node-ipam",
         source="cidrAllocator",

@@ -110,7 +110,7 @@ def _node_keys(_view: View, old: NodeRecord | None, new: NodeRecord | None) -> t
 def _lease_keys(
     view: View, _old: NodeLeaseRecord | None, new: NodeLeaseRecord | None
 ) -> tuple[str, ...]:
-    """Wake only a node that is not well: others are looked at when their grace has passed."""
+    """Enqueue only a node that is not well: others are looked at when their grace has passed."""
     if new is None:
         return ()
     node = view.get("nodes", "", new.name)
@@ -122,7 +122,7 @@ def _ready_on(pod: PodRecord) -> tuple[str, ...]:
 
 
 def _pod_keys(view: View, old: PodRecord | None, new: PodRecord | None) -> tuple[str, ...]:
-    """Wake the node of a ready pod if that node is lost."""
+    """Enqueue the node of a ready pod if that node is lost."""
     if new is None or old == new or not new.ready or not new.node:
         return ()
     node = view.get("nodes", "", new.node)
@@ -130,7 +130,7 @@ def _pod_keys(view: View, old: PodRecord | None, new: PodRecord | None) -> tuple
 
 
 def node_lifecycle(grace: Grace) -> Controller[NodeState]:
-    """Make the controller with its grace periods."""
+    """Create the controller with its grace periods."""
 
     def gather(view: View, key: str) -> NodeState | None:
         node: NodeRecord | None = view.get("nodes", "", key)

@@ -54,7 +54,9 @@ class NodeRecord(Record):
 
     @property
     def ready_changed_s(self) -> float:
-        """When the Ready condition last changed its status, in unix seconds; 0 if unknown."""
+        """Return when the Ready condition last changed its status, in unix seconds; 0 if
+        unknown.
+        """
         found = find_condition(self.conditions, "Ready") or {}
         return seconds(found.get("lastTransitionTime")) or 0.0
 
@@ -67,7 +69,7 @@ class NodeLeaseRecord(Record):
 
 
 def node_record(obj: Object) -> NodeRecord:
-    """Keep what judging a node needs."""
+    """Cache what judging a node needs."""
     meta, spec = obj["metadata"], obj.get("spec") or {}
     reported = (obj.get("status") or {}).get("conditions") or ()
     conditions = tuple(shared_condition(condition) for condition in reported)
@@ -85,12 +87,12 @@ def node_record(obj: Object) -> NodeRecord:
 
 
 def node_lease_record(obj: Object) -> NodeLeaseRecord:
-    """Keep a node's last sign of life."""
+    """Cache a node's last sign of life."""
     return NodeLeaseRecord(*identity(obj), heartbeat=(obj.get("spec") or {}).get("renewTime") or "")
 
 
 def dead_at_s(node: NodeRecord, heard_s: float, grace: Grace) -> float | None:
-    """Tell when a node counts as dead unless it is heard of before; None once it does.
+    """Return when a node counts as dead unless it is heard of before; None once it does.
 
     ``heard_s`` is when this controller last saw a sign of life, by its own clock. A node whose
     kubelet never posted a Ready condition has ``startup_s`` from its creation.
@@ -102,7 +104,7 @@ def dead_at_s(node: NodeRecord, heard_s: float, grace: Grace) -> float | None:
 
 
 def silent_conditions(node: NodeRecord, timestamp: str) -> list[Condition]:
-    """Give the conditions of a node that is not heard of any more."""
+    """Return the conditions of a node whose heartbeats have stopped."""
     result = list(node.conditions)
     for type_ in HEARTBEAT_CONDITIONS:
         old = find_condition(result, type_)

@@ -60,7 +60,7 @@ class GarbageState:
 
 
 def garbage_pod(obj: Object) -> GarbagePod:
-    """Keep what tells garbage."""
+    """Cache what tells garbage."""
     meta = obj["metadata"]
     return GarbagePod(
         *identity(obj),
@@ -72,7 +72,7 @@ def garbage_pod(obj: Object) -> GarbagePod:
 
 
 def headings(pod: GarbagePod) -> tuple[str, ...]:
-    """Give the headings a pod stands under."""
+    """Return the queue keys under which a pod is indexed."""
     found = [f"node/{pod.node}"] if pod.node else []
     if pod.deleting and not pod.node:
         found.append(UNBOUND)
@@ -82,7 +82,7 @@ def headings(pod: GarbagePod) -> tuple[str, ...]:
 
 
 def reconcile(state: GarbageState, round_: Round) -> tuple[Effect, ...]:
-    """Take away what is garbage under this heading."""
+    """Delete the garbage pods under one queue key."""
     if state.heading == FINISHED:
         surplus = len(state.pods) - state.terminated_max
         oldest = sorted(state.pods, key=lambda pod: (pod.created_s, pod.namespace, pod.name))
@@ -162,7 +162,7 @@ def _node_keys(_view: View, old: NodeRecord | None, new: NodeRecord | None) -> t
 def pod_garbage_collector(
     terminated_max: int = TERMINATED_PODS_MAX, quarantine_s: float = NODE_QUARANTINE_S
 ) -> Controller[GarbageState]:
-    """Make the controller; ``terminated_max`` finished pods may stay."""
+    """Create the controller; ``terminated_max`` finished pods may stay."""
 
     def gather(view: View, key: str) -> GarbageState | None:
         pods = tuple(view.indexed("pods", "heading", key))

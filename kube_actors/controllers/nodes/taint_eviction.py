@@ -71,7 +71,7 @@ class Exposure:
 
 
 def tolerant_pod(obj: Object) -> TolerantPod:
-    """Keep where a pod is and what it tolerates there."""
+    """Cache where a pod is and what it tolerates there."""
     spec = obj.get("spec") or {}
     return TolerantPod(
         *identity(obj),
@@ -83,7 +83,7 @@ def tolerant_pod(obj: Object) -> TolerantPod:
 
 
 def tainted_node(obj: Object) -> TaintedNode:
-    """Keep a node's NoExecute taints."""
+    """Cache a node's NoExecute taints."""
     written = (obj.get("spec") or {}).get("taints") or ()
     taints = tuple(
         NoExecuteTaint(taint, seconds(each.get("timeAdded")))
@@ -96,7 +96,7 @@ def tainted_node(obj: Object) -> TaintedNode:
 def eviction_due_s(
     state: Exposure, now_s: float, seen: Iterable[tuple[Taint, float]] = ()
 ) -> float | None:
-    """Tell when the pod has to go: None never, a time in the past at once."""
+    """Return when the pod has to go: None never, a time in the past at once."""
     due: list[float] = []
     for taint in state.taints:
         fitting = [one for one in state.pod.tolerations if one.tolerates(taint.taint)]

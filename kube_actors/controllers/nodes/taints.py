@@ -23,17 +23,17 @@ OUR_TAINTS = frozenset({NOT_READY, UNREACHABLE, UNSCHEDULABLE, *PRESSURE_TAINTS.
 
 
 def evicts(ready: str) -> bool:
-    """Tell from the Ready condition whether pods have to leave some time: ill, or silent."""
+    """Check whether a Ready status (False or Unknown) calls for eviction."""
     return ready not in ("True", "")
 
 
 def evicting(taints: Iterable[Mapping[str, Any]]) -> bool:
-    """Tell whether pods have to leave now because their node is lost."""
+    """Check whether pods have to leave now because their node is lost."""
     return any(map(is_eviction, taints))
 
 
 def is_eviction(taint: Mapping[str, Any]) -> bool:
-    """Tell whether a taint is the one that has pods leave a lost node."""
+    """Check whether a taint is the one that has pods leave a lost node."""
     return taint["key"] in (NOT_READY, UNREACHABLE) and taint["effect"] == "NoExecute"
 
 
@@ -43,7 +43,7 @@ def lost_key(ready: str) -> str:
 
 
 def wanted_taints(node: NodeRecord, *, evict: bool) -> list[tuple[str, str]]:
-    """Give the (key, effect) of the taints that a node's state calls for."""
+    """Return the (key, effect) of the taints that a node's state calls for."""
     wanted: list[tuple[str, str]] = []
     if node.ready != "True":
         key = lost_key(node.ready)
@@ -62,7 +62,7 @@ def wanted_taints(node: NodeRecord, *, evict: bool) -> list[tuple[str, str]]:
 def retainted(
     taints: Sequence[Mapping[str, Any]], wanted: Sequence[tuple[str, str]], timestamp: str
 ) -> list[dict[str, Any]] | None:
-    """Give the taints with ours as wanted and others untouched; None when nothing changes."""
+    """Return the taints with ours as wanted and others untouched; None when nothing changes."""
     kept = [
         dict(taint)
         for taint in taints

@@ -52,13 +52,13 @@ class Outdated:
 
 
 def node_ttl(obj: Object) -> NodeTtl:
-    """Keep a Node's annotation."""
+    """Cache a Node's annotation."""
     given = (obj["metadata"].get("annotations") or {}).get(ANNOTATION, "")
     return NodeTtl(*identity(obj), given if given in _SIZES else "")
 
 
 def gather(view: View, _key: Key) -> Outdated | None:
-    """Of two that suit the size, the one stays that most nodes have."""
+    """Find nodes with the wrong TTL; if two TTLs fit the cluster size, the commoner one wins."""
     counts = {ttl: view.count("nodes", "ttl", ttl) for ttl in ("", *_SIZES)}
     size = sum(counts.values())
     suiting = (ttl for ttl, (least, most) in _SIZES.items() if least <= size <= most)
@@ -68,7 +68,7 @@ def gather(view: View, _key: Key) -> Outdated | None:
 
 
 def reconcile(state: Outdated, _round: Round) -> tuple[Effect, ...]:
-    """Annotate some of them; what that changes brings on the next."""
+    """Annotate a batch of nodes; the resulting events trigger the next batch."""
     body = {"metadata": {"annotations": {ANNOTATION: state.ttl}}}
     patches = (Patch("Node", "", node.name, body, gone_ok=True) for node in state.nodes[:_AT_ONCE])
     return (Together(tuple(patches), at_most=_UNDER_WAY),)

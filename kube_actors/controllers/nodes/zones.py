@@ -43,9 +43,9 @@ _PLACE = ("topology.kubernetes.io/region", "topology.kubernetes.io/zone")
 
 @frozen
 class ZoneNode(Record):
-    """A node: its region and zone, its Ready condition and since when, and its taints.
+    """A node's zone, Ready status with its transition time, and taints.
 
-    One that is ``excluded`` is emptied as others are, but says nothing of how its zone is.
+    An ``excluded`` node is evicted like others but does not count towards its zone's health.
     """
 
     zone: str
@@ -70,7 +70,7 @@ class Zone:
 
 
 def zone_node(obj: Object) -> ZoneNode:
-    """Keep where a node is and whether it is lost."""
+    """Cache where a node is and whether it is lost."""
     meta = obj["metadata"]
     labels = meta.get("labels") or {}
     ready = find_condition((obj.get("status") or {}).get("conditions"), "Ready") or {}
@@ -86,14 +86,14 @@ def zone_node(obj: Object) -> ZoneNode:
 
 
 def pace_s(well: int, lost: int) -> float | None:
-    """Tell how long to wait between two nodes; None: no node is to be emptied now."""
+    """Return how long to wait between two nodes; None: no node is to be emptied now."""
     if well == 0 or lost < LOST_MIN or lost / (well + lost) < LOST_SHARE:
         return EVICTION_S
     return SLOW_EVICTION_S if well + lost > LARGE_ZONE_NODES else None
 
 
 def reconcile(zone: Zone, round_: Round) -> tuple[Effect, ...]:
-    """Have the node that was lost first emptied, if it is time for one."""
+    """Taint the earliest failed node NoExecute, if the zone's rate limit allows."""
     if not zone.well_anywhere:
         spared = tuple(_tainted(node, round_, evict=False) for node in zone.emptied)
         return (Together(spared),) if spared else ()
@@ -144,7 +144,7 @@ def gather(view: View, key: str) -> Zone | None:
 
 
 def _zone_keys(view: View, old: ZoneNode | None, new: ZoneNode | None) -> list[str]:
-    """Wake the zone of a node; the first that is well, or the last, concerns every zone."""
+    """Enqueue the zone of a node; the first that is well, or the last, concerns every zone."""
     before, after = (node is not None and bool(_well(node)) for node in (old, new))
     if old == new:
         return []

@@ -12,7 +12,7 @@ Condition = dict[str, Any]
 
 
 def find_condition(conditions: Sequence[Condition] | None, type_: str) -> Condition | None:
-    """Give the condition of this type, or None."""
+    """Return the condition of this type, or None."""
     for condition in conditions or ():
         if condition.get("type") == type_:
             return condition
@@ -20,13 +20,13 @@ def find_condition(conditions: Sequence[Condition] | None, type_: str) -> Condit
 
 
 def is_true(conditions: Sequence[Condition] | None, type_: str) -> bool:
-    """Tell whether the condition is there with status "True"."""
+    """Check whether the condition is there with status "True"."""
     found = find_condition(conditions, type_)
     return found is not None and found.get("status") == "True"
 
 
 def set_condition(conditions: Sequence[Condition] | None, new: Condition) -> list[Condition]:
-    """Give the conditions with ``new`` in the place of the one of its type, or at the end."""
+    """Return the conditions with ``new`` in the place of the one of its type, or at the end."""
     result = list(conditions or ())
     for place, old in enumerate(result):
         if old.get("type") == new["type"]:
@@ -41,5 +41,5 @@ def set_condition(conditions: Sequence[Condition] | None, new: Condition) -> lis
 
 
 def drop_condition(conditions: Sequence[Condition] | None, type_: str) -> list[Condition]:
-    """Give the conditions without the one of this type."""
+    """Return the conditions without the one of this type."""
     return [condition for condition in conditions or () if condition.get("type") != type_]

@@ -37,7 +37,7 @@ class Claimant(Whole):
 
 
 def claimant(obj: Object) -> Claimant:
-    """Keep a workload whole, and its selector."""
+    """Cache a workload whole, and its selector."""
     kept, selector = whole(obj), workload_selector((obj.get("spec") or {}).get("selector"))
     where = (kept.namespace, kept.name, kept.uid, kept.resource_version)
     return Claimant(*where, kept.blob, selector)
@@ -58,7 +58,7 @@ def workload(view: View, kind: str, key: Key) -> Object | None:
 
 
 def owner_keys(kind: str) -> WakeUp:
-    """Wake the object of ``kind`` (indexed by ``uid``) that controls the changed one, or did."""
+    """Enqueue the object of ``kind`` (indexed by ``uid``) that controls the changed one, or did."""
 
     def keys(view: View, old: Any, new: Any) -> list[Key]:
         if old == new:
@@ -75,7 +75,7 @@ def owner_keys(kind: str) -> WakeUp:
 
 
 def claimant_keys(kind: str) -> WakeUp:
-    """Wake the owner, or for an orphan those of ``kind`` whose selector matches its labels.
+    """Enqueue the owner, or for an orphan those of ``kind`` whose selector matches its labels.
 
     ``kind`` is kept as records with a ``selector``, indexed by ``uid`` and ``namespace``.
     """
@@ -106,6 +106,6 @@ def workload_selector(selector: Any) -> LabelSelector | None:
 
 
 def scale_path(kind: Kind, namespace: str, name: str) -> str:
-    """Give the path of a workload's Scale."""
+    """Return the path of a workload's Scale."""
     group = f"/apis/{kind.group}" if kind.group else "/api"
     return f"{group}/{kind.version}/namespaces/{namespace}/{kind.plural}/{name}/scale"

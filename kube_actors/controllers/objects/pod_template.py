@@ -44,7 +44,7 @@ def _digest(template: bytes) -> str:
 
 
 def template_hash(digest: str, collisions: int = 0) -> str:
-    """Give the ten characters that name a template; collisions make others."""
+    """Return the ten characters that name a template; collisions make others."""
     return safe_suffix(f"{digest}/{collisions}" if collisions else digest, 10)
 
 

@@ -46,12 +46,12 @@ class PodRecord(Record):
 
     @property
     def finished(self) -> bool:
-        """Whether every container has ended for good: phase Succeeded or Failed."""
+        """Return whether every container has ended for good: phase Succeeded or Failed."""
         return self.phase in FINISHED_PHASES
 
     @property
     def active(self) -> bool:
-        """Whether it counts as a replica: neither finished nor being deleted."""
+        """Return whether it counts as a replica: neither finished nor being deleted."""
         return not self.deleting and not self.finished
 
     @property
@@ -61,21 +61,23 @@ class PodRecord(Record):
 
     @property
     def ready(self) -> bool:
-        """Whether the Ready condition is True; a pod that is being deleted may still be ready."""
+        """Return whether the Ready condition is True; a pod that is being deleted may still be
+        ready.
+        """
         return self.ready_since_s is not None
 
     def available_at_s(self, min_ready_s: float) -> float | None:
-        """Tell from when it is available if nothing happens; None while it is not ready."""
+        """Return from when it is available if nothing happens; None while it is not ready."""
         return None if self.ready_since_s is None else self.ready_since_s + min_ready_s
 
     def available(self, min_ready_s: float, now_s: float) -> bool:
-        """Tell whether it has been ready for ``min_ready_s``; 0 asks for readiness alone."""
+        """Check whether it has been ready for ``min_ready_s``; 0 asks for readiness alone."""
         since = self.available_at_s(min_ready_s)
         return since is not None and (min_ready_s == 0 or since <= now_s)
 
 
 def ready_since_s(obj: Object) -> float | None:
-    """Tell since when the pod's Ready condition is True; None if it is not."""
+    """Return since when the pod's Ready condition is True; None if it is not."""
     ready = find_condition((obj.get("status") or {}).get("conditions"), "Ready")
     if ready is None or ready.get("status") != "True":
         return None
@@ -116,7 +118,7 @@ def _deletion_cost(meta: Mapping[str, Any]) -> int:
 
 
 def pod_record(obj: Object) -> PodRecord:
-    """Keep what replica counting needs of a pod."""
+    """Cache what replica counting needs of a pod."""
     meta, status = obj["metadata"], obj.get("status") or {}
     containers = status.get("containerStatuses") or ()
     return PodRecord(

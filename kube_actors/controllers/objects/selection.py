@@ -34,7 +34,7 @@ def labelled(record: Any) -> tuple[str, ...]:
 
 
 def asked_exactly(selector: LabelSelector) -> dict[str, str]:
-    """Give the labels that a selector asks for with one value; it may ask for more."""
+    """Return the labels that a selector asks for with one value; it may ask for more."""
     return {
         one.key: one.values[0]
         for one in selector.requirements
@@ -43,7 +43,7 @@ def asked_exactly(selector: LabelSelector) -> dict[str, str]:
 
 
 def selecting(namespace: str, asked: Mapping[str, str]) -> tuple[str, ...]:
-    """Index who selects: under the first label it asks for, else under its namespace."""
+    """Return a selector's index key: its first required label, else its namespace."""
     for key in sorted(asked):
         if key not in _NO_PLACES:
             return (_place(namespace, key, asked[key]),)
@@ -51,14 +51,14 @@ def selecting(namespace: str, asked: Mapping[str, str]) -> tuple[str, ...]:
 
 
 def selectors_for(view: View, kind: str, index: str, record: Any) -> list[Any]:
-    """Give those of ``kind``, under ``selecting``, that may select a record with labels."""
+    """Return the objects of ``kind`` whose selector may match a record's labels."""
     return [found for place in labelled(record) for found in view.indexed(kind, index, place)]
 
 
 def chosen_from(
     view: View, kind: str, index: str, namespace: str, asked: Mapping[str, str]
 ) -> Sequence[Any]:
-    """Give a few of ``kind``, under ``labelled``, with all that have the labels asked for."""
+    """Return a small superset of the objects of ``kind`` that have the required labels."""
     places = [_place(namespace, *label) for label in asked.items() if label[0] not in _NO_PLACES]
     best = min(places, key=lambda place: view.count(kind, index, place), default=namespace)
     return view.indexed(kind, index, best)

@@ -56,7 +56,7 @@ def _status_write(about: Reference, body: dict[str, Any]) -> Patch:
 
 
 def _replacing(before: Any, after: Any) -> Any:
-    """Give what makes ``after`` of ``before``: a merge patch keeps keys that it does not name."""
+    """Return what makes ``after`` of ``before``: a merge patch keeps keys that it does not name."""
     if isinstance(before, Mapping) and isinstance(after, Mapping):
         return {**dict.fromkeys(before), **after}
     return after

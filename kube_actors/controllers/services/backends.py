@@ -67,7 +67,7 @@ class ServiceRecord(Record):
     distribution: str = ""
 
     def selects(self, pod: BackendPod) -> bool:
-        """Tell whether the pod has every label of the selector; an empty selector takes none."""
+        """Check whether the pod has every label of the selector; an empty selector takes none."""
         return bool(self.selector) and self.selector.items() <= pod.labels.items()
 
 
@@ -91,7 +91,7 @@ def _sidecars_and_containers(spec: Mapping[str, Any]) -> list[Mapping[str, Any]]
 
 
 def backend_pod(obj: Object) -> BackendPod:
-    """Keep what a Service needs of a pod."""
+    """Cache what a Service needs of a pod."""
     spec, status = obj.get("spec") or {}, obj.get("status") or {}
     ips = tuple(entry["ip"] for entry in status.get("podIPs") or () if entry.get("ip"))
     if not ips and status.get("podIP"):
@@ -121,7 +121,7 @@ def backend_pod(obj: Object) -> BackendPod:
 
 
 def service_record(obj: Object) -> ServiceRecord:
-    """Keep what its endpoints need of a Service."""
+    """Cache what its endpoints need of a Service."""
     spec = obj.get("spec") or {}
     external = spec.get("type") == "ExternalName"
     noted = obj["metadata"].get("annotations") or {}
@@ -140,7 +140,7 @@ def service_record(obj: Object) -> ServiceRecord:
 
 
 def service_keys_of_pod(view: View, old: BackendPod | None, new: BackendPod | None) -> list[str]:
-    """Wake every Service that selects the pod or did so before; nothing if nothing changed."""
+    """Enqueue every Service that selects the pod or did so before; nothing if nothing changed."""
     if old == new:
         return []
     states = [pod for pod in (new, old) if pod is not None]
@@ -155,7 +155,7 @@ def service_keys_of_pod(view: View, old: BackendPod | None, new: BackendPod | No
 
 
 def pods_of(view: View, service: ServiceRecord) -> list[BackendPod]:
-    """Give the pods that a Service selects."""
+    """Return the pods that a Service selects."""
     found = chosen_from(view, "pods", "labelled", service.namespace, service.selector)
     return [pod for pod in found if service.selects(pod)]
 
@@ -172,7 +172,7 @@ WATCHES = (
 
 
 def address_of(pod: BackendPod, family: str) -> str:
-    """Give the pod's address of a family, "" if it has none."""
+    """Return the pod's address of a family, "" if it has none."""
     for ip in pod.ips:
         if (":" in ip) == (family == "IPv6"):
             return ip
@@ -212,7 +212,7 @@ def target_reference(pod: BackendPod) -> dict[str, str]:
 
 
 def published_labels(service: ServiceRecord) -> dict[str, str]:
-    """Give the labels that a Service's endpoints inherit."""
+    """Return the labels that a Service's endpoints inherit."""
     labels = {key: text for key, text in service.labels.items() if key != HEADLESS}
     if service.headless:
         labels[HEADLESS] = ""

@@ -48,7 +48,7 @@ class EndpointsRecord(Record):
 
 
 def endpoints_record(obj: Object) -> EndpointsRecord:
-    """Keep an Endpoints object."""
+    """Cache an Endpoints object."""
     meta = obj["metadata"]
     return EndpointsRecord(
         *identity(obj),
@@ -123,7 +123,7 @@ def _new(service: ServiceRecord, wanted: list[Any], labels: dict[str, str], over
 
 
 def subsets(service: ServiceRecord, pods: Sequence[BackendPod]) -> tuple[list[Any], str]:
-    """Give the subsets, and "truncated" if not every address found a place."""
+    """Return the subsets, and "truncated" if not every address found a place."""
     family = service.families[0]
     placed = []
     for pod in pods:

@@ -24,7 +24,7 @@ class NodeZone(Record):
 
 
 def node_zone(obj: Object) -> NodeZone:
-    """Keep where a node is, and how much it weighs."""
+    """Cache where a node is, and how much it weighs."""
     labels, status = obj["metadata"].get("labels") or {}, obj.get("status") or {}
     counts = (
         is_true(status.get("conditions"), "Ready")
@@ -35,7 +35,7 @@ def node_zone(obj: Object) -> NodeZone:
 
 
 def give_hints(distribution: str, endpoints: Sequence[Object], nodes: Iterable[NodeZone]) -> None:
-    """Add them to the ready ``endpoints`` of a family; ``AUTO`` weighs ``nodes``."""
+    """Add topology hints to one family's ready endpoints; ``AUTO`` weighs zones by node CPU."""
     ready = [each for each in endpoints if each["conditions"]["ready"]] if distribution else []
     zones = [each.get("zone", "") for each in ready]
     for each, zone in zip(

@@ -70,7 +70,7 @@ class Mirror:
 
 
 def hand_written(obj: Object) -> HandWritten:
-    """Keep what is mirrored of an Endpoints object."""
+    """Cache what is mirrored of an Endpoints object."""
     meta = obj["metadata"]
     labels, notes = meta.get("labels") or {}, meta.get("annotations") or {}
     left_alone = labels.get(SKIP) == "true" or LEADER in notes
@@ -80,7 +80,7 @@ def hand_written(obj: Object) -> HandWritten:
 
 
 def unselecting(obj: Object) -> Unselecting:
-    """Keep whether a Service selects pods."""
+    """Cache whether a Service selects pods."""
     return Unselecting(*identity(obj), not (obj.get("spec") or {}).get("selector"))
 
 

@@ -53,7 +53,7 @@ class Blocks:
 
 
 def block(obj: Object) -> Block:
-    """Keep a ServiceCIDR."""
+    """Cache a ServiceCIDR."""
     meta = obj["metadata"]
     cidrs = (obj.get("spec") or {}).get("cidrs") or ()
     networks = tuple(ip_network(each, strict=False) for each in cidrs)
@@ -63,7 +63,7 @@ def block(obj: Object) -> Block:
 
 
 def address(obj: Object) -> Record:
-    """Keep an address: its name is all that it says."""
+    """Cache an address: its name is all that it says."""
     return Record(*identity(obj))
 
 
@@ -73,7 +73,7 @@ def _within(name: str, blocks: Sequence[Block]) -> bool:
 
 
 def reconcile(state: Blocks, round_: Round) -> tuple[Effect, ...]:
-    """Protect a block and call it ready; let it go when no address needs it."""
+    """Add the finalizer and Ready condition; remove the finalizer once no address needs it."""
     kept = state.block
     if not kept.deleting:
         if FINALIZER not in kept.finalizers:
@@ -116,14 +116,14 @@ def gather(view: View, key: str) -> Blocks | None:
 
 
 def _keys_of_address(view: View, _old: Record | None, new: Record | None) -> list[str]:
-    """Wake the blocks that wait for their last address to go."""
+    """Enqueue the blocks that wait for their last address to go."""
     if new is not None:
         return []
     return [one.name for one in view.values("servicecidrs") if one.deleting]
 
 
 def _keys(view: View, old: Block | None, new: Block | None) -> list[str]:
-    """Wake a block, and those that wait for another to take their addresses."""
+    """Enqueue a block, and those that wait for another to take their addresses."""
     if old == new:
         return []
     waiting = (one.name for one in view.values("servicecidrs") if one.deleting)

@@ -150,7 +150,7 @@ def _group_effects(
 
 
 def _relabelled(slice_: SliceRecord, publisher: Publisher) -> Object:
-    """Give the patch of a slice's metadata that makes them what the publisher wants."""
+    """Return the patch of a slice's metadata that makes them what the publisher wants."""
     both = {
         "labels": (slice_.labels, publisher.labels),
         "annotations": (slice_.annotations, publisher.annotations),

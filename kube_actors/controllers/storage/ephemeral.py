@@ -56,7 +56,7 @@ class PodClaims:
 
 
 def ephemeral_pod(pod: Object) -> EphemeralPod:
-    """Keep the templates of a pod's ephemeral volumes."""
+    """Cache the templates of a pod's ephemeral volumes."""
     name = pod["metadata"]["name"]
     templates = tuple(
         (f"{name}-{volume['name']}", kept_json(volume["ephemeral"]["volumeClaimTemplate"]))
@@ -67,7 +67,7 @@ def ephemeral_pod(pod: Object) -> EphemeralPod:
 
 
 def owned_claim(claim: Object) -> OwnedClaim:
-    """Keep whose a claim is."""
+    """Cache whose a claim is."""
     return OwnedClaim(*identity(claim), controller_uid(claim))
 
 

@@ -59,7 +59,7 @@ class Held:
 
 
 def protected(obj: Object) -> Protected:
-    """Keep what tells whether an object may go."""
+    """Cache what tells whether an object may go."""
     meta = obj["metadata"]
     return Protected(
         *identity(obj),
@@ -85,7 +85,7 @@ def claims_of(pod: Object) -> tuple[str, ...]:
 
 
 def claiming_pod(pod: Object) -> ClaimingPod:
-    """Keep which claims a pod uses."""
+    """Cache which claims a pod uses."""
     return ClaimingPod(*identity(pod), claims=claims_of(pod))
 
 
@@ -94,13 +94,13 @@ def _claim_keys(pod: ClaimingPod) -> Iterable[str]:
 
 
 def _keys_of_pod(_view: View, old: ClaimingPod | None, new: ClaimingPod | None) -> Iterable[str]:
-    """Wake the claims that a pod has stopped to use."""
+    """Enqueue the claims that a pod has stopped to use."""
     kept = new.claims if new is not None else ()
     return [key for key in (_claim_keys(old) if old else ()) if split_key(key)[1] not in kept]
 
 
 def reconcile(state: Held, round_: Round) -> tuple[Effect, ...]:
-    """Protect what has no finalizer yet, let go what is deleted and not used."""
+    """Add the protection finalizer, or remove it from a deleted, unused object."""
     record, finalizer = state.record, state.finalizer
     if not record.deleting:
         if finalizer in record.finalizers:

@@ -28,7 +28,7 @@ class Offered:
 
 
 def look_after(state: Offered, round_: Round) -> tuple[Effect, ...]:
-    """Decide about one volume."""
+    """Update a volume's phase, and reclaim it if its claim is gone."""
     record, wanted = state.volume, state.volume.volume.claimed
     if not wanted or not wanted[2]:
         return _in_phase(record, "Available")

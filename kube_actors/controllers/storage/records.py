@@ -59,7 +59,7 @@ class VolumeRecord(Record):
 
     @property
     def made_here(self) -> bool:
-        """Whether its provisioner is our own."""
+        """Return whether its provisioner is our own."""
         return self.provisioner == LOCAL_PROVISIONER
 
 
@@ -73,7 +73,7 @@ class ClassRecord(Record):
 
 
 def claim_record(claim: Object) -> ClaimRecord:
-    """Keep what binding needs of a claim."""
+    """Cache what binding needs of a claim."""
     status, annotations = claim.get("status") or {}, claim["metadata"].get("annotations") or {}
     return ClaimRecord(
         *identity(claim),
@@ -87,7 +87,7 @@ def claim_record(claim: Object) -> ClaimRecord:
 
 
 def volume_record(volume: Object) -> VolumeRecord:
-    """Keep what binding needs of a volume."""
+    """Cache what binding needs of a volume."""
     spec, annotations = volume.get("spec") or {}, volume["metadata"].get("annotations") or {}
     return VolumeRecord(
         *identity(volume),
@@ -102,7 +102,7 @@ def volume_record(volume: Object) -> VolumeRecord:
 
 
 def class_record(storage_class: Object) -> ClassRecord:
-    """Keep what making volumes needs of a class."""
+    """Cache what making volumes needs of a class."""
     policy = storage_class.get("reclaimPolicy") or "Delete"
     options = bool(storage_class.get("parameters") or storage_class.get("mountOptions"))
     return ClassRecord(*identity(storage_class), project_class(storage_class), policy, options)

@@ -43,7 +43,7 @@ class TemplateRevision(Record):
 
 
 def template_revision(obj: Object) -> TemplateRevision:
-    """Keep the template in a ControllerRevision."""
+    """Cache the template in a ControllerRevision."""
     data = obj.get("data")
     spec = (data.get("spec") if isinstance(data, dict) else None) or {}
     template = {key: value for key, value in (spec.get("template") or {}).items() if key[0] != "$"}

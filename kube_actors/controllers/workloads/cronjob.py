@@ -93,7 +93,7 @@ class Timing:
 
 
 def cron_child(obj: Object) -> CronChild:
-    """Keep whether a Job has ended."""
+    """Cache whether a Job has ended."""
     status = obj.get("status") or {}
     ended = next(
         (type_ for type_ in ("Complete", "Failed") if is_true(status.get("conditions"), type_)), ""
@@ -109,7 +109,7 @@ def cron_child(obj: Object) -> CronChild:
 
 
 def reconcile(state: CronState, round_: Round) -> tuple[Effect, ...]:
-    """Make what is due, tidy what is over, and say when to look again."""
+    """Create the due Job, delete Jobs beyond the history limits, and requeue for the next run."""
     cronjob = state.cronjob
     meta, spec = cronjob["metadata"], cronjob["spec"]
     owner = reference_to(cronjob)
@@ -203,7 +203,7 @@ def _news(state: CronState, owner: Reference) -> list[Effect]:
 def _serve(
     state: CronState, owner: Reference, timing: Timing, active: Sequence[CronChild]
 ) -> tuple[list[Effect], bool]:
-    """Give the effects for the time that is due, and whether it is served now."""
+    """Return the effects for the time that is due, and whether it is served now."""
     if timing.due_s is None:
         return [], False
     effects: list[Effect] = []

@@ -96,13 +96,13 @@ class BudgetState:
 
 
 def scale_record(obj: Object) -> ScaleRecord:
-    """Keep a workload's scale."""
+    """Cache a workload's scale."""
     replicas = (obj.get("spec") or {}).get("replicas", 1)
     return ScaleRecord(*identity(obj), owner_uid=controller_uid(obj), replicas=replicas)
 
 
 def budget_pod(obj: Object) -> BudgetPod:
-    """Keep what is counted of a pod."""
+    """Cache what is counted of a pod."""
     owners = (one for one in obj["metadata"].get("ownerReferences") or () if one.get("controller"))
     named = next(((one["apiVersion"], one["kind"], one["name"]) for one in owners), ())
     counted = asdict(pod_record(obj), recurse=False)
@@ -117,14 +117,14 @@ def _selector(budget: Object) -> LabelSelector | None:
 
 
 def budget_record(obj: Object) -> BudgetRecord:
-    """Keep a budget whole, and its selector."""
+    """Cache a budget whole, and its selector."""
     kept = whole(obj)
     where = (kept.namespace, kept.name, kept.uid, kept.resource_version)
     return BudgetRecord(*where, kept.blob, _selector(obj))
 
 
 def expected_and_desired(state: BudgetState, round_: Round) -> tuple[int, int]:
-    """Give how many pods there should be and how many of them must be healthy.
+    """Return how many pods there should be and how many of them must be healthy.
 
     Raises Uncountable for a pod whose controller has no scale, and Unanswered.
     """
@@ -287,7 +287,7 @@ def _selecting(budget: BudgetRecord) -> tuple[str, ...]:
 
 
 def _scale_keys(view: View, old: ScaleRecord | None, new: ScaleRecord | None) -> list[str]:
-    """Wake every budget of the namespace: workloads change scale seldom."""
+    """Enqueue every budget of the namespace: workloads change scale seldom."""
     record = new if new is not None else old
     if old == new or record is None:
         return []

@@ -91,7 +91,7 @@ class ReplicaSetState:
 
 
 def replicaset_record(obj: Object) -> ReplicaSetRecord:
-    """Keep what replica counting needs of a ReplicaSet."""
+    """Cache what replica counting needs of a ReplicaSet."""
     meta, spec = obj["metadata"], obj.get("spec") or {}
     template, selector = spec.get("template") or {}, spec.get("selector")
     if obj["kind"] == "ReplicationController":

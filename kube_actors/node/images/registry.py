@@ -42,7 +42,7 @@ class _Rejected(Exception):
 
 
 def pull(store: ImageStore, name: str, logins: Sequence[str], given_up: threading.Event) -> None:
-    """Make a name mean what it means at its registry; each login is tried, and at last none.
+    """Pull an image from its registry, trying each login and then anonymous access.
 
     An image that has not changed costs one HEAD request. Raises BadImage.
     """

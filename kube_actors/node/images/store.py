@@ -50,7 +50,7 @@ _ZSTD = (b"\x28\xb5\x2f\xfd", *(b"%c\x2a\x4d\x18" % first for first in range(0x5
 
 @contextmanager
 def refusing() -> Iterator[None]:
-    """Make BadImage of whatever a stranger's bytes may cause."""
+    """Convert errors caused by untrusted image data to BadImage."""
     try:
         yield
     except (LookupError, TypeError, AttributeError, OverflowError, RecursionError) as error:
@@ -138,7 +138,7 @@ class StoredImage:
 
 
 class ImageStore:
-    """In $KUBE_ACTORS_IMAGES, else in the user's cache; made when the first image comes."""
+    """The image store in $KUBE_ACTORS_IMAGES or the user's cache, created on first use."""
 
     def __init__(self) -> None:
         cache = os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache")

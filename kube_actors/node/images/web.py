@@ -103,7 +103,7 @@ class Server:
         self.terminated_at = self.terminated_at or time.monotonic()
 
     def timeout_ms(self) -> float | None:
-        """How long to poll until something is due; None with no client and no end near."""
+        """Return how long to poll until something is due; None with no client and no end near."""
         due = [c.answer_at for c in self.connections.values() if c.answer_at]
         if self.terminated_at:
             due.append(time.monotonic() + 0.05)

@@ -106,7 +106,7 @@ class Plan:
 
 
 def deadline_at(pod: Object, observed: Observed) -> float:
-    """When activeDeadlineSeconds runs out (unix seconds, inf without one)."""
+    """Return when activeDeadlineSeconds runs out (unix seconds, inf without one)."""
     seconds = pod["spec"].get("activeDeadlineSeconds")
     if seconds is None:
         return float("inf")
@@ -143,12 +143,12 @@ def decide(pod: Object, observed: Observed, patience: Patience, now: float) -> P
 
 
 def is_deleted(pod: Object, observed: Observed) -> bool:
-    """Say whether the pod is being deleted, or is gone from the API already."""
+    """Check whether the pod is being deleted, or is gone from the API already."""
     return observed.gone or bool(pod["metadata"].get("deletionTimestamp"))
 
 
 def is_ending(pod: Object, containers: Containers, observed: Observed, now: float) -> bool:
-    """Say whether the pod is terminating or has finished: none of its containers starts again."""
+    """Check whether the pod is terminating or has finished: none of its containers starts again."""
     return (
         is_deleted(pod, observed)
         or (pod.get("status") or {}).get("phase") in TERMINAL
@@ -208,7 +208,7 @@ def _advance(
 
 
 def _in_turn(containers: Containers, observed: Observed) -> Iterator[Assessment]:
-    """Give those whose turn has come: none behind an init container that is not through."""
+    """Return those whose turn has come: none behind an init container that is not through."""
     apps = containers.of(Role.APP)
     begun = any(f.run is not None and not f.outlived and f.name not in observed.stale for f in apps)
     for found in containers.of(Role.INIT, Role.SIDECAR):

@@ -90,7 +90,7 @@ def _share(asked: bytes) -> Share:
 
 
 def unsuited(pod: Object, offer: Offer) -> Rejection | None:
-    """Return why the pod is not for this node, whoever else is there."""
+    """Return why the pod cannot run on this node regardless of other pods, or None."""
     spec = pod["spec"]
     for sysctl in (spec.get("securityContext") or {}).get("sysctls") or ():
         if sysctl["name"].replace("/", ".") not in _SAFE_SYSCTLS:
@@ -127,7 +127,7 @@ class Room:
         self._ports += share.ports
 
     def give_back(self, share: Share) -> None:
-        """Count no more what was taken."""
+        """Release a pod's resources and host ports."""
         self._used.subtract(share.requests)
         for port in share.ports:
             self._ports.remove(port)
@@ -153,7 +153,7 @@ class Room:
         return None
 
     def has_taken_ports(self, share: Share) -> bool:
-        """Say whether a share asks for a port of the node that somebody has."""
+        """Check whether a pod requests a host port that is in use."""
         return any(ports_collide(wanted, taken) for wanted in share.ports for taken in self._ports)
 
     def resize(self, held: Share, wanted: Share, offer: Offer) -> Rejection | None:

@@ -69,17 +69,17 @@ class Assessment:
 
     @property
     def running(self) -> bool:
-        """Whether its newest run has been started and has not ended."""
+        """Return whether its newest run has been started and has not ended."""
         return self.run is not None and self.run.state is ContainerState.RUNNING
 
     @property
     def alive(self) -> bool:
-        """Whether its newest run has not ended: one that is only created counts."""
+        """Return whether its newest run has not ended: one that is only created counts."""
         return self.run is not None and self.run.state is not ContainerState.EXITED
 
     @property
     def succeeded(self) -> bool:
-        """Whether it ended with 0 and will not be started again."""
+        """Return whether it ended with 0 and will not be started again."""
         return self.need is Need.DONE and self.run is not None and self.run.exit_code == 0
 
 
@@ -96,7 +96,7 @@ class Containers:
 
 
 def images_of(pod: Object, container: Container) -> Iterator[tuple[ImageSpec, str]]:
-    """Give the container's image and those that it mounts, each with its pull policy."""
+    """Return the container's image and those that it mounts, each with its pull policy."""
     own = ImageSpec(container.get("image", ""), bool(container.get("command")))
     yield own, container.get("imagePullPolicy", "")
     for volume in pod["spec"].get("volumes") or ():

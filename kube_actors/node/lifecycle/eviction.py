@@ -26,9 +26,9 @@ class Written:
 
 
 def eviction_rank(priority: int, used: int, requested: int | None) -> tuple[bool, int, int]:
-    """Who uses more than he asked for goes first, then the least important, then the greediest.
+    """Return the eviction sort key: over its request first, then by priority, then by excess.
 
-    ``requested`` is None for what nobody can ask for: inodes and process numbers.
+    ``requested`` is None for resources that cannot be requested: inodes and PIDs.
     """
     excess = used - (requested or 0)
     return requested is not None and excess <= 0, priority, -excess

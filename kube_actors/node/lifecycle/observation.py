@@ -49,9 +49,9 @@ class Rejection:
 
 @frozen
 class Eviction:
-    """Why the node ends a pod that it had taken, and how long at most that pod has for it.
+    """Why the kubelet evicts an admitted pod, and the maximum grace period.
 
-    It is no ``disruption`` if the pod is itself to blame: a Job counts that as a failure.
+    ``disruption`` is False if the pod itself is at fault: a Job counts that as a failure.
     """
 
     reason: str

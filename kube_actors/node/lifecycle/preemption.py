@@ -25,7 +25,7 @@ class Tenant:
 
 
 def preempted(lacking: Amounts, tenants: Sequence[Tenant]) -> list[Tenant]:
-    """Return who goes so that nothing is ``lacking``; nobody if all of them would not do."""
+    """Return the pods to evict to free ``lacking``; none if evicting all would not suffice."""
     if _left(lacking, tenants):
         return []
     chosen: list[Tenant] = []

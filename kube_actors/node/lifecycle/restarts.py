@@ -44,14 +44,14 @@ def definition_of(container: Container) -> str:
 
 
 def is_outdated(container: Container, run: ContainerStatus) -> bool:
-    """Say whether the container was changed since this run of it began."""
+    """Check whether the container was changed since this run of it began."""
     return run.origin.definition not in ("", definition_of(container))
 
 
 def restarts(
     pod: Object, container: Container, role: Role, run: ContainerStatus, *, stopped: bool
 ) -> bool:
-    """Say whether an ended run is followed by another; a ``stopped`` one has not succeeded."""
+    """Check whether an ended run is followed by another; a ``stopped`` one has not succeeded."""
     if role is Role.EPHEMERAL:
         return False
     if _action(container, run.exit_code) or (stopped and is_outdated(container, run)):
@@ -63,7 +63,7 @@ def restarts(
 
 
 def may_restart_all(container: Container) -> bool:
-    """Say whether any end of this container has the whole pod begin anew."""
+    """Check whether any end of this container has the whole pod begin anew."""
     return any(rule["action"] == _ALL for rule in container.get("restartPolicyRules") or ())
 
 

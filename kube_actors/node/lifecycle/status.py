@@ -99,7 +99,7 @@ def _containers(
 
 
 def _has_initialized(containers: Containers, old: dict[str, Status]) -> bool:
-    """Say whether a finished pod had got as far as its app containers."""
+    """Check whether a finished pod had got as far as its app containers."""
     init, apps = containers.of(Role.INIT, Role.SIDECAR), containers.of(Role.APP)
     if not init or any(found.run is not None for found in apps):
         return True

@@ -43,7 +43,7 @@ _PREEMPTED = "Preempted in order to admit critical pod"
 
 
 class Allocator:
-    """One per kubelet, which keeps ``offer`` up to date."""
+    """A kubelet's resource allocator; the kubelet keeps ``offer`` up to date."""
 
     def __init__(self, context: NodeContext) -> None:
         self._context = context

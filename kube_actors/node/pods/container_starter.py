@@ -46,7 +46,7 @@ HOOK_S_MAX = 365 * 86400.0
 
 
 class ContainerStarter:
-    """One per kubelet."""
+    """Pulls images, starts containers and runs their hooks for one kubelet."""
 
     def __init__(
         self,

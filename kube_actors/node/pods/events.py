@@ -16,7 +16,7 @@ _UNPULLED = {"ErrImageNeverPull": "ErrImageNeverPull", "InvalidImageName": "Insp
 
 
 class Events:
-    """The recorder and its task begin with the first event: a silent node costs neither."""
+    """A kubelet's event recorder, started lazily with the first event."""
 
     def __init__(self, client: Client, node: str, tasks: Tasks, *, normal: bool) -> None:
         self._client = client

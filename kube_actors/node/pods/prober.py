@@ -29,7 +29,7 @@ from kube_actors.node.runtimes import ContainerStatus, ProbeKind
 
 
 class Prober:
-    """One per kubelet; a pod whose verdict changed comes into its queue."""
+    """A kubelet's probe manager; enqueues a pod when a probe verdict changes."""
 
     def __init__(self, context: NodeContext) -> None:
         self._clock = context.clock

@@ -18,7 +18,7 @@ Step = Callable[[PodEntry], Awaitable[None]]
 
 
 class PodQueue:
-    """``pods`` are the node's by uid; nothing happens before ``open``."""
+    """Work queue of a node's ``pods``, by UID; idle until ``open`` is called."""
 
     def __init__(
         self,
@@ -38,14 +38,14 @@ class PodQueue:
         self.closed = False
 
     def open(self, step: Step) -> None:
-        """Have ``step`` decide on every pod now, and on each whenever it is to be looked at."""
+        """Sync every pod with ``step`` now, and again whenever it is enqueued."""
         self._step = step
         for uid in self._pods:
             self.look(uid)
         self.nudge()
 
     def look(self, uid: str) -> None:
-        """Decide on the pod again soon; one that is not the node's (any more) is ignored."""
+        """Enqueue a pod for a sync; unknown UIDs are ignored."""
         entry = self._pods.get(uid)
         if entry is None or self._step is None or self.closed:
             return
@@ -55,7 +55,7 @@ class PodQueue:
             self._tasks.start_soon(self._decide, self._step, entry)
 
     def look_at(self, entry: PodEntry, when: float) -> None:
-        """Decide again at ``when`` (unix seconds) though nothing happens; the earliest counts."""
+        """Schedule a sync at ``when`` (unix seconds); the earliest time wins."""
         now = self._actor.clock.now()
         if when < entry.timer_at or entry.timer_at <= now:
             entry.timer_at = when
@@ -67,7 +67,7 @@ class PodQueue:
         self.nudge()
 
     def nudge(self) -> None:
-        """Set the alarm earlier, if it would ring after what the runtime has just planned."""
+        """Move the timer forward if the runtime or the node has an earlier deadline."""
         due_at = min(self._timers.due_at, self._runtime.next_due())
         if due_at < self._alarm_at and self._step is not None and not self.closed:
             if self._alarm is not None:

@@ -22,7 +22,7 @@ _NOT_FOUND, _CONFLICT = 404, 409
 
 
 class StatusWriter:
-    """``written`` is called with a pod's uid when an answer of the API may change its plan."""
+    """Pod status writer; calls ``written`` with a pod's UID when a response may change its plan."""
 
     def __init__(self, client: Client, tasks: Tasks, written: Callable[[str], None]) -> None:
         self._client = client.hurried(attempt_s=ATTEMPT_S)

@@ -41,7 +41,7 @@ class _Given:
 
 
 class PodTokens:
-    """``changed`` is called with a pod's uid when its tokens are to be written anew."""
+    """Token cache; calls ``changed`` with a pod's UID when its tokens need rewriting."""
 
     def __init__(self, client: Client, tasks: Tasks, changed: Callable[[str], None]) -> None:
         self._client = client

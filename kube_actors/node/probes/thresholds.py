@@ -76,7 +76,7 @@ def first_track(spec: ProbeSpec, running_since: float, now: float) -> ProbeTrack
 
 
 def is_early(track: ProbeTrack, spec: ProbeSpec) -> bool:
-    """Say whether the next probe is an extra one, whose failure is neither counted nor reported.
+    """Check whether the next probe is an extra one, whose failure is neither counted nor reported.
 
     A kubelet's probes tick independently of the container's start, so it usually has a period
     before the first. Here a startup probe without a delay also runs at the very start, and the

@@ -58,7 +58,7 @@ class ProbeKind(StrEnum):
 
 
 class RuntimeRefused(Exception):
-    """The runtime cannot do it; ``reason`` is what a container's waiting state shows."""
+    """A runtime operation failed; ``reason`` appears in the container's waiting state."""
 
     def __init__(self, reason: str, message: str) -> None:
         super().__init__(f"{reason}: {message}")
@@ -291,7 +291,7 @@ class ContainerRuntime(Protocol):
 
     @property
     def uses_files(self) -> bool:
-        """Whether there are real files and processes; see the class."""
+        """Return whether there are real files and processes; see the class."""
 
     @property
     def root_dir(self) -> Path | None:
@@ -313,24 +313,24 @@ class ContainerRuntime(Protocol):
         """End everything that still runs and release it; done by whoever made the runtime."""
 
     def shortcoming(self) -> str:
-        """Say what this machine does not let it do that it is there for; "" for nothing.
+        """Return a description of features that this machine does not support, or "".
 
-        It may be known only once a sandbox has been run.
+        It may be known only after a sandbox has been run.
         """
 
     def handles(self, handler: str) -> bool:
-        """Say whether it runs pods whose RuntimeClass names this handler."""
+        """Check whether it runs pods whose RuntimeClass names this handler."""
 
     def next_due(self) -> float:
-        """When ``advance`` must be called next (unix seconds, inf if it drives itself)."""
+        """Return when ``advance`` must be called next (unix seconds, inf if it drives itself)."""
 
     def advance(self, now: float) -> None:
         """Let everything happen that is due; listeners are called for what changed."""
 
     async def run_sandbox(self, config: SandboxConfig, now: float) -> None:
-        """Begin to make the pod's place; it may be STARTING for a while.
+        """Begin to create the pod's sandbox; it may be STARTING for a while.
 
-        It may get another address than it was to have. Raises OSError.
+        It may get a different IP address than requested. Raises OSError.
         """
 
     async def stop_sandbox(self, pod_uid: str, now: float) -> None:
@@ -380,18 +380,19 @@ class ContainerRuntime(Protocol):
     def open_session(
         self, container_id: str, config: SessionConfig
     ) -> AbstractAsyncContextManager[Session]:
-        """Begin to talk to a program; leaving ends a command that still runs.
+        """Open an exec or attach session; leaving the context ends a running command.
 
-        Entering raises RuntimeRefused: ``NotRunning`` for the container, else for the command.
+        Entering raises RuntimeRefused: ``NotRunning`` for the container, other reasons for the
+        command.
         """
 
     def scripted_probe(
         self, container_id: str, kind: ProbeKind, now: float
     ) -> ScriptedProbe | None:
-        """None: there is something real to probe."""
+        """Return a simulated probe result, or None if a real probe must be run."""
 
     def read_log(self, container_id: str, query: LogQuery) -> AsyncGenerator[bytes, None]:
         """Chunks of whole lines until the end, or while it runs if ``follow``."""
 
     def stats(self, container_ids: Iterable[str]) -> Mapping[str, ContainerStats]:
-        """Return what each of these uses that runs and is real; one look serves them all."""
+        """Return the usage of those containers that are real and running, from one sample."""

@@ -75,7 +75,7 @@ class Security:
         return (*_CALLS.split(), *(() if "SYS_ADMIN" in self.capabilities else _ADMIN_CALLS))
 
     def refusal(self, image_user: int) -> str:
-        """Say why it must not run; "" if it may."""
+        """Return why it must not run; "" if it may."""
         if unknown := sorted({*self.add, *self.drop} - {"ALL", *CAPABILITIES}):
             return f"there is no capability {unknown[0]}: see capabilities(7)"
         if self.non_root and self.user == 0:

@@ -36,7 +36,7 @@ class _Look:
 
 
 class UsageMeter:
-    """``read`` may be called by many at once."""
+    """Measures pod CPU and memory usage; ``read`` may be called concurrently."""
 
     def __init__(
         self, runtime: ContainerRuntime, pods: Mapping[str, PodEntry], clock: Clock

@@ -53,7 +53,7 @@ def has_files(volume: dict[str, Any]) -> bool:
 
 
 def is_supported(volume: dict[str, Any]) -> bool:
-    """Whether this node can make the volume at all (no claims, no CSI, no other drivers)."""
+    """Return whether this node can make the volume at all (no claims, no CSI, no other drivers)."""
     return has_files(volume) or "emptyDir" in volume or "hostPath" in volume
 
 
@@ -70,7 +70,7 @@ def references(volume: dict[str, Any]) -> list[Reference]:
 
 
 def has_bundles(volume: dict[str, Any]) -> bool:
-    """Whether the volume shows ClusterTrustBundles."""
+    """Return whether the volume shows ClusterTrustBundles."""
     return any("clusterTrustBundle" in source for source in _sources(volume))
 
 

@@ -38,15 +38,15 @@ class Daemons:
     now_s: float
 
     def on(self, node: str) -> list[PodRecord]:
-        """Give the pods of a node that run or will."""
+        """Return the pods of a node that run or will."""
         return [pod for pod in self.by_node.get(node, ()) if pod.active]
 
     def is_new(self, pod: PodRecord) -> bool:
-        """Tell whether a pod is made of the present template."""
+        """Check whether a pod is made of the present template."""
         return pod.labels.get(HASH_LABEL) == self.hash
 
     def available(self, pod: PodRecord) -> bool:
-        """Tell whether a pod has been ready for long enough."""
+        """Check whether a pod has been ready for long enough."""
         return pod.available(self.spec.get("minReadySeconds", 0), self.now_s)
 
     def most(self, member: str) -> int:
@@ -57,7 +57,7 @@ class Daemons:
 
     @property
     def rolling(self) -> bool:
-        """Whether old pods are replaced without being asked."""
+        """Return whether old pods are replaced without being asked."""
         strategy = self.spec.get("updateStrategy") or {}
         return bool(strategy.get("type", "RollingUpdate") == "RollingUpdate")
 
@@ -103,7 +103,7 @@ def _surplus(daemons: Daemons, surging: bool) -> list[PodRecord]:
 
 
 def _replace(daemons: Daemons) -> tuple[list[PodRecord], list[str]]:
-    """Give the old pods that may go now."""
+    """Return the old pods that may go now."""
     ill: list[PodRecord] = []
     serving: list[PodRecord] = []
     unavailable = 0
@@ -117,7 +117,7 @@ def _replace(daemons: Daemons) -> tuple[list[PodRecord], list[str]]:
 
 
 def _surge(daemons: Daemons) -> tuple[list[PodRecord], list[str]]:
-    """Give the old pods whose successors are available, and nodes that get a successor now."""
+    """Return the old pods whose successors are available, and nodes that get a successor now."""
     done: list[PodRecord] = []
     ill: list[str] = []
     serving: list[str] = []

@@ -43,12 +43,12 @@ class Places:
 
 
 def daemon_node(obj: Object) -> DaemonNode:
-    """Keep a node's labels and taints."""
+    """Cache a node's labels and taints."""
     return DaemonNode(*identity(obj), labels=labels_of(obj), taints=taints_of(obj))
 
 
 def daemon_pod(obj: Object) -> PodRecord:
-    """Keep a pod under the node it is bound to or, before that, meant for."""
+    """Cache a pod under the node it is bound to or, before that, meant for."""
     record = pod_record(obj)
     if record.node or not record.owner_uid:
         return record
@@ -62,14 +62,14 @@ def daemon_pod(obj: Object) -> PodRecord:
 
 
 def tolerations(spec: Mapping[str, Any]) -> list[Mapping[str, Any]]:
-    """Give a daemon's tolerations: its template's, and those that every daemon has."""
+    """Return the template's tolerations plus the default DaemonSet tolerations."""
     everyone = [*_TOLERATED, *([_TOLERATED_BY_THE_HOST] if spec.get("hostNetwork") else [])]
     given = [{"key": key, "operator": "Exists", "effect": effect} for key, effect in everyone]
     return [*(spec.get("tolerations") or ()), *given]
 
 
 def places_for(template: Mapping[str, Any], nodes: Sequence[DaemonNode]) -> Places:
-    """Name the nodes for a daemon; whether they have room is the scheduler's to say."""
+    """Return the eligible nodes; resource fit is left to the scheduler."""
     spec = template.get("spec") or {}
     selector, terms = spec.get("nodeSelector") or {}, required_terms(spec)
     tolerated = tolerations_of({"tolerations": tolerations(spec)})

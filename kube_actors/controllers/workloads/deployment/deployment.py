@@ -165,7 +165,7 @@ def _recreate(situation: Situation, round_: Round) -> tuple[Effect, ...]:
 
 
 def _has_pods(replicaset: RevisionRecord) -> bool:
-    """Tell whether pods are left, terminating ones too; not yet observed means yes."""
+    """Check whether pods are left, terminating ones too; not yet observed means yes."""
     terminating = int(replicaset.status.get("terminatingReplicas", 0))
     return not replicaset.observed or replicaset.actual > 0 or terminating > 0
 

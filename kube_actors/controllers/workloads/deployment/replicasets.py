@@ -66,17 +66,17 @@ class RevisionRecord(Record):
 
     @property
     def available(self) -> int:
-        """How many available pods its status tells of."""
+        """Return how many available pods its status tells of."""
         return int(self.status.get("availableReplicas", 0))
 
     @property
     def actual(self) -> int:
-        """How many pods its status tells of, whatever it is asked for."""
+        """Return how many pods its status tells of, whatever it is asked for."""
         return int(self.status.get("replicas", 0))
 
     @property
     def observed(self) -> bool:
-        """Whether its status speaks of its present spec."""
+        """Return whether its status speaks of its present spec."""
         return int(self.status.get("observedGeneration", 0)) >= self.generation
 
     @property
@@ -101,7 +101,7 @@ def _number(text: str | None) -> int:
 
 
 def revision_record(obj: Object) -> RevisionRecord:
-    """Keep what a Deployment needs of a ReplicaSet."""
+    """Cache what a Deployment needs of a ReplicaSet."""
     meta, spec = obj["metadata"], obj.get("spec") or {}
     return RevisionRecord(
         *identity(obj),
@@ -143,7 +143,7 @@ def wanted_annotations(
 
 
 def scale_annotations(strategy: Strategy) -> dict[str, str]:
-    """Give the annotations that remember for what scale a ReplicaSet was sized."""
+    """Return the annotations that remember for what scale a ReplicaSet was sized."""
     return {
         DESIRED_REPLICAS: str(strategy.replicas),
         MAX_REPLICAS: str(strategy.total_max),

@@ -64,7 +64,7 @@ def total(sizes: Sequence[Size]) -> int:
 
 
 def new_size(strategy: Strategy, new: Size | None, old: Sequence[Size]) -> int:
-    """Tell how large the new ReplicaSet may become now."""
+    """Return how large the new ReplicaSet may become now."""
     current = 0 if new is None else new.replicas
     if not strategy.rolling or current > strategy.replicas:
         return strategy.replicas

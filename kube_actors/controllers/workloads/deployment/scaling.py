@@ -14,7 +14,7 @@ from kube_actors.controllers.workloads.deployment.situation import Situation
 
 
 def scale_changed(situation: Situation) -> bool:
-    """Tell whether a set that has replicas was sized for another scale than the present one."""
+    """Check whether a set that has replicas was sized for another scale than the present one."""
     wanted = str(situation.plan.replicas)
     return any(
         replicaset.replicas > 0

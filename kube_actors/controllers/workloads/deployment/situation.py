@@ -28,7 +28,7 @@ class Situation:
 
     @property
     def collisions(self) -> int:
-        """How often the present template's name was found taken (``collisionCount``)."""
+        """Return how often the present template's name was found taken (``collisionCount``)."""
         return int((self.deployment.get("status") or {}).get("collisionCount", 0))
 
 

@@ -19,7 +19,7 @@ PROGRESS_MEMBERS = ("updatedReplicas", "readyReplicas", "availableReplicas")
 
 
 def has_deadline(deployment: Object) -> bool:
-    """Tell whether lack of progress is to be reported."""
+    """Check whether lack of progress is to be reported."""
     return bool(deployment["spec"].get("progressDeadlineSeconds", NO_DEADLINE) < NO_DEADLINE)
 
 
@@ -48,7 +48,7 @@ def put_condition(conditions: Sequence[Condition], new: Condition) -> list[Condi
 def counts(
     deployment: Object, new: RevisionRecord | None, everything: Sequence[RevisionRecord]
 ) -> dict[str, Any]:
-    """Give the counting part of the status."""
+    """Return the counting part of the status."""
     available = sum(replicaset.available for replicaset in everything)
     wanted = sum(replicaset.replicas for replicaset in everything)
 
@@ -72,7 +72,7 @@ def counts(
 
 
 def availability(deployment: Object, available: int, round_: Round) -> Condition:
-    """Give the Available condition."""
+    """Return the Available condition."""
     plan = strategy_of(deployment["spec"])
     if available >= plan.replicas - plan.max_unavailable:
         return condition(
@@ -92,7 +92,7 @@ def availability(deployment: Object, available: int, round_: Round) -> Condition
 
 
 def is_complete(deployment: Object, status: dict[str, Any]) -> bool:
-    """Tell whether every wanted replica is updated and available and no other is left."""
+    """Check whether every wanted replica is updated and available and no other is left."""
     replicas = deployment["spec"].get("replicas", 1)
     return all(
         status.get(member, 0) == replicas
@@ -138,7 +138,7 @@ def rollout_status(
     everything: Sequence[RevisionRecord],
     round_: Round,
 ) -> dict[str, Any]:
-    """Give the status during a rollout, with the Progressing and ReplicaFailure conditions."""
+    """Return the status during a rollout, with the Progressing and ReplicaFailure conditions."""
     status = base_status(deployment, new, everything, round_)
     old = deployment.get("status") or {}
     current = find_condition(old.get("conditions"), "Progressing")
@@ -186,13 +186,13 @@ def _with_replica_failure(
 
 
 def creation_failure(deployment: Object, name: str, failure: Failure, round_: Round) -> Condition:
-    """Give the Progressing condition of a ReplicaSet that could not be created."""
+    """Return the Progressing condition of a ReplicaSet that could not be created."""
     text = f'Failed to create new replica set "{name}": {failure.message}'
     return condition("Progressing", "False", "ReplicaSetCreateError", text, round_)
 
 
 def recheck_after_s(deployment: Object, status: dict[str, Any], round_: Round) -> float | None:
-    """Tell when to look again for a rollout that made no progress; None if there is no need."""
+    """Return when to look again for a rollout that made no progress; None if there is no need."""
     progressing = find_condition(status.get("conditions"), "Progressing")
     if not has_deadline(deployment) or progressing is None:
         return None
@@ -206,7 +206,7 @@ def recheck_after_s(deployment: Object, status: dict[str, Any], round_: Round) -
 
 
 def paused_condition(deployment: Object, round_: Round) -> Condition | None:
-    """Give the condition that says paused or resumed, None when nothing changed."""
+    """Return the condition that says paused or resumed, None when nothing changed."""
     if not has_deadline(deployment):
         return None
     current = find_condition((deployment.get("status") or {}).get("conditions"), "Progressing")

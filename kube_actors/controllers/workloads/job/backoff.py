@@ -19,14 +19,14 @@ def _left_s(failures: int, last_s: float, now_s: float) -> float:
 
 
 def job_backoff_s(state: JobState, pods: Sequence[JobPod], now_s: float) -> float:
-    """Tell how long no pod of the Job may be replaced."""
+    """Return how long no pod of the Job may be replaced."""
     succeeded_s = max((pod.ended_s for pod in pods if pod.phase == "Succeeded"), default=0.0)
     ends = [pod.ended_s for pod in pods if state.failed(pod) and pod.ended_s > succeeded_s]
     return _left_s(len(ends), max(ends), now_s) if ends else 0.0
 
 
 def index_backoff_s(last: JobPod | None, now_s: float) -> float:
-    """Tell how long an index whose ``last`` pod has failed waits for its next one."""
+    """Return how long an index whose ``last`` pod has failed waits for its next one."""
     if last is None:
         return 0.0
     return _left_s(last.failures + last.ignored + 1, last.ended_s, now_s)

@@ -93,7 +93,7 @@ def _indexes(pods: Sequence[JobPod]) -> list[int]:
 
 
 def _lost(state: JobState, new_failed: Sequence[JobPod]) -> Intervals | None:
-    """Give the indexes that have used up their retries, None where only the Job has a limit."""
+    """Return the indexes that have used up their retries, None where only the Job has a limit."""
     spec, status = state.job["spec"], state.job.get("status") or {}
     limit = spec.get("backoffLimitPerIndex")
     if limit is None:

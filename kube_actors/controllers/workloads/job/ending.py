@@ -27,19 +27,19 @@ class Ending:
 
     @property
     def failed(self) -> bool:
-        """Whether the Job has failed."""
+        """Return whether the Job has failed."""
         return self.type == "Failed"
 
 
 def final_condition(job: Object) -> Object | None:
-    """Give the condition that says a Job has ended, None while it has not."""
+    """Return the condition that says a Job has ended, None while it has not."""
     conditions = (job.get("status") or {}).get("conditions") or ()
     ended = (one for one in conditions if one.get("type") in ANNOUNCED)
     return next((one for one in ended if one.get("status") == "True"), None)
 
 
 def judge_ending(state: JobState, now: Count, now_s: float) -> Ending | None:
-    """Give the Job's end, None if it goes on."""
+    """Return the Job's end, None if it goes on."""
     conditions = (state.job.get("status") or {}).get("conditions")
     for type_, announced in ANNOUNCED.items():
         known = find_condition(conditions, announced)
@@ -75,7 +75,7 @@ def _restarted_too_often(state: JobState, limit: int) -> bool:
 
 
 def deadline_left_s(job: Object, now_s: float) -> float | None:
-    """Tell how long the Job may still be active, None if nothing ends it.
+    """Return how long the Job may still be active, None if nothing ends it.
 
     A Job that is resumed still shows its old start until the status says that it goes on.
     """

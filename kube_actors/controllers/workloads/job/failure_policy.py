@@ -21,7 +21,7 @@ class Verdict:
 
     @property
     def counted(self) -> bool:
-        """Whether the failure uses up a retry."""
+        """Return whether the failure uses up a retry."""
         return self.action != "Ignore"
 
 

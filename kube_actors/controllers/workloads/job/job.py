@@ -140,7 +140,7 @@ _of_owner = owner_keys("jobs")
 
 
 def _pod_keys(view: View, old: JobPod | None, new: JobPod | None) -> list[Key]:
-    """Wake the Job that controls a pod, or those that might adopt it."""
+    """Enqueue the Job that controls a pod, or those that might adopt it."""
     keys = _of_owner(view, old, new)
     if new is None or old == new or new.owner_uid or new.deleting:
         return keys

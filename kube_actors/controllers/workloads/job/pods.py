@@ -41,7 +41,7 @@ class Growth:
 
 
 def surplus(state: JobState, now: Count) -> tuple[JobPod, ...]:
-    """Give the active pods that a Job which goes on does not want."""
+    """Return the active pods that a Job which goes on does not want."""
     if state.job["spec"].get("suspend"):
         return now.active
     excess = max(0, len(now.active) - _wanted(state, now))
@@ -53,13 +53,13 @@ def surplus(state: JobState, now: Count) -> tuple[JobPod, ...]:
 
 
 def _removal_rank(pod: JobPod) -> tuple[bool, int, bool, float, int, str]:
-    """Who has got least far goes first, and of those who work the one that has done least."""
+    """Return the deletion sort key: pods that have made the least progress come first."""
     phase = _PHASES.get(pod.phase, 0)
     return (pod.bound, phase, pod.ready, -pod.since_s, -pod.restarts, pod.name)
 
 
 def _without_a_place(state: JobState, ranked: Sequence[JobPod]) -> list[JobPod]:
-    """Give the pods without a valid index and all but the best of each index."""
+    """Return the pods without a valid index and all but the best of each index."""
     best = {pod.index: pod.uid for pod in ranked if state.counts(pod)}
     return [pod for pod in ranked if best.get(pod.index) != pod.uid]
 
@@ -73,7 +73,7 @@ def _wanted(state: JobState, now: Count) -> int:
 
 
 def growth(state: JobState, now: Count, round_: Round) -> Growth:
-    """Give the pods that are missing, as far as failed ones may be replaced already."""
+    """Return the pods that are missing, as far as failed ones may be replaced already."""
     missing = _wanted(state, now) - len(now.active)
     if state.waits_for_the_end:
         missing -= now.terminating

@@ -67,12 +67,12 @@ class JobPod(Record):
 
     @property
     def active(self) -> bool:
-        """Whether it is running or may still run."""
+        """Return whether it is running or may still run."""
         return not self.deleting and self.phase not in FINISHED_PHASES
 
     @property
     def terminating(self) -> bool:
-        """Whether it was asked to go and has not ended yet."""
+        """Return whether it was asked to go and has not ended yet."""
         return self.deleting and self.phase not in FINISHED_PHASES
 
 
@@ -91,28 +91,30 @@ class JobState:
 
     @property
     def indexed(self) -> bool:
-        """Whether each pod has an index of its own, so that success counts once per index."""
+        """Return whether each pod has an index of its own, so that success counts once
+        per index.
+        """
         return bool(self.job["spec"].get("completionMode") == "Indexed")
 
     @property
     def waits_for_the_end(self) -> bool:
-        """Whether a pod counts as failed, and is replaced, only when it has really ended."""
+        """Return whether a pod counts as failed, and is replaced, only when it has really ended."""
         spec = self.job["spec"]
         return spec.get("podReplacementPolicy") == "Failed" or "podFailurePolicy" in spec
 
     def failed(self, pod: JobPod) -> bool:
-        """Tell whether a pod counts as a failure."""
+        """Check whether a pod counts as a failure."""
         return pod.phase == "Failed" or (pod.terminating and not self.waits_for_the_end)
 
     def counts(self, pod: JobPod) -> bool:
-        """Tell whether a pod has a place in this Job: an index that there is, if it is Indexed."""
+        """Check whether a pod has a place in this Job: an index that there is, if it is Indexed."""
         if not self.indexed:
             return True
         return pod.index is not None and pod.index < self.job["spec"]["completions"]
 
 
 def job_record(obj: Object) -> JobRecord:
-    """Keep a Job whole."""
+    """Cache a Job whole."""
     manual = bool((obj.get("spec") or {}).get("manualSelector"))
     kept = whole(obj)
     where = kept.namespace if manual else ""
@@ -122,7 +124,7 @@ def job_record(obj: Object) -> JobRecord:
 
 
 def job_pod(obj: Object) -> JobPod:
-    """Keep what counting a Job's pods needs."""
+    """Cache what counting a Job's pods needs."""
     meta, status = obj["metadata"], obj.get("status") or {}
     notes = meta.get("annotations") or {}
     phase = sys.intern(status.get("phase", ""))
@@ -159,7 +161,7 @@ def _conditions(status: Mapping[str, Any]) -> tuple[tuple[str, str], ...]:
 
 
 def _ended_s(meta: Mapping[str, Any], status: Mapping[str, Any]) -> float:
-    """Tell when the last container stopped; else when it was told to, or was made."""
+    """Return when the last container stopped; else when it was told to, or was made."""
     runs = status.get("containerStatuses") or ()
     ended = [((run.get("state") or {}).get("terminated") or {}).get("finishedAt") for run in runs]
     times = [time for text in ended if (time := seconds(text)) is not None]

@@ -31,7 +31,7 @@ class Moved:
 def job_status(
     state: JobState, now: Count, ending: Ending | None, moved: Moved, round_: Round
 ) -> tuple[dict[str, Any], tuple[Effect, ...]]:
-    """Give the status of this round, and the events that tell what has changed in it."""
+    """Return the status of this round, and the events that tell what has changed in it."""
     old = state.job.get("status") or {}
     status: dict[str, Any] = dict(old)
     conditions = list(old.get("conditions") or ())
@@ -105,7 +105,7 @@ def _condition(type_: str, status: str, reason: str, message: str, round_: Round
 
 
 def _suspension(conditions: list[Any], suspended: bool, round_: Round) -> Any:
-    """Give the condition if it changes; a Job that never was suspended has none."""
+    """Return the condition if it changes; a Job that never was suspended has none."""
     known = find_condition(conditions, "Suspended")
     if (known is not None and known.get("status") == "True") == suspended:
         return None

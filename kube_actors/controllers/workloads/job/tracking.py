@@ -65,7 +65,7 @@ def untrack(pods: Iterable[Record], *, as_seen: bool = False) -> tuple[Effect, .
 
 
 def tracked_pod(obj: Object) -> TrackedPod:
-    """Keep what tells whether a pod's Job is still there."""
+    """Cache what tells whether a pod's Job is still there."""
     meta = obj["metadata"]
     owners = [one for one in meta.get("ownerReferences") or () if one.get("controller")]
     name = next((one["name"] for one in owners if one.get("kind") == "Job"), "")
@@ -74,7 +74,7 @@ def tracked_pod(obj: Object) -> TrackedPod:
 
 
 def known_job(obj: Object) -> KnownJob:
-    """Keep whether a Job has ended."""
+    """Cache whether a Job has ended."""
     return KnownJob(*identity(obj), over=final_condition(obj) is not None)
 
 

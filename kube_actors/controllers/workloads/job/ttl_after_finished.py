@@ -31,7 +31,7 @@ def reconcile(job: Object, round_: Round) -> tuple[Effect, ...]:
 
 
 def gather(view: View, key: str) -> Object | None:
-    """Give the Job."""
+    """Return the Job."""
     return workload(view, "jobs", key)
 
 

@@ -35,7 +35,7 @@ def claim_names(spec: Mapping[str, Any], pod: str) -> dict[str, str]:
 
 
 def must_wait(state: StatefulState, plan: Plan, name: str) -> bool:
-    """Tell whether a claim of this name is on its way out: the new pod is not to have it."""
+    """Check whether a claim of this name is on its way out: the new pod is not to have it."""
     found = (state.claims.get(claim) for claim in claim_names(plan.spec, name).values())
     return any(
         claim is not None and (claim.deleting or any(owner.kind == "Pod" for owner in claim.owners))
@@ -90,7 +90,7 @@ def _goes_with_the_set(plan: Plan) -> bool:
 
 
 def hand_over(state: StatefulState, plan: Plan) -> Iterator[Effect]:
-    """Make every claim its owner's, as the policy has it now."""
+    """Update the claims' owner references to match the retention policy."""
     for pod in state.pods:
         inside = plan.first <= ordinal_of(pod.name) < plan.end
         owner: Reference | None = plan.owner if _goes_with_the_set(plan) else None

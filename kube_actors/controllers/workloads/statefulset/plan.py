@@ -51,12 +51,12 @@ class Plan:
 
     @property
     def ordered(self) -> bool:
-        """Whether each pod waits for those before it (``OrderedReady``, the default)."""
+        """Return whether each pod waits for those before it (``OrderedReady``, the default)."""
         return bool(self.spec.get("podManagementPolicy", "OrderedReady") == "OrderedReady")
 
     @property
     def min_ready_s(self) -> int:
-        """How long a pod must have been ready before it counts as available."""
+        """Return how long a pod must have been ready before it counts as available."""
         return int(self.spec.get("minReadySeconds", 0))
 
     @property
@@ -74,7 +74,7 @@ class Plan:
 
     @property
     def unavailable_max(self) -> int:
-        """How many pods an update may make unavailable."""
+        """Return how many pods an update may make unavailable."""
         wanted = (self.rolling or {}).get("maxUnavailable", 1)
         return max(1, scaled_value(wanted, self.end - self.first, round_up=False))
 
@@ -83,7 +83,7 @@ class Plan:
         return self.current if ordinal < self.partition else self.update
 
     def well(self, pod: PodRecord | None) -> bool:
-        """Tell whether a pod is there, stays, and has been ready for long enough."""
+        """Check whether a pod is there, stays, and has been ready for long enough."""
         return pod is not None and pod.active and pod.available(self.min_ready_s, self.now_s)
 
 
@@ -106,12 +106,12 @@ def revision_of(pod: PodRecord) -> str:
 
 
 def ordinal_of(name: str) -> int:
-    """Give the number at the end of a pod's name, -1 if there is none."""
+    """Return the number at the end of a pod's name, -1 if there is none."""
     number = name.rpartition("-")[2]
     return int(number) if number.isdecimal() else -1
 
 
 def volume_claim(obj: Object) -> VolumeClaim:
-    """Keep whose a claim is."""
+    """Cache whose a claim is."""
     deleting = bool(obj["metadata"].get("deletionTimestamp"))
     return VolumeClaim(*identity(obj), owners_of(obj), deleting)

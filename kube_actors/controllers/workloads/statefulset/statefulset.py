@@ -130,7 +130,7 @@ def gather(view: View, key: Key) -> StatefulState | None:
 
 
 def _claim_keys(view: View, old: VolumeClaim | None, new: VolumeClaim | None) -> list[Key]:
-    """Wake the sets that may have made a claim: ``<template>-<set>-<ordinal>``."""
+    """Enqueue the sets that may have made a claim: ``<template>-<set>-<ordinal>``."""
     record = new if new is not None else old
     if old == new or record is None or ordinal_of(record.name) < 0:
         return []

@@ -30,7 +30,7 @@ class CriContainer:
 
     @property
     def ended(self) -> bool:
-        """Whether nothing more can come."""
+        """Return whether nothing more can come."""
         return self.status.state is ContainerState.EXITED
 
     async def wait_changed(self) -> None:

@@ -56,7 +56,7 @@ def _refused_as(reason: str) -> Iterator[None]:
 
 
 class CriRuntime:
-    """A ``ContainerRuntime``. Several may share an engine: what is whose is told by a label."""
+    """A ``ContainerRuntime`` over CRI. Nodes may share an engine: a label marks ownership."""
 
     uses_files = True
 
@@ -77,7 +77,9 @@ class CriRuntime:
 
     @classmethod
     async def open(cls, root_dir: Path, socket: str) -> "CriRuntime":
-        """Ask who is there; if nobody says, that is its ``outage``. Raises OSError."""
+        """Create the runtime and check the engine, setting ``outage`` if it is down. Raises
+        OSError.
+        """
         runtime = cls(root_dir, Engine(socket))
         await runtime._check()
         remove_tree(root_dir / "pods")
@@ -85,7 +87,7 @@ class CriRuntime:
         return runtime
 
     async def _check(self) -> None:
-        """Ask who is there; the first time it says, end what a node of this directory has left."""
+        """Query the engine's version; on first success, remove this node's leftover sandboxes."""
         try:
             said = await self._engine.call("Version", "v1", pb.Version, CHECK_S)
             if not self._cleared:
@@ -123,19 +125,19 @@ class CriRuntime:
         self._changed, self._now = listener, now
 
     def shortcoming(self) -> str:
-        """Nothing."""
+        """Return "": there is no limitation to report."""
         return ""
 
     def handles(self, handler: str) -> bool:
-        """The engine says that, when it is asked for the sandbox."""
+        """Return True: the engine validates the handler when it creates the sandbox."""
         return True
 
     def next_due(self) -> float:
-        """Never: it drives itself."""
+        """Return inf: this runtime needs no ``advance`` calls."""
         return math.inf
 
     def advance(self, now: float) -> None:
-        """Nothing."""
+        """Do nothing: ``run`` drives this runtime."""
 
     def scripted_probe(self, container_id: str, kind: protocol.ProbeKind, now: float) -> None:
         """None: there is a real process to ask."""
@@ -207,7 +209,7 @@ class CriRuntime:
         return (await self._engine.call("ImageStatus", asked, pb.AboutImage)).image
 
     async def run_sandbox(self, config: protocol.SandboxConfig, now: float) -> None:
-        """Have it made, with the engine's network. Raises OSError."""
+        """Create the sandbox on the engine's network. Raises OSError."""
         assert config.directory is not None
         if self.outage:
             raise OSError(f"container runtime is down: {self.outage}")
@@ -236,7 +238,7 @@ class CriRuntime:
         self._pods[config.pod_uid] = CriPod(made, config, status)
 
     async def stop_sandbox(self, pod_uid: str, now: float) -> None:
-        """Have all of it killed."""
+        """Stop the sandbox and kill its containers."""
         if (
             pod := self._pods.get(pod_uid)
         ) and pod.status.state is not protocol.SandboxState.STOPPED:
@@ -244,7 +246,7 @@ class CriRuntime:
             pod.status = evolve(pod.status, state=protocol.SandboxState.STOPPED)
 
     async def remove_sandbox(self, pod_uid: str) -> None:
-        """Have it removed with its containers."""
+        """Remove the sandbox and its containers."""
         await self.stop_sandbox(pod_uid, self._now())
         if pod := self._pods.pop(pod_uid, None):
             for each in self.containers(pod_uid):
@@ -261,7 +263,7 @@ class CriRuntime:
                 self._begin(partial(self._end, verb, sandbox, _AGAIN_S))
 
     async def create_container(self, config: protocol.ContainerConfig, now: float) -> str:
-        """Have it made from the image that its name means now."""
+        """Create a container from the image that its name now resolves to."""
         pod = self._pods[config.pod_uid]
         log = Path(f"{pod.config.directory}/logs/{config.name}/{config.attempt}.log")
         runs = {c.name: self._containers[c.id].id for c in self.containers(config.pod_uid)}
@@ -288,7 +290,7 @@ class CriRuntime:
         return status.id
 
     async def start_container(self, container_id: str, now: float) -> None:
-        """Have it started."""
+        """Start the container."""
         run = self._containers[container_id]
         try:
             with anyio.CancelScope(shield=True):
@@ -300,7 +302,7 @@ class CriRuntime:
         await run.read_user(self._engine)
 
     async def limit(self, container_id: str, limits: Limits) -> None:
-        """Have its limits changed."""
+        """Update the container's resource limits."""
         if (run := self._containers[container_id]).config.limits != limits:
             asked = pb.UpdateResources(container_id=run.id, linux=configs.resources(limits))
             with _refused_as("ResizeError"):
@@ -308,7 +310,7 @@ class CriRuntime:
             run.config = evolve(run.config, limits=limits)
 
     async def stop_container(self, container_id: str, grace_s: float, now: float) -> None:
-        """Begin to have it ended."""
+        """Begin to stop the container within ``grace_s``."""
 
         async def stop(run: CriContainer) -> None:
             while not run.ended:
@@ -333,7 +335,7 @@ class CriRuntime:
     async def exec(
         self, container_id: str, argv: Sequence[str], timeout_s: float
     ) -> protocol.ExecResult:
-        """Have a command run to its end."""
+        """Run a command in the container to completion."""
         its = container_id.partition("://")[2]
         asked = pb.ExecSync(container_id=its, cmd=argv, timeout=math.ceil(timeout_s))
         try:
@@ -349,7 +351,7 @@ class CriRuntime:
     async def open_session(
         self, container_id: str, config: SessionConfig
     ) -> AsyncGenerator[Session, None]:
-        """Talk through the engine's streaming server."""
+        """Open an exec or attach stream through the engine's streaming server."""
         run = self._containers.get(container_id)
         if run is None or run.ended:
             raise RuntimeRefused("NotRunning", "container is not running")

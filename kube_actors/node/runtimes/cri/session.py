@@ -130,7 +130,7 @@ class CommandSession(_Streams):
         super().__init__(stream, "v4.channel.k8s.io", roles, {})
 
     async def output(self) -> AsyncGenerator[tuple[str, bytes], None]:
-        """Give what comes until its status does. Raises RuntimeRefused."""
+        """Return what comes until its status does. Raises RuntimeRefused."""
         status = b""
         with suppress(*_BROKEN, LookupError, TypeError, ValueError):
             while len(status) < _SAID_BYTES_MAX:
@@ -154,7 +154,7 @@ class PortSession(_Streams):
         super().__init__(stream, "portforward.k8s.io", ("data",), headers)
 
     async def output(self) -> AsyncGenerator[tuple[str, bytes], None]:
-        """Give what comes until the connection ends. Raises RuntimeRefused if there was none."""
+        """Return what comes until the connection ends. Raises RuntimeRefused if there was none."""
         why, open_ = b"", {"data", "error"}
         with suppress(*_BROKEN, LookupError):
             # The reason may come after the end of the data.

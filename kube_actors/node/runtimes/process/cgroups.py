@@ -118,7 +118,7 @@ class Cgroup:
                 (place / "cgroup.procs").write_text(str(pid))
 
     def has_killed(self) -> bool:
-        """Say whether a process was killed in here for want of memory."""
+        """Check whether a process was killed in here for want of memory."""
         name = "memory.events" if len(self._made) == 1 else "memory.oom_control"
         with suppress(OSError, IndexError):
             return (self._made[0] / name).read_text().partition("oom_kill ")[2].split()[0] != "0"

@@ -62,7 +62,9 @@ class ProcessContainer:
 
     @property
     def has_ended(self) -> bool:
-        """Whether a program that was started is gone, though what stands in for it may not be."""
+        """Return whether a program that was started is gone, though what stands in for it may not
+        be.
+        """
         group, place = self.group, self.place
         return group is None or (isinstance(place, BundlePlace) and place.has_ended(group))
 
@@ -160,7 +162,9 @@ class ProcessContainer:
                 pause_s = min(pause_s * 1.2, 0.1)
 
     def _is_given_up(self) -> bool:
-        """Say whether an OCI runtime has ended without a program, be that noted already or not."""
+        """Check whether an OCI runtime has ended without a program, be that noted already
+        or not.
+        """
         place, group = self.place, self.group
         if not isinstance(place, BundlePlace):
             return False

@@ -228,7 +228,9 @@ class ProcessGroup:
 
 
 def start_ticks(pid: int) -> int:
-    """When a process started, in clock ticks since boot: with the pid it names it for good."""
+    """Return when a process started, in clock ticks since boot: with the pid it names it
+    for good.
+    """
     try:
         stat = Path(f"/proc/{pid}/stat").read_text()
     except (FileNotFoundError, ProcessLookupError):

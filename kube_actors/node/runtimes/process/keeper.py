@@ -27,7 +27,7 @@ for pid in $groups; do kill -s KILL -- "-$pid"; done
 
 
 class Keeper:
-    """Started with the first group; started again if somebody killed it."""
+    """The reaper process: started with the first group, and restarted if killed."""
 
     def __init__(self) -> None:
         self._popen: subprocess.Popen[bytes] | None = None

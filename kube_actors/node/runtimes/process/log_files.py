@@ -33,7 +33,7 @@ class Log(Protocol):
 
     @property
     def ended(self) -> bool:
-        """Whether nothing more can come."""
+        """Return whether nothing more can come."""
 
     async def wait_changed(self) -> None:
         """Wait until there may be more."""

@@ -50,7 +50,7 @@ class ProcessPod:
 
     @property
     def alive(self) -> bool:
-        """Whether any process of it is not reaped yet."""
+        """Return whether any process of it is not reaped yet."""
         held = self.namespaces is not None and self.namespaces.alive
         return held or any(each.group for each in self.containers)
 

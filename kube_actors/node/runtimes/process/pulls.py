@@ -18,11 +18,11 @@ _NO_IMAGES = (
 
 
 class Pulls:
-    """One per runtime. What the catalogue has is present on every node.
+    """Serial image puller of one runtime. Catalogue images are present on every node.
 
-    For a pod of real images it stands in only where no image has the name and no command is given:
-    it runs on the machine's programs and libraries. ``by_default``: pods without a RuntimeClass are
-    of real images.
+    For a pod with OCI images, a catalogue entry is used only if no stored image has the name and no
+    command is given; it runs on the host's programs and libraries. ``by_default`` means that pods
+    without a RuntimeClass use OCI images.
     """
 
     def __init__(self, catalogue: Catalogue, *, by_default: bool) -> None:
@@ -38,7 +38,7 @@ class Pulls:
         return await anyio.to_thread.run_sync(self._store.held, abandon_on_cancel=True)
 
     def status(self, pod: ProcessPod | None, spec: ImageSpec) -> ImageStatus:
-        """Say whether the pod could use it now; without images, any will do beside a command."""
+        """Check whether the pod could use it now; without images, any will do beside a command."""
         name = spec.image
         may_be_real = pod is not None and (pod.oci or spec.volume) and name not in pod.pulls
         if pod and may_be_real and not pod.stored(name) and (found := self._store.open(name)):

@@ -118,7 +118,7 @@ class ProcessRuntime:
         self._now = now
 
     def shortcoming(self) -> str:
-        """Say why containers have no namespaces of their own, if they were to have them."""
+        """Return why containers have no namespaces of their own, if they were to have them."""
         refused = self._isolation.refused
         return refused and (
             f"containers have no namespaces of their own here ({refused}): their volumes lie below "

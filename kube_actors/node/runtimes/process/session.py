@@ -118,7 +118,7 @@ class CommandSession(Keyboard):
 
     @property
     def over(self) -> bool:
-        """Whether the command has ended."""
+        """Return whether the command has ended."""
         return self._ended.is_set()
 
     async def output(self) -> AsyncGenerator[tuple[str, bytes], None]:
@@ -190,7 +190,7 @@ class AttachedSession(Keyboard):
         self._news.set()
 
     async def output(self) -> AsyncGenerator[tuple[str, bytes], None]:
-        """Give what was heard; raises RuntimeRefused for who reads too slowly."""
+        """Return what was heard; raises RuntimeRefused for who reads too slowly."""
         while self._heard or not self._over:
             if not self._heard:
                 self._news = anyio.Event()

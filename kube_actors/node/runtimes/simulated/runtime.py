@@ -126,7 +126,7 @@ class SimulatedRuntime:
         return True
 
     def next_due(self) -> float:
-        """When the first of all scripted changes happens (unix seconds, inf: none)."""
+        """Return when the first of all scripted changes happens (unix seconds, inf: none)."""
         return self._timers.due_at
 
     def advance(self, now: float) -> None:

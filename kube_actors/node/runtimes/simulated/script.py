@@ -21,18 +21,18 @@ ANNOTATION_PREFIX = SIMULATE_PREFIX
 
 @frozen
 class Stage:
-    """Takes ``delay_s`` plus up to ``jitter_s``, and fails with probability ``failure_rate``."""
+    """A simulated step: takes ``delay_s`` plus up to ``jitter_s``; fails at ``failure_rate``."""
 
     delay_s: float = 0.0
     jitter_s: float = 0.0
     failure_rate: float = 0.0
 
     def duration_s(self, rng: random.Random) -> float:
-        """Draw how long it takes; chance is only asked when there is jitter."""
+        """Return a duration; ``rng`` is used only if there is jitter."""
         return self.delay_s + (rng.uniform(0.0, self.jitter_s) if self.jitter_s else 0.0)
 
     def fails(self, rng: random.Random) -> bool:
-        """Draw whether it fails; chance is only asked when it can."""
+        """Decide randomly whether it fails; ``rng`` is used only if ``failure_rate`` is above 0."""
         return self.failure_rate > 0.0 and rng.random() < self.failure_rate
 
 

@@ -127,11 +127,11 @@ class BundlePlace:
         return group
 
     def is_made(self) -> bool:
-        """Say whether the runtime has started the program."""
+        """Check whether the runtime has started the program."""
         return (self._directory / "pid").exists()
 
     def has_ended(self, runtime: ProcessGroup) -> bool:
-        """Say whether the program has been there and is gone, by the runtime's own ``/proc``."""
+        """Check whether the program has been there and is gone, by the runtime's own ``/proc``."""
         with suppress(OSError, ValueError):
             pid = int((self._directory / "pid").read_text())
             processes = Path(f"/proc/{runtime.pid}/root/proc")

@@ -56,7 +56,7 @@ class Launcher:
 
     @property
     def running(self) -> bool:
-        """Whether it takes orders."""
+        """Return whether it takes orders."""
         return self._ready and self._popen is not None and self._popen.poll() is None
 
     async def open(self) -> str:

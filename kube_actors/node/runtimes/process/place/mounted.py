@@ -131,6 +131,6 @@ def _programs(named: Sequence[str]) -> list[str]:
 
 
 def _is_private(path: str) -> bool:
-    """Whether a path of the machine lies where a container has its own."""
+    """Return whether a path of the machine lies where a container has its own."""
     parts = Path(path).parts
     return len(parts) > 2 and parts[0] == "/" and parts[1] in _PRIVATE and Path(path).exists()

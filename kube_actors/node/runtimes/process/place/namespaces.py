@@ -64,7 +64,7 @@ class PodNamespaces:
 
     @property
     def alive(self) -> bool:
-        """Whether a holder is not reaped yet; one ends after all others in its namespace."""
+        """Return whether a holder is not reaped yet; one ends after all others in its namespace."""
         return any(each.pidfd >= 0 for each in self._holders.values())
 
     def start(self, config: ContainerConfig, order: dict[str, Any], stdin: Stdin) -> ProcessGroup:
@@ -99,7 +99,7 @@ class PodNamespaces:
             raise
 
     def is_alone(self, config: ContainerConfig) -> bool:
-        """Say whether a container is to see no processes but its own."""
+        """Check whether a container is to see no processes but its own."""
         return not (self._config.shares_processes or config.target)
 
     def beside(self, running: ProcessGroup) -> Joined:
