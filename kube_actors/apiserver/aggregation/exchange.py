@@ -36,7 +36,7 @@ class Response:
             while piece := await self._connection.read():
                 yield piece
         except MalformedResponse as error:
-            raise Away(f"the answer is no HTTP: {error}") from None
+            raise Away(f"the response is not valid HTTP: {error}") from None
 
     @asynccontextmanager
     async def relayed(self, method: str) -> AsyncIterator[Relayed]:
@@ -95,7 +95,7 @@ async def exchange(
                 await connection.start_tls(context, name)
             await connection.request(request)
         except MalformedResponse as error:
-            raise Away(f"the answer is no HTTP: {error}") from None
+            raise Away(f"the response is not valid HTTP: {error}") from None
         except (OSError, anyio.EndOfStream, anyio.BrokenResourceError) as error:
             raise Away(told(error, name, port)) from None
         yield Response(connection)

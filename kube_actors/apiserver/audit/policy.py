@@ -77,7 +77,7 @@ def _policy(value: Any) -> Policy:
 
 def _check(policy: Policy) -> None:
     if not policy.rules:
-        raise Malformed("rules", "there are none, so that nothing would be logged")
+        raise Malformed("rules", "at least one rule is required, or nothing would be logged")
     for number, rule in enumerate(policy.rules):
         _check_rule(rule, f"rules[{number}]")
 

@@ -225,7 +225,7 @@ async def _check(server: Server, remote: Remote) -> Found:
         listed: Any = orjson.loads(answer.body)
         server.api_services.learn(remote, listed["resources"])
     except (ValueError, KeyError, TypeError, AttributeError):
-        return "False", _FAILED, f"{text}: it is no APIResourceList"
+        return "False", _FAILED, f"{text}: the response is not an APIResourceList"
     return "True", "Passed", "all checks passed"
 
 

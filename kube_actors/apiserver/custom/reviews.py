@@ -38,7 +38,7 @@ def converted(
     except orjson.JSONDecodeError as error:
         raise BadReview(f"failed: the answer is no JSON: {error}") from None
     if not isinstance(review, dict):
-        raise BadReview("failed: the answer is no ConversionReview")
+        raise BadReview("failed: the response is not a ConversionReview")
     version = next(each for each in versions if each in _KNOWN)
     found = _successful(review, version, uid)
     if len(found) != len(objects):

@@ -148,7 +148,7 @@ class Door:
         if not node:
             await self._stream(await self._handle(delivery), delivery)
         elif self._streams_of[node] >= config.node_streams_max:
-            text = f"the node {node} has {config.node_streams_max} streams open, and gets no more"
+            text = f"the node {node} has {config.node_streams_max} streams open, which is its limit"
             await self._stream(answer_error(errors.too_many_requests(text)), delivery)
         else:
             self._streams_of[node] += 1

@@ -74,7 +74,7 @@ def check_version(kind: Kind, given: str | None, old: Object, *, needed: bool = 
     """
     stored = old["metadata"]
     if given and not (given.isascii() and given.isdigit()):
-        raise errors.bad_request(f"metadata.resourceVersion {quote(given[:40])} is no number")
+        raise errors.bad_request(f"metadata.resourceVersion {quote(given[:40])} is not a number")
     version = (given or "").lstrip("0")
     if version and version != stored["resourceVersion"]:
         raise errors.conflict(kind, stored["name"])

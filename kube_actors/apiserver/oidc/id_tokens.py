@@ -45,7 +45,7 @@ def fetch_by(certificate_authority: str) -> Fetch:
         with urllib.request.urlopen(url, timeout=_PATIENCE_S, context=context) as answer:
             if answer.url != url:
                 # On the way there it may have been anybody's, without TLS.
-                raise ValueError(f"{url} leads elsewhere, to {answer.url}")
+                raise ValueError(f"{url} redirects to {answer.url}")
             return orjson.loads(answer.read(_PAGE_BYTES_MAX))
 
     async def fetch(url: str) -> Any:

@@ -103,7 +103,7 @@ def _check(found: tuple[TokenIssuer, ...]) -> None:
             if (url or field == "url") and urlsplit(url)[:1] != ("https",):
                 raise Malformed(f"{here}.{field}", f"expected an https:// URL, got {shown(url)}")
         if issuer.url in urls:
-            raise Malformed(f"{here}.url", f"{issuer.url} is there twice")
+            raise Malformed(f"{here}.url", f"{issuer.url} is listed twice")
         urls.add(issuer.url)
         if not issuer.audiences or "" in issuer.audiences:
             raise Malformed(f"{here}.audiences", "at least one is needed, and none may be empty")

@@ -35,7 +35,9 @@ async def _ping(server: Server) -> Check:
 
 
 async def _cache(server: Server) -> Check:
-    return Check("watch-cache", "" if server.cache.revision else "the first listing is not in")
+    return Check(
+        "watch-cache", "" if server.cache.revision else "the initial list has not completed"
+    )
 
 
 async def _quorum(server: Server) -> Check:

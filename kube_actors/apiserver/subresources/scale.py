@@ -189,7 +189,7 @@ def typed_scale(scale: Any) -> Object:
     """Return a clean Scale; raises ``StatusError`` 400."""
     found = validate_definition(_DEFINITION, scale, strict="Ignore")
     if found.errors or not isinstance(found.obj, dict):
-        why = found.errors[0] if found.errors else "the patched object is no object"
+        why = found.errors[0] if found.errors else "the patch result is not an object"
         raise errors.bad_request(f'Scale in version "v1" cannot be handled as a Scale: {why}')
     return found.obj
 

@@ -191,7 +191,7 @@ def decode_patch(body: bytes) -> Any:
 
 def _checked(call: Call, patched: Object, old: Object) -> Object:
     if not isinstance(patched, dict):
-        raise _unfit("the patched object is no object")
+        raise _unfit("the patch result is not an object")
     if (patched.get("apiVersion"), patched.get("kind")) != (old["apiVersion"], old["kind"]):
         raise _unfit("a patch may not change apiVersion or kind")
     validation = field_validation(call.request)

@@ -132,7 +132,7 @@ def _patched(kind: Kind, obj: Object, operations: Any) -> Object:
     try:
         made = json_patch(obj, operations)
         if not isinstance(made, dict) or nested_deeper(made):
-            raise errors.bad_request("the patched object is no object of use")
+            raise errors.bad_request("the patched object is not an object or is nested too deeply")
         made = {"apiVersion": obj["apiVersion"], "kind": obj["kind"], **made}
         if (made["apiVersion"], made["kind"]) != (obj["apiVersion"], obj["kind"]):
             raise errors.bad_request("a webhook may not change apiVersion or kind")
