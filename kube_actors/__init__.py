@@ -25,7 +25,7 @@ __all__ = ["Cluster", "FaultRule", "Image", "InvalidConfig", "NodeSpec", "NotRea
 
 
 def __getattr__(name: str) -> Any:
-    # Lazily: kube_actors.raft must be importable without an event loop or the rest of the house.
+    # Lazily: kube_actors.raft must be importable without an event loop or the other packages.
     if name in __all__:
         from kube_actors.actor.loop import growing
 

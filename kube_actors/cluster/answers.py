@@ -10,7 +10,7 @@ from kube_actors.store import Alarm, MemberInfo, MemberStatus
 
 _ANSWERS: Final = Boundary(camel=True)
 _MESSAGES: Final = Boundary()
-"""What the store itself says keeps the names of its fields."""
+"""Serializes the store's own messages, whose field names are not converted to camel case."""
 
 
 @frozen
@@ -39,7 +39,7 @@ class MemberSizes:
 
     @classmethod
     def of(cls, status: MemberStatus) -> "MemberSizes":
-        """Take them from what a member says of itself."""
+        """Extract the sizes from a member's status."""
         return cls(
             status.member,
             status.leader,
@@ -81,7 +81,7 @@ class ChaosDone:
 
 
 def plain(answer: Any) -> dict[str, Any]:
-    """Return an answer as plain JSON data."""
+    """Convert a response to plain JSON data."""
     boundary = _MESSAGES if isinstance(answer, Members | Alarms) else _ANSWERS
     written: dict[str, Any] = boundary.write(answer)
     return written

@@ -106,7 +106,7 @@ class Cluster(Life, Talking):
         NotReady: On startup, if the cluster is not ready within ``ready_timeout_s``.
     """
 
-    # There from the moment the cluster begins.
+    # Set when the cluster starts.
     url: str
     actor: Actor
     client: Client
@@ -185,7 +185,7 @@ class Cluster(Life, Talking):
         self._engine = engine
         self._kwok = stages and stage_player(stages, self._every("apiserver"), self.config.timings)
 
-    # What an embedder asks.
+    # Public API.
 
     async def wait_for(
         self,
@@ -330,7 +330,7 @@ class Cluster(Life, Talking):
                 self.wiring.start(tasks, root, self.client, self.faults)
                 yield
                 tasks.cancel_scope.cancel()
-                # Together: one by one, each would wait for turns of a loop that the rest keep busy.
+                # Kill all at once: one by one, each would wait on a loop the rest keep busy.
                 for spec in self.config.nodes:
                     root.kill(f"node/{spec.name}")
 

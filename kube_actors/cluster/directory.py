@@ -17,7 +17,7 @@ from kube_actors.host import lock_file, unlock_file
 
 SCRATCH = "kube-actors-"
 MARK = "scratch"
-"""The lock of a directory that nobody wants to keep; one that is kept has another."""
+"""Name of the lock file in a temporary directory; persistent directories use another name."""
 
 
 class DirectoryRefused(OSError):
@@ -26,10 +26,9 @@ class DirectoryRefused(OSError):
 
 @contextmanager
 def cluster_directory(data_dir: Path | None) -> Iterator[Path]:
-    """Give the directory to use; a scratch one is removed at the end.
+    """Lock and yield the data directory, or a temporary one that is removed afterwards.
 
-    Raises DirectoryRefused when another cluster holds it, its format is newer, or it cannot
-    be used.
+    Raises DirectoryRefused if another cluster holds it, its format is newer, or it is unusable.
     """
     if data_dir is None:
         scratch = Path(tempfile.mkdtemp(prefix=SCRATCH))
@@ -54,7 +53,7 @@ def cluster_directory(data_dir: Path | None) -> Iterator[Path]:
 
 
 def sweep_scratch() -> None:
-    """Remove the scratch directories of processes that were killed and could not."""
+    """Remove the temporary directories that killed processes left behind."""
     for lock in sorted(Path(tempfile.gettempdir()).glob(f"{SCRATCH}*/{MARK}")):
         # An error means that it is another user's, was just removed, or that its process lives.
         with suppress(OSError):
@@ -64,7 +63,7 @@ def sweep_scratch() -> None:
 
 
 def _hold_scratch(scratch: Path) -> int:
-    """Hold a directory that nobody else knows yet: it is swept only when its lock is free."""
+    """Lock a new temporary directory, so that ``sweep_scratch`` leaves it alone."""
     new = scratch / f"{MARK}.new"
     held = lock_file(new)
     try:
@@ -77,7 +76,7 @@ def _hold_scratch(scratch: Path) -> int:
 
 
 def kept_number(directory: Path | None, name: str) -> int | None:
-    """Return the number that a former cluster kept; raises DirectoryRefused when it is damaged."""
+    """Read a number stored by an earlier run; raises DirectoryRefused if the file is damaged."""
     path = (directory or Path()) / name
     if directory is None or not path.exists():
         return None
@@ -91,15 +90,15 @@ def kept_number(directory: Path | None, name: str) -> int | None:
 
 
 def keep_number(directory: Path | None, name: str, number: int) -> None:
-    """Keep it for the next cluster, whole or not at all."""
+    """Store a number atomically for later runs."""
     if directory is not None:
         write_private(directory / name, f"{number}\n".encode())
 
 
 def keep_masters(directory: Path | None, masters: int) -> None:
-    """Keep how many masters vote here; raises DirectoryRefused when it was another number.
+    """Record the number of voting masters; raises DirectoryRefused if it has changed.
 
-    Fewer could acknowledge what the others never hear of, and be outvoted by them later.
+    Fewer masters could acknowledge writes that the others never see, and later be outvoted.
     """
     kept = kept_number(directory, "masters")
     if kept is None:

@@ -34,7 +34,7 @@ class StoreDisks:
         self._disks: dict[int, Disk] = dict(restored or {})
 
     def open(self, number: int) -> Disk:
-        """Return the disk of a member that starts; one that was ``given`` is asked for anew."""
+        """Return the disk of a starting member; ``given`` is called again on every start."""
         if self._given is not None:
             disk = self._disks[number] = self._given(number)
             return disk

@@ -68,7 +68,7 @@ class FrontDoor:
         self._coming: anyio.Event | None = None
         self.requests = 0
         self.serving: Callable[[Any], None] = lambda server: None
-        """Hears of each apiserver that begins to serve."""
+        """Called with each API server that starts serving."""
 
     async def wait_request(self) -> None:
         """Wait until the next request comes."""
@@ -82,7 +82,7 @@ class FrontDoor:
         self._rank_all()
 
     def closed(self, master: int) -> None:
-        """Forget a dead master and end what it was answering."""
+        """Remove a dead master and cancel its in-flight requests."""
         dead = self._masters.pop(master, None)
         self._rank_all()
         if dead is not None:
@@ -90,7 +90,7 @@ class FrontDoor:
                 scope.cancel()
 
     def set_health(self, health: Mapping[int, MemberStatus | None]) -> None:
-        """Take each master's store status; None when it did not answer in time."""
+        """Update each master's store status; None means that it did not respond in time."""
         self._health = dict(health)
         self._rank_all()
 
@@ -172,7 +172,7 @@ class FrontDoor:
         if not cut.cancelled_caught:
             return
         if started:
-            # The answer broke off in the middle: only closing the connection says so.
+            # Only closing the connection can signal a truncated response.
             raise ConnectionAbortedError("the master died while it was answering")
         harmless = scope.get("method", "GET") in SAFE_METHODS
         text = "the master died before it answered"
@@ -181,7 +181,7 @@ class FrontDoor:
         await refuse(send, service_unavailable(text, retry_after_s=1 if harmless else 0))
 
     async def answer_debug(self, what: str, receive: Receive, send: Send) -> None:
-        """Answer a question about the cluster itself, of somebody who is known to be allowed."""
+        """Handle a debug API request. The caller must already have authorized it."""
         body = b""
         more = True
         while more and len(body) <= REQUEST_BYTES_MAX:
@@ -194,7 +194,7 @@ class FrontDoor:
             if len(body) > REQUEST_BYTES_MAX:
                 raise ValueError(f"the request exceeds the limit of {REQUEST_BYTES_MAX:,} bytes")
             answer = await self._debug(what, parse_json(body) if body else {})
-            # What fails before the first bytes can still be said.
+            # An error before the first chunk can still get an error response.
             first = await anext(answer, b"") if isinstance(answer, AsyncIterator) else b""
         except (KeyError, ValueError) as error:
             await respond(send, 400, {"error": str(error.args[0] if error.args else error)})
@@ -229,7 +229,7 @@ def _is_endless(scope: Scope, path: str) -> bool:
 
 
 def _impersonates(scope: Scope) -> bool:
-    """Say whether the sender asks to be taken for another."""
+    """Check whether the request has impersonation headers."""
     return any(name.startswith(b"impersonate-") for name, _ in scope["headers"])
 
 
@@ -243,7 +243,7 @@ def bearer_of(scope: Scope) -> bytes | None:
 
 
 async def _stream(send: Send, first: bytes, parts: AsyncIterator[bytes]) -> None:
-    """Send bytes as they come; if they end in an error only the closed connection says so."""
+    """Stream a response body. A later error can only be signalled by closing the connection."""
     headers = [(b"content-type", b"application/octet-stream")]
     try:
         await send({"type": "http.response.start", "status": 200, "headers": headers})
@@ -252,7 +252,7 @@ async def _stream(send: Send, first: bytes, parts: AsyncIterator[bytes]) -> None
             await send({"type": "http.response.body", "body": part, "more_body": True})
         await send({"type": "http.response.body", "body": b""})
     finally:
-        # Whoever makes them must know at once that the reader has gone, not some time later.
+        # Close the producer now instead of waiting for garbage collection.
         if isinstance(parts, AsyncGenerator):
             await parts.aclose()
 
@@ -260,7 +260,7 @@ async def _stream(send: Send, first: bytes, parts: AsyncIterator[bytes]) -> None
 async def respond(
     send: Send, status: int, body: Any, headers: tuple[tuple[bytes, bytes], ...] = ()
 ) -> None:
-    """Answer a request with JSON from the front door itself."""
+    """Send a JSON response from the load balancer itself."""
     data = orjson.dumps(body)
     await send(
         {
@@ -277,7 +277,7 @@ async def respond(
 
 
 async def refuse(send: Send, error: StatusError) -> None:
-    """Answer with the error's Status, and Retry-After when it has one."""
+    """Respond with the error's Status, and Retry-After if it has one."""
     status = error.status()
     after = (status.get("details") or {}).get("retryAfterSeconds")
     headers = ((b"retry-after", str(after).encode()),) if after else ()
@@ -285,10 +285,9 @@ async def refuse(send: Send, error: StatusError) -> None:
 
 
 async def listen(address: str | None) -> tuple[Any, str, int]:
-    """Listen on ``host:port``; return the listener and where it is reached, port 0 being resolved.
+    """Listen on ``host:port``; return the listener, and the host and actual port to connect to.
 
-    None listens nowhere: the listener is None, and the address one that objects may name. Raises
-    OSError.
+    For None, return no listener and a placeholder address for API objects. Raises OSError.
     """
     if address is None:
         return None, "127.0.0.1", 6443
@@ -308,12 +307,12 @@ async def listen(address: str | None) -> tuple[Any, str, int]:
 
 
 def reached_at(listener: MultiListener[Any]) -> tuple[str, int]:
-    """Return an IP address and port that Endpoints may name; IPv4 if a name stands for both."""
+    """Return the listener's IP and port for Endpoints objects, preferring IPv4."""
     bound: list[Any] = [each.extra(SocketAttribute.local_address) for each in listener.listeners]
     address, port = min(bound, key=lambda each: ":" in each[0])
     return dialled(address), port
 
 
 def dialled(host: str) -> str:
-    """Return where a listener on all addresses of a family is reached from this machine."""
+    """Return the address to connect to locally: loopback if ``host`` is a wildcard."""
     return {"": "127.0.0.1", "0.0.0.0": "127.0.0.1", "::": "::1"}.get(host, host)

@@ -195,7 +195,7 @@ class CheckedLibrary:
         self.time, self.sleep, self.begin_task = library.time, library.sleep, library.begin_task
 
     def slot(self) -> Slot:
-        """Make the place for a call's response; raises RuntimeError."""
+        """Create the slot for a call's response; raises RuntimeError."""
         self._check()
         return self._library.slot()
 

@@ -34,7 +34,7 @@ API_HOSTS = (
     "kubernetes.default.svc",
     "kubernetes.default.svc.cluster.local",
 )
-"""Names that every master's certificate bears; the last is that of the tokens' issuer."""
+"""Names in every master's certificate; the last is the token issuer's."""
 
 
 @attrs.frozen
@@ -49,8 +49,9 @@ class ClusterKeys:
 
 
 def cluster_number(authority: KeyPair) -> int:
-    """Return a number that no other cluster has: it follows from the authority's public key, so it
-    is the same for every process, after every restart, and when its certificate is renewed.
+    """Return the cluster's unique id, derived from its CA's public key.
+
+    It is the same in every process, across restarts, and after the CA certificate is renewed.
     """
     public = authority.certificate().public_key()
     encoded = public.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
@@ -85,7 +86,7 @@ def token_in(path: Path, data: bytes) -> str:
     if not token.isascii():
         raise ValueError(f"{path} must hold a token in ASCII")
     if not token:
-        # Whoever showed an empty token would otherwise be let in.
+        # Otherwise an empty bearer token would authenticate.
         raise ValueError(f"{path} is empty: it must hold a token")
     return token
 
@@ -107,10 +108,10 @@ def _load(directory: Path, hosts: list[str], *, now_s: float, entropy: Entropy) 
 def load_or_make(
     directory: Path, hosts: list[str], *, now_s: float, entropy: Entropy
 ) -> ClusterKeys:
-    """Read the keys kept in ``directory``, or make and keep them; the last file marks a whole set.
+    """Load the keys from ``directory``, or generate and store them.
 
-    The serving certificate is made anew each time: its hosts may have changed. Raises
-    KeysUnreadable when a kept key is damaged.
+    The file written last marks a complete set. The serving certificate is reissued each time,
+    because its hosts may have changed. Raises KeysUnreadable if a stored key is damaged.
     """
     make_private_directory(directory)
     marker = directory / "admin.token"

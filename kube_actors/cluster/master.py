@@ -36,20 +36,23 @@ from kube_actors.store import (
 logger = logging.getLogger(__name__)
 
 Engine = Callable[[Actor], Store]
-"""Makes one actor's client of the store."""
+"""Creates a store client for an actor."""
 
 
 @attrs.frozen
 class MasterPlan:
-    """Everything one master needs; ``number`` is from 1 to ``masters``.
+    """The configuration of one master.
 
-    ``founders`` is how many began the group, if not all of them; 0 says that this one was added to
-    it. ``removed`` is called when the group has removed this master's member.
-    ``places`` are the masters that were named to this one, beyond the founders. Over
-    ``quota_bytes`` the store takes nothing more. ``commit_notice_s`` is how long the store's leader
-    waits for the next write to take word of the last one along. An ``engine`` takes the place of
-    the Raft group: the master then runs no store member. Once ``joined`` is set the group has other
-    masters, and a scheduler that was told to hold no election holds one all the same.
+    Attributes:
+        number: From 1 to ``masters``.
+        engine: Replaces the Raft group; the master then runs no store member.
+        founders: The number of initial members, if not all are; 0 if this one was added later.
+        removed: Called when the group has removed this master's member.
+        places: The numbers of the masters this one was told about, beyond the initial members.
+        quota_bytes: Store size above which writes are rejected.
+        commit_notice_s: How long the store leader waits to piggyback a commit on the next write.
+        joined: Set once the group has other masters. The scheduler then uses leader election even
+            if configured not to.
     """
 
     number: int
@@ -69,7 +72,7 @@ class MasterPlan:
 
     @property
     def name(self) -> str:
-        """The machine's name, as faults and the status know it."""
+        """The machine's name in fault targets and in the status."""
         return f"master/{self.number}"
 
     @property
@@ -88,7 +91,7 @@ class MasterPlan:
 
 
 def api_config(config: ClusterConfig, wiring: Wiring, keys: ClusterKeys) -> ApiServerConfig:
-    """Return what all apiservers of a cluster in one process have in common."""
+    """Return the configuration shared by all API servers of a single-process cluster."""
     return ApiServerConfig(
         stores=(Address("store/1"),),
         service_cidr=wiring.plan.services,
@@ -130,7 +133,7 @@ async def run_master(
 
 
 async def _be_member(actor: Actor, plan: MasterPlan, machine: Machine) -> None:
-    """Run the store's member; it stays down when starting it again could not mend it."""
+    """Run the store member; it stays down if a restart could not fix it."""
     number, timings = plan.number, plan.timings
     named: Any = {place: member_address(place) for place in plan.places}
     config = MemberConfig(
@@ -168,7 +171,7 @@ async def run_store_member(
         # Opening it again would find the same damage: the member stays down, the others go on.
         logger.error("%s; this member stays down", machine.trouble)
     except SafetyViolation as broken:
-        # It would meet the same promise again, as often as it is started.
+        # Every restart would violate the same invariant again.
         machine.trouble = (
             f"store/{number}: {broken} (if its directory is an older copy, or another member's, "
             "run `kube-actors store rebuild` with it)"
@@ -199,7 +202,7 @@ def _scheduler_config(plan: MasterPlan) -> SchedulerConfig:
 
 
 async def _schedule(actor: Actor, plan: MasterPlan) -> None:
-    """Run the scheduler; one without an election ends for company, and is started again."""
+    """Run the scheduler. Without leader election, exit to be restarted when a master joins."""
     config = _scheduler_config(plan)
     if config.election is not None or plan.joined is None:
         await run_scheduler(actor, config)

@@ -19,7 +19,7 @@ _WATCH_PATH = re.compile(r"/(api|apis/[^/]+)/[^/]+/watch/")
 
 
 def is_endless(path: str, query: bytes) -> bool:
-    """Return whether a GET asks for a stream that may end anywhere without being incomplete."""
+    """Check whether a GET is a watch or a followed log, which may safely end at any point."""
     if _WATCH_PATH.match(path):
         return True
     values = parse_qs(query.decode("latin-1"), keep_blank_values=True)

@@ -27,14 +27,14 @@ logger = logging.getLogger(__name__)
 
 _HANDLERS = ("process", "runc", "crun")
 _SHUTDOWN_S = 60.0
-"""A machine waits so long for its kubelet."""
+"""How long a node's graceful shutdown waits for its kubelet."""
 
 
 @attrs.frozen
 class NodePlan:
-    """Everything one node needs; ``address`` and ``pod_cidr`` are from the cluster's plan.
+    """The configuration of one node.
 
-    ``dns`` is where its pods ask for names.
+    ``address`` and ``pod_cidr`` come from the address plan; ``dns`` lists its pods' nameservers.
     """
 
     spec: NodeSpec
@@ -49,7 +49,7 @@ class NodePlan:
 
     @property
     def name(self) -> str:
-        """The machine's name, as faults and the status know it."""
+        """The machine's name in fault targets and in the status."""
         return f"node/{self.spec.name}"
 
 
@@ -60,7 +60,7 @@ def plan_node(
     apiservers: tuple[Address, ...],
     timings: Timings,
 ) -> NodePlan:
-    """Plan node ``number``, from 1; a simulated one has addresses that exist nowhere."""
+    """Return the plan of node ``number`` (from 1); a simulated node gets fake addresses."""
     real = spec.runtime != "simulated"
     plan = wiring.plan_of(spec)
     first = number % len(apiservers)
@@ -85,9 +85,9 @@ async def run_node(
     images: Mapping[str, Image | tuple[str, ...]],
     actor: Actor,
 ) -> None:
-    """Run the node's actors until cancelled; its containers die with the node, not before.
+    """Run the node's actors until cancelled; its containers are killed only when the node stops.
 
-    Its files are below ``directory``. It may rest, as its actors do.
+    Its files are under ``directory``. Like its actors, it may hibernate while idle.
     """
     runtime = await _open_runtime(plan, actor, directory, images)
     try:
@@ -131,7 +131,7 @@ async def _shut_down(system: ActorSystem, plan: NodePlan, switch_off: Callable[[
 async def _open_runtime(
     plan: NodePlan, actor: Actor, directory: Path, images: Mapping[str, Image | tuple[str, ...]]
 ) -> ContainerRuntime:
-    """Open what a node runs its containers with; its files are below ``directory``."""
+    """Open the node's container runtime, with its files under ``directory``."""
     spec = plan.spec
     if spec.runtime == "simulated":
         return SimulatedRuntime(lambda: actor.random, spec.script, spec.image_scripts)
@@ -146,7 +146,7 @@ async def _open_runtime(
 
 
 def _disk_size(directory: Path | None) -> str:
-    """Say how large the file system is on which a node's pods lie, as a kubelet does."""
+    """Return the size of the file system that holds the node's pods, as a kubelet reports it."""
     if directory is None:
         return "100Gi"
     there = next(each for each in (directory, *directory.parents) if each.exists())
@@ -194,7 +194,7 @@ async def _run_kubelet(plan: NodePlan, runtime: ContainerRuntime, actor: Actor) 
 
 
 def stage_player(manifest: Any, apiservers: Sequence[Address], timings: Timings) -> Child:
-    """Return who plays KWOK's stages, for nodes without a kubelet; raises InvalidConfig."""
+    """Return the actor that runs KWOK Stages for nodes without a kubelet; raises InvalidConfig."""
     try:
         from kube_actors import kwok
     except ImportError:

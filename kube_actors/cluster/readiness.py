@@ -26,7 +26,7 @@ CRASHES_MAX = 4
 _NEEDED = frozenset(("master", "apiserver", "node", "kubelet"))
 WAVE_MIN, WAVES_MAX = 16, 8
 _WAVE_TURNS = 32
-"""Turns of the loop in which a node has registered, about."""
+"""Approximate number of event loop iterations that a node needs to register."""
 
 
 class NotReady(TimeoutError):
@@ -34,10 +34,10 @@ class NotReady(TimeoutError):
 
 
 def in_waves(starts: Sequence[Callable[[], None]]) -> Iterator[None]:
-    """Start some of the nodes at each step.
+    """Start the nodes in batches, one batch per iteration.
 
-    One that registers takes as much memory again as it will keep; if all do so at once, the process
-    never gets rid of the holes that this leaves.
+    A registering node briefly needs twice its steady-state memory. If all register at once, the
+    heap stays fragmented for good.
     """
     size = max(WAVE_MIN, ceil(len(starts) / WAVES_MAX))
     for first in range(0, len(starts), size):
@@ -57,12 +57,11 @@ async def wait_ready(
     timeout_s: float,
     engine: bool,
 ) -> None:
-    """Wait until everything serves; ``engine``: the store is not the embedded Raft group.
+    """Wait until the cluster is ready. ``engine`` is True for an external store.
 
-    The ``waves`` of nodes that are left are started when the masters serve.
-
-    Raises NotReady after ``timeout_s`` seconds, or at once when the store cannot be opened. Time in
-    which this process starves does not count.
+    The remaining ``waves`` of nodes start once the masters are serving. Raises NotReady after
+    ``timeout_s`` seconds, or at once if the store cannot be opened. Time during which this process
+    is starved of CPU does not count.
     """
     missing, of_nodes = "the store has no leader", "the nodes have not been read yet"
     with anyio.move_on_after(timeout_s) as patience, growing():
@@ -70,7 +69,7 @@ async def wait_ready(
             began_s, deadline_s, patience.deadline = anyio.current_time(), patience.deadline, inf
             await anyio.sleep(READY_POLL_S)
             late_s = anyio.current_time() - began_s - READY_POLL_S
-            # The questions that follow take some turns of the loop, each as late as this one.
+            # The checks below take several loop iterations, each as delayed as this one.
             patience.deadline = deadline_s + (_TURNS * late_s if late_s > READY_POLL_S else 0)
             missing = await _masters_missing(config, health, door, engine)
             if not missing:
@@ -87,7 +86,7 @@ async def wait_ready(
 
 
 async def _start_all(waves: Iterator[None], patience: anyio.CancelScope) -> None:
-    """Nothing is waited for here: all the time that it takes is work, and does not count."""
+    """Start the remaining nodes. This is work and not waiting, so the timeout is paused."""
     left_s, patience.deadline = patience.deadline - anyio.current_time(), inf
     for _ in waves:
         for _ in range(_WAVE_TURNS):
@@ -129,7 +128,7 @@ async def _masters_missing(
 
 async def _nodes_missing(config: ClusterConfig, client: Client, faults: Faults) -> str:
     nodes: dict[str, NodeState] = {}
-    # No list: decoded at once, it is a quarter of all that the nodes take.
+    # Watch instead of list: a decoded list adds a quarter to the nodes' memory use.
     watch = client.watch("nodes", resource_version="0", initial_events=True, accept=STORED)
     try:
         async with watch:
@@ -148,7 +147,7 @@ async def _nodes_missing(config: ClusterConfig, client: Client, faults: Faults) 
 
 
 def master_states(faults: Faults, serving: Collection[int]) -> dict[str, MasterState]:
-    """Say of each master how it is; ``serving`` are those whose API servers answer."""
+    """Return each master's state; ``serving`` lists those whose API servers respond."""
     return {
         name: MasterState(
             up=faults.is_up(name),
@@ -162,9 +161,9 @@ def master_states(faults: Faults, serving: Collection[int]) -> dict[str, MasterS
 
 
 async def node_states(client: Client, is_up: Callable[[str], bool]) -> dict[str, NodeState]:
-    """Say of each Node how it is; ``is_up`` is asked whether ``node/NAME`` runs.
+    """Return each Node's state; ``is_up`` reports whether ``node/NAME`` is running.
 
-    Raises StatusError and ActorError as a list does; a stale answer is as good.
+    The list may be stale. Raises StatusError and ActorError.
     """
     listed = await client.list("nodes", resource_version="0")
     return {node["metadata"]["name"]: _state_of(node, is_up) for node in listed.get("items") or ()}

@@ -69,10 +69,10 @@ class StoreAdministration:
         return StoreClient(self._actor, [member_address(place) for place in places])
 
     async def answer(self, verb: str, asked: object) -> dict[str, Any] | AsyncIterator[bytes]:
-        """Carry out one verb; ``asked`` is the body's plain data.
+        """Execute one verb; ``asked`` is the decoded request body.
 
-        Raises ValueError with what was wrong or refused, and an ActorError of ``CANNOT_NOW`` when
-        the same may succeed later.
+        Raises ValueError if the request is invalid or rejected, and an ActorError in ``CANNOT_NOW``
+        if a retry may succeed.
         """
         try:
             return await self._answer(verb, asked)
@@ -111,7 +111,7 @@ class StoreAdministration:
             added = REQUESTS.read(AddedMember, asked)
             if not added.name:
                 raise ValueError("a member that is added needs a name: its process's certificate's")
-            # It votes when it has everything: a vote that nobody can give endangers the group.
+            # Add it as a learner: a voter that has not caught up endangers the quorum.
             return (await client.add_member(added.name, added.peer_urls, learner=True),)
         if verb == "update":
             known = REQUESTS.read(UpdatedMember, asked)
@@ -133,7 +133,7 @@ class StoreAdministration:
         return plain(Rebuilt(place, await self._rebuild(place)))
 
     async def _check_others(self, place: int) -> None:
-        """Refuse to put a log aside that the others could not give back. Raises ValueError."""
+        """Raise ValueError unless the other members have the quorum to rebuild this one."""
         others = [one for one in self._places if one != place]
         answering = 0
         for one in others:

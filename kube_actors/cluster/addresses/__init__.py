@@ -1,4 +1,7 @@
-"""Cluster addressing. Covers the loopback address block, the ``kubernetes`` Service and DNS."""
+"""Cluster addressing and pod networking.
+
+Covers the loopback address block, the ``kubernetes`` Service and cluster DNS.
+"""
 
 from kube_actors.cluster.addresses.api_endpoint import run_api_endpoint
 from kube_actors.cluster.addresses.claiming import claimed_plan

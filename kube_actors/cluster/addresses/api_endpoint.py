@@ -26,9 +26,9 @@ _LEADING = ("endpoints", "ports", "subsets")
 async def run_api_endpoint(
     client: Client, config: ApiServerConfig, health: Health, member: int
 ) -> None:
-    """See to it that the Service points here while ``member`` leads, for ever.
+    """Keep the Service pointed at this master whenever ``member`` leads. Runs forever.
 
-    Looking once is not enough: a master that starts points it at itself, and may die again.
+    One check is not enough: a starting master points the Service at itself, and may then die.
     """
     while True:
         status = health.members.get(member)
@@ -41,12 +41,12 @@ async def run_api_endpoint(
 
 
 async def point_here(client: Client, config: ApiServerConfig) -> None:
-    """Write this master's address where it is not there yet."""
+    """Write this master's address to the Service and its endpoints, where it differs."""
     for wanted in kubernetes_service(config):
         plural = _PLURALS.get(wanted["kind"])
         if plural is None:
             continue
-        # What this master has at hand will do: a write that is based on something old is refused.
+        # A cached read is enough: a write based on a stale version is rejected.
         old = await client.get(plural, "kubernetes", "default", resource_version="0")
         if wanted["kind"] == "Service":
             new = {**old, "spec": {**old["spec"], "ports": wanted["spec"]["ports"]}}

@@ -19,15 +19,15 @@ from kube_actors.cluster.directory import keep_number, kept_number
 
 logger = logging.getLogger(__name__)
 
-# 240.0.0.0/4 is reserved, and Linux routes it: nobody out there has such an address.
+# 240.0.0.0/4 is reserved, and Linux routes it: no real host has such an address.
 _FIRST = {"loopback": 127, "namespaces": 240}
 
 
 @contextmanager
 def claimed_plan(config: ClusterConfig, seed: int) -> Iterator[AddressPlan]:
-    """Give the addresses of a cluster: those that its directory had last, if they are free.
+    """Reserve and yield the cluster's addresses, reusing the data directory's last block if free.
 
-    Raises NoFreeBlock. Nothing is claimed where every node is simulated.
+    Raises NoFreeBlock. Nothing is reserved if all nodes are simulated.
     """
     version = 6 if (ipv6 := config.ip_family == "ipv6") else 4
     if config.data_dir is None or not (config.data_dir / "store").exists():
@@ -37,7 +37,7 @@ def claimed_plan(config: ClusterConfig, seed: int) -> Iterator[AddressPlan]:
     if all(node.runtime == "simulated" for node in config.nodes):
         yield SIMULATED_PLAN.in_family(ipv6=ipv6)
         return
-    # Stored Services keep their addresses: so does the cluster that finds them.
+    # Stored Services keep their addresses, so reuse the previous block.
     kept = kept_number(config.data_dir, "block")
     first = _FIRST[config.pod_network]
     if (
@@ -57,7 +57,9 @@ def claimed_plan(config: ClusterConfig, seed: int) -> Iterator[AddressPlan]:
 
 
 def _claim(kept: int | None, seed: int) -> BlockClaim:
-    """Hold the kept block, or else a free one, to which the apiservers move what is stored."""
+    """Reserve the previous block, or else a free one; the API servers then migrate the
+    addresses.
+    """
     if kept is not None:
         try:
             return reclaim_block(kept)

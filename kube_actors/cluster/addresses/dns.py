@@ -43,14 +43,14 @@ def dns_sockets(
 
 
 def shared_socket(kind: int) -> socket.socket:
-    """Make one whose port the masters of a machine share: who dies takes only his own along."""
+    """Create a SO_REUSEPORT socket, so that DNS survives the death of one master on a host."""
     made = socket.socket(socket.AF_INET, kind)
     made.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
     return made
 
 
 async def answering_dns(plan: AddressPlan) -> tuple[str, ...]:
-    """Return the servers that pods can ask, if another process of this machine is one."""
+    """Return the pods' nameservers if another process on this host serves cluster DNS."""
     try:
         await (await anyio.connect_tcp(plan.dns_address, PORT)).aclose()
     except OSError:
@@ -59,7 +59,7 @@ async def answering_dns(plan: AddressPlan) -> tuple[str, ...]:
 
 
 def pods_dns(sockets: DnsSockets | None) -> tuple[str, ...]:
-    """Return the servers that pods can ask: what they read has no place for another port."""
+    """Return the pods' nameservers; none unless on port 53, since resolv.conf has no ports."""
     return (sockets.address,) if sockets is not None and sockets.port == PORT else ()
 
 
@@ -71,7 +71,7 @@ def dns_place(sockets: DnsSockets | None) -> str:
 async def run_cluster_dns(
     root: Supervisor, client: Client, address: str, sockets: DnsSockets | None, name: str = "dns"
 ) -> None:
-    """Put Service and account where everybody looks for them, and have the actor started."""
+    """Create the DNS Service and service account, then start the DNS actor."""
     await announce_dns(client, address, sockets.port if sockets else PORT)
 
     async def dns(actor: Actor) -> None:
@@ -82,13 +82,13 @@ async def run_cluster_dns(
 
 
 async def announce_dns(client: Client, address: str, port: int) -> None:
-    """Bring the API's objects of cluster DNS to this address."""
+    """Create or update the API objects of cluster DNS for this address."""
     for wanted in dns_objects(address, port):
         await insist(client, wanted)
 
 
 async def insist(client: Client, wanted: Object) -> None:
-    """Try until the API takes it; what it refuses for good is told, and the others go on."""
+    """Apply an object, retrying until it succeeds. A permanent rejection is only logged."""
     name, namespace = wanted["metadata"]["name"], wanted["metadata"].get("namespace")
     replaced = False
     while True:
@@ -97,7 +97,7 @@ async def insist(client: Client, wanted: Object) -> None:
             return
         except StatusError as error:
             if error.code == 422 and not replaced:
-                # As in a snapshot of a cluster that had other addresses: these never change.
+                # Addresses are immutable, and a restored snapshot may have other ones.
                 replaced = True
                 with suppress(StatusError, ActorError):
                     await client.delete(await client.kind_of(wanted), name, namespace)

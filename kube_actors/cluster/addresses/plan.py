@@ -25,11 +25,11 @@ class NoFreeBlock(OSError):
 
 @attrs.frozen
 class AddressPlan:
-    """CIDRs as text. ``real`` says whether the addresses can be bound.
+    """The CIDRs of a cluster, as strings. ``real`` is True if the addresses can be bound.
 
-    A real plan's block N: services 127.N.0.0/20, node addresses 127.N.16.0/20, pods from
-    127.N.32.0 on in /25 (448 nodes of 126 addresses). A simulated plan: services 10.0.0.0/16, nodes
-    10.1.0.0/16, pods from 10.64.0.0 on in /24.
+    A real plan in block N has Services in 127.N.0.0/20, nodes in 127.N.16.0/20, and a /25 of pods
+    per node from 127.N.32.0 (448 nodes of 126 addresses). A simulated plan has Services in
+    10.0.0.0/16, nodes in 10.1.0.0/16, and a /24 of pods per node from 10.64.0.0.
     """
 
     services: str
@@ -45,7 +45,7 @@ class AddressPlan:
 
     @property
     def dns_address(self) -> str:
-        """The address of the ``kube-dns`` Service: the tenth, as everywhere."""
+        """The address of the ``kube-dns`` Service: by convention the tenth of the range."""
         return str(ipaddress.ip_network(self.services)[10])
 
     def node_address(self, number: int) -> str:
@@ -64,11 +64,11 @@ class AddressPlan:
 
     @property
     def ipv6(self) -> bool:
-        """Whether it has nothing but twins."""
+        """True if the plan is IPv6-only."""
         return ":" in self.services
 
     def in_family(self, *, ipv6: bool) -> "AddressPlan":
-        """Return itself, or for ``ipv6`` the plan of its addresses' twins."""
+        """Return this plan, or with ``ipv6`` its IPv6 counterpart."""
         twins = attrs.evolve(self, services=twin(self.services), nodes=twin(self.nodes))
         return twins if ipv6 else self
 
@@ -83,7 +83,7 @@ def real_plan(block: int, first: int = 127) -> AddressPlan:
 
 
 class BlockClaim:
-    """A held loopback block; ``close`` gives it back."""
+    """A reserved loopback block; ``close`` releases it."""
 
     def __init__(self, block: int, holder: socket.socket) -> None:
         self.block = block
@@ -96,7 +96,7 @@ class BlockClaim:
 
 
 def claim_block(start: int = 0) -> BlockClaim:
-    """Hold the first free block, looking from ``start`` on; raises NoFreeBlock."""
+    """Reserve the first free block, searching from ``start``; raises NoFreeBlock."""
     span = LAST_BLOCK - FIRST_BLOCK + 1
     last: OSError | None = None
     for offset in range(span):

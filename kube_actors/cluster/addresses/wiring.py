@@ -69,17 +69,17 @@ class Wiring:
 
     @property
     def unenforced(self) -> dict[str, str]:
-        """What the API is to warn of, where there is traffic at all."""
+        """API warnings, by resource, for objects that have no effect on this real network."""
         return {"networkpolicies": _NO_POLICIES} if self.plan.real and not self.fabric else {}
 
     def plan_of(self, node: NodeSpec) -> AddressPlan:
-        """Return the plan of a node's addresses; a simulated node's exist nowhere."""
+        """Return the address plan for a node; a simulated node gets fake addresses."""
         if node.runtime == "simulated":
             return SIMULATED_PLAN.in_family(ipv6=self.plan.ipv6)
         return self.plan
 
     def start_services(self, tasks: TaskGroup, root: Supervisor, client: Client) -> None:
-        """Start who answers names, and who lets this machine in."""
+        """Start cluster DNS and the controller for LoadBalancer Services."""
         tasks.start_soon(self._start_dns, root, client)
         if self.plan.real:
             nodes = [each.address for each in self.nodes.values()]
@@ -89,7 +89,7 @@ class Wiring:
         root.start(Child(f"load-balancer{self.suffix}", balancer))
 
     def start(self, tasks: TaskGroup, root: Supervisor, client: Client, faults: Faults) -> None:
-        """Start those, and who keeps pods apart."""
+        """Start the services and, with network namespaces, NetworkPolicies and link faults."""
         self.start_services(tasks, root, client)
         if self.fabric is not None:
             tasks.start_soon(self._start_policies, root, client)
@@ -104,7 +104,7 @@ class Wiring:
 
     async def _start_dns(self, root: Supervisor, client: Client) -> None:
         if self.dns is None:
-            # No pod can ask, and most such clusters are asked by nobody else.
+            # No pod can query DNS, so start it only on the first ``resolve``.
             await self._asked.wait()
         await run_cluster_dns(root, client, self.plan.dns_address, self.dns, f"dns{self.suffix}")
         self._answering.set()
@@ -146,7 +146,7 @@ class Wiring:
 
 @asynccontextmanager
 async def wired(config: ClusterConfig, seed: int, api: tuple[str, int]) -> AsyncIterator[Wiring]:
-    """Hold it for as long as the cluster lives. Raises InvalidConfig, NoFreeBlock."""
+    """Set up the pod network for the cluster's lifetime. Raises InvalidConfig, NoFreeBlock."""
     async with AsyncExitStack() as stack:
         wiring = Wiring(stack.enter_context(claimed_plan(config, seed)), api, config.dual_stack)
         try:

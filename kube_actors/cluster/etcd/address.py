@@ -19,9 +19,9 @@ class CannotListen(OSError):
 
 @frozen
 class EtcdListen:
-    """Where member 1 is served: a host and a port, or the ``path`` of a Unix socket.
+    """The listen address of member 1: a host and port, or the ``path`` of a Unix socket.
 
-    ``subjects`` are common names whose certificates of the cluster's own authority are let in.
+    ``subjects`` lists the common names accepted in certificates from the cluster's own CA.
     ``advertised`` replaces ``host`` in the URL. ``option`` names the setting in error messages.
     """
 
@@ -43,7 +43,10 @@ class EtcdListen:
         option: str = "--etcd-listen",
         opt_in: str = INSECURE,
     ) -> "EtcdListen":
-        """Raises InvalidConfig; plain TCP needs ``insecure``, which users set by ``opt_in``."""
+        """Parse an address; raises InvalidConfig.
+
+        Plain TCP requires ``insecure``; ``opt_in`` names that option in the error message.
+        """
         malformed = InvalidConfig(f"{option} takes https://HOST:PORT or unix:PATH, not {text!r}")
         if subjects and not text.startswith("https://"):
             raise InvalidConfig("--etcd-allow-subject names certificates: use https://HOST:PORT")

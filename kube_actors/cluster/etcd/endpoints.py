@@ -107,7 +107,7 @@ def issue_certificates(
     make_private_directory(directory)
     write_private(directory / "ca.crt", keys.authority.certificate_pem)
     for suffix in ("crt", "key"):
-        # Made anew each time, as the server's: it must not run out while nobody looks.
+        # Reissued on every start, like the server's, so that it does not expire unnoticed.
         (directory / f"etcd-{ROOT}.{suffix}").unlink(missing_ok=True)
     pki.issue_etcd_client(ROOT, now_s=time.time(), entropy=os.urandom)
     with tempfile.TemporaryDirectory() as scratch:

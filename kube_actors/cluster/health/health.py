@@ -14,10 +14,10 @@ from kube_actors.store.messages import GetStatus, MemberStatus
 
 POLL_S = 0.2
 CALM_POLL_S = 3.0
-"""How often masters are asked while nobody comes to the door."""
+"""Polling interval while the load balancer receives no requests."""
 
 STIRRED_S = 3.0
-"""For how long after a request they are asked as often as ``POLL_S`` says."""
+"""How long after a request the interval stays at ``POLL_S``."""
 
 ANSWER_S = 0.5
 _USER, _GROUPS = "system:kube-actors-health", ("system:masters",)
@@ -39,27 +39,27 @@ class Health:
         door.serving = self._journal.follow
         self._known: dict[int, MemberStatus | None] = dict.fromkeys(range(1, masters + 1))
         self.serving: frozenset[int] = frozenset()
-        """The masters whose API servers answered when they were asked last."""
+        """The masters whose API servers responded to the last poll."""
         self.failure = ""
-        """Why a request for a status failed last."""
+        """The error of the last failed status request."""
 
     def follow(self, masters: Iterable[int]) -> None:
-        """Ask these masters from now on; what is known of the others is forgotten."""
+        """Poll these masters from now on, and forget all others."""
         self._known = {number: self._known.get(number) for number in masters}
 
     @property
     def members(self) -> dict[int, MemberStatus | None]:
-        """What each store member said last, by number; None for one that does not answer."""
+        """The last status of each store member by number; None if it does not respond."""
         return dict(self._known)
 
     @property
     def leader(self) -> int:
-        """The master whose store leads by the newest term heard of; 0 when nobody says."""
+        """The number of the master that leads the store in the highest known term; 0 if none."""
         led = [s for s in self._known.values() if s is not None and s.leader and not s.read_only]
         return self._place(max(led, key=lambda s: s.term).leader) if led else 0
 
     def _place(self, member: int) -> int:
-        """Return the master that has a member: one that was rebuilt has a new number."""
+        """Map a member id to its master's number; they differ after a rebuild."""
         if self._engine is None:
             for number, status in self._known.items():
                 if status is not None and status.member == member:
@@ -72,7 +72,7 @@ class Health:
         return all(status is None or status.read_only for status in self._known.values())
 
     async def run(self) -> None:
-        """Ask all masters, again and again; seldom while it makes no difference to anybody."""
+        """Poll all masters forever, less often while there are no requests."""
         quick_until_s = 0.0
         requests = 0
         while True:
@@ -88,7 +88,7 @@ class Health:
                     await self._door.wait_request()
 
     async def refresh(self) -> None:
-        """Ask every member now, all at once; who does not answer in time counts as silent."""
+        """Poll all members concurrently; one that times out counts as unresponsive."""
         silent: dict[int, None] = {}
         async with anyio.create_task_group() as tasks:
             for number in list(self._known):
@@ -97,12 +97,12 @@ class Health:
                 tasks.start_soon(self._knock, number, silent)
         self.serving = frozenset(self._door.masters()) - silent.keys()
         self._journal.members(self._known, anyio.current_time())
-        # To whom the door forwards must answer itself, not only its store.
+        # A master is healthy only if its API server responds, not just its store.
         self._door.set_health({n: s for n, s in self._known.items() if n not in silent})
 
     async def _knock(self, number: int, silent: dict[int, None]) -> None:
         try:
-            # It must answer, and reach the store as well: /livez would not say so.
+            # Unlike /livez, /readyz also checks that the store is reachable.
             asked = ApiRequest("GET", "/readyz", user=_USER, groups=_GROUPS)
             await self._actor.call(f"apiserver/{number}", asked, timeout_s=ANSWER_S)
         except ActorError:

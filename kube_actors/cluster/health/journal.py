@@ -13,7 +13,7 @@ from kube_actors.store.messages import MemberStatus
 
 _log = logging.getLogger(__name__)
 ELECTION_S = 3.0
-"""A majority that answers and takes no writes for so long is not just electing."""
+"""If a responsive majority accepts no writes for this long, it is more than an election."""
 
 
 class Journal:
@@ -27,7 +27,7 @@ class Journal:
         self._nodes: dict[str, tuple[int, bool]] = {}
 
     def members(self, known: Mapping[int, MemberStatus | None], now_s: float) -> None:
-        """Take what each store member says of itself, None for one that does not answer."""
+        """Log changes in the members' statuses; None stands for an unresponsive member."""
         for number, status in known.items():
             answers = status is not None
             before = self._answers.get(number)
@@ -63,14 +63,14 @@ class Journal:
         self._alarms = alarms
 
     def follow(self, server: Server) -> None:
-        """Hear of nodes from an apiserver that begins to serve."""
+        """Subscribe to node changes from an API server that starts serving."""
         nodes = server.cache.resource("", "nodes")
         for entry in nodes.entries():
             self._nodes.setdefault(entry.name, (entry.revision, _is_ready(entry)))
         nodes.follow(self)
 
     def changed(self, change: Change) -> None:
-        """Take in one change of a node; another apiserver may have told of it, or of a later."""
+        """Log a node change, unless another API server already reported it or a later one."""
         name = change.subject.name
         revision, ready = self._nodes.get(name, (0, None))
         if change.revision <= revision:
@@ -86,7 +86,7 @@ class Journal:
             log_event(_log, level, f"node/{name}", event)
 
     def reset(self) -> None:
-        """What was missed is told by the next change."""
+        """Do nothing: the next change reports whatever was missed."""
 
 
 _ANSWERS = {True: ("member-back", logging.INFO), False: ("member-lost", logging.WARNING)}

@@ -11,9 +11,7 @@ from kube_actors.store import Store, StoreClient
 
 
 class Lookout:
-    """Handles inspection requests for one load balancer; ``engine`` is an external store,
-    if any.
-    """
+    """Handler of the inspection requests; ``engine`` is an external store, if there is one."""
 
     QUESTIONS = ("chaos/api", "history", "rows", "trace", "traffic")
 
@@ -22,7 +20,7 @@ class Lookout:
         self._recorder = Recorder(door.faults)
 
     async def answer(self, what: str, asked: object) -> dict[str, Any]:
-        """Answer one of ``QUESTIONS``. Raises ValueError, ActorError."""
+        """Handle one of the paths in ``QUESTIONS``. Raises ValueError, ActorError."""
         if what == "trace":
             return self._recorder.answer(asked)
         if what == "chaos/api":

@@ -39,10 +39,10 @@ class _AskedHistory:
 
 
 async def rows(store: Store, asked: object) -> dict[str, Any]:
-    """Give what changed ``since`` a revision, or a page of all at ``revision`` (0: now).
+    """Return the rows changed ``since`` a revision, or a page of all rows at ``revision`` (0: now).
 
-    The answer has ``rows`` by key, null for what is gone, and the ``revision`` that they are of;
-    ``after`` asks for the next page. Raises ValueError for what is compacted, ActorError.
+    The response has ``rows`` by key (null if deleted), their ``revision``, and ``after``, the
+    cursor of the next page. Raises ValueError for a compacted revision, and ActorError.
     """
     said = REQUESTS.read(_AskedRows, asked)
     now = (await store.range(Range(b"/", serializable=True))).revision
@@ -114,9 +114,9 @@ def _row(kv: KeyValue) -> dict[str, Any] | None:
 
 
 async def history(store: Store, asked: object) -> dict[str, Any]:
-    """Give the ``versions`` of a row's object up to a ``revision``, the newest first.
+    """Return the ``versions`` of a row's object up to ``revision``, newest first.
 
-    Raises ValueError for the key of anything else, a Secret's for one; ActorError.
+    Raises ValueError for any other key, such as a Secret's, and ActorError.
     """
     said = REQUESTS.read(_AskedHistory, asked)
     key, revision = said.key.encode(), said.revision

@@ -9,7 +9,7 @@ from kube_actors.cluster.config import MASTER_COUNTS, InvalidConfig, masters_ref
 Endpoint = tuple[str, int]
 
 NODE_ACTORS = ("node", "kubelet", "proxy", "client")
-"""The first parts of the addresses that a node's process has."""
+"""The actor address prefixes that a node process uses."""
 
 
 @attrs.frozen
@@ -27,12 +27,12 @@ class Join:
 
     @property
     def names(self) -> tuple[str, ...]:
-        """The founding masters' names, sorted: their order gives their numbers."""
+        """The names of the masters in ``--join``, sorted."""
         return tuple(sorted(self.masters))
 
     @property
     def founders(self) -> tuple[str, ...]:
-        """Those without a number of their own, sorted."""
+        """The initial members (those without an assigned number), sorted."""
         return tuple(name for name in self.names if name not in self.numbers)
 
     @property
@@ -41,11 +41,11 @@ class Join:
         return dict(sorted((self.number(name), name) for name in self.names))
 
     def is_master(self, name: str) -> bool:
-        """Say whether a process of that name may be a master: a founder, or one admitted since."""
+        """Check whether ``name`` is a master: listed in ``--join``, or admitted since."""
         return name in self.masters or name in self.admitted
 
     def number(self, name: str) -> int:
-        """Return a master's number, from 1; raises InvalidConfig for a stranger."""
+        """Return a master's number, from 1; raises InvalidConfig for an unknown name."""
         if name not in self.masters:
             raise InvalidConfig(
                 f"{name!r} is not among the masters {', '.join(self.names)}: "
@@ -54,18 +54,18 @@ class Join:
         return self.numbers.get(name) or self.founders.index(name) + 1
 
     def may_hold(self, name: str, address: str) -> bool:
-        """Say whether the process ``name`` may have an actor's address.
+        """Check whether the process ``name`` may register an actor address.
 
-        A master may have any; who is none has only a node's, under its own name.
+        A master may register any. Other processes may register only node addresses with their name.
         """
         kind, _, rest = address.partition("/")
         mine = rest == name or rest.startswith(f"{name}/")
         return self.is_master(name) or (kind in NODE_ACTORS and mine)
 
     def may_send(self, name: str, source: str, target: str) -> bool:
-        """Say whether the process ``name`` may send as ``source`` to ``target``.
+        """Check whether the process ``name`` may send as ``source`` to ``target``.
 
-        A node speaks for itself, and with apiservers only: its key must not open the store.
+        A node may send only as itself and only to API servers: its key must not reach the store.
         """
         if self.is_master(name):
             return True
@@ -78,12 +78,12 @@ class Join:
         return name if kind in NODE_ACTORS and not self.is_master(name) else ""
 
     def others(self, name: str) -> dict[str, Endpoint]:
-        """Where every other founding master is reached, by name."""
+        """Return the endpoints of the other masters, by name."""
         return {each: self.masters[each] for each in self.names if each != name}
 
 
 def parse_join(given: Sequence[str]) -> Join:
-    """Read ``NAME[@NUMBER]=HOST:PORT`` texts; raises InvalidConfig that names the bad one."""
+    """Parse ``NAME[@NUMBER]=HOST:PORT`` strings; raises InvalidConfig naming the bad one."""
     masters: dict[str, Endpoint] = {}
     numbers: dict[str, int] = {}
     for text in given:

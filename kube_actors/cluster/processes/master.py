@@ -67,9 +67,9 @@ from kube_actors.store.disk import Identity, IdentityFile
 
 READY_POLL_S = 0.02
 DISK_LOOP_S = 0.005
-"""How long a write may keep this process waiting before the disk is given a thread."""
+"""How long a disk write may block the event loop before writes move to a thread."""
 COMMIT_NOTICE_S = 0.003
-"""What other masters may learn later of a write, for half the messages of a busy store."""
+"""Delay of commit notifications to followers; it halves the messages of a busy store."""
 
 
 @attrs.frozen(kw_only=True)
@@ -98,10 +98,10 @@ class MasterOptions:
 
 
 class MasterProcess:
-    """``async with MasterProcess(options) as master: await master.ready()``.
+    """A master that runs in its own process.
 
-    Raises InvalidConfig, PkiRefused and DirectoryRefused when it cannot be built as asked, OSError
-    when an address cannot be bound.
+    Use ``async with MasterProcess(options) as master: await master.ready()``. Raises InvalidConfig,
+    PkiRefused or DirectoryRefused for unusable options, and OSError if an address cannot be bound.
     """
 
     def __init__(self, options: MasterOptions) -> None:
@@ -116,7 +116,7 @@ class MasterProcess:
         self.app: FrontDoor
         self.url = ""
         self.removed = anyio.Event()
-        """The group has removed this master: it has nothing more to do."""
+        """Set when the Raft group has removed this master."""
         self._joined = anyio.Event()
         self._machine = Machine(f"master/{self.number}")
         self._reached_at: tuple[str, int]
@@ -132,12 +132,12 @@ class MasterProcess:
 
     @property
     def cluster(self) -> int:
-        """The number of the cluster, which no other one has."""
+        """The cluster's unique id."""
         return cluster_number(self._keys.authority)
 
     @property
     def masters(self) -> int:
-        """How many there are, as far as this one knows."""
+        """The number of masters that this one knows of."""
         return len(self.master_list.places)
 
     async def ready(self) -> None:
@@ -147,7 +147,7 @@ class MasterProcess:
             await self.health.refresh()
 
     def missing(self) -> str:
-        """Say what is not there yet; "" when everything is."""
+        """Return why this master is not ready, or "" if it is."""
         if self._machine.trouble:
             return self._machine.trouble
         if not self.health.leader:
@@ -235,7 +235,7 @@ class MasterProcess:
 
     def _begin(self, system: ActorSystem, root: Supervisor, directory: Path) -> None:
         actor = self.actor
-        # Its own alone: another one may be stopped, and would keep the status waiting.
+        # Use only the local API server: a stopped peer would block the status.
         apiservers = (Address(f"apiserver/{self.number}"),)
         self.app = FrontDoor(ADMIN_GROUP, self._keys.admin_token, self._debug)
         self._lookout = Lookout(actor, self.app, None)
@@ -314,9 +314,9 @@ class MasterProcess:
 
 
 def _keep_cluster(directory: Path, cluster: int, pki: PkiDirectory) -> None:
-    """Keep whose data this is; raises DirectoryRefused when it is another cluster's.
+    """Record the cluster id; raises DirectoryRefused if the directory is another cluster's.
 
-    A member that found itself among strangers would take their log for the sequel of its own.
+    Otherwise a member could mistake another cluster's log for the continuation of its own.
     """
     kept = kept_number(directory, "cluster")
     if kept is None:
@@ -329,10 +329,10 @@ def _keep_cluster(directory: Path, cluster: int, pki: PkiDirectory) -> None:
 
 
 def _keep_place(directory: Path, join: Join, name: str, *, promote: bool) -> None:
-    """Keep which member's log this is; raises DirectoryRefused when it is another's.
+    """Record the master number; raises DirectoryRefused if the directory is another master's.
 
-    In a new directory of a master that joins a running cluster the store begins empty, as the
-    member that the group has added.
+    A master that joins a running cluster with a new directory starts with an empty store, as the
+    member that the group added.
     """
     number, founders = join.number(name), len(join.founders)
     kept = kept_number(directory, "number")

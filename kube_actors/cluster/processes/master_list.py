@@ -31,11 +31,11 @@ class MasterList:
         self.changed: Callable[[tuple[int, ...]], None] = lambda places: None
 
     def may_hold(self, name: str, address: str) -> bool:
-        """Say whether a process may hold an actor of that address."""
+        """Check whether a process may register an actor address."""
         return self.join.may_hold(name, address)
 
     def may_send(self, name: str, source: str, target: str) -> bool:
-        """Say whether a process may send from one address to another."""
+        """Check whether a process may send from one address to another."""
         return self.join.may_send(name, source, target)
 
     def node_of(self, address: str) -> str:
@@ -43,7 +43,7 @@ class MasterList:
         return self.join.node_of(address)
 
     def update(self, members: Sequence[MemberInfo]) -> None:
-        """Follow what the group says of itself; nothing while it says nothing yet."""
+        """Update the list from the Raft membership; an empty membership is ignored."""
         if not members:
             return
         admitted = dict.fromkeys(self.join.admitted)
@@ -59,7 +59,7 @@ class MasterList:
             self.changed(tuple(found))
 
     async def follow(self, actor: Actor, endpoint: Endpoint, client_urls: Sequence[str]) -> None:
-        """Follow this master's own member, and see to it that the group knows it by its name."""
+        """Poll the local member for the membership, and publish this master's name and URLs."""
         address = f"store/{self.number}"
         host, port = endpoint
         shown = f"[{host}]" if ":" in host else host
@@ -77,12 +77,12 @@ class MasterList:
                     said = UpdateMember(own.id, peer_urls, tuple(client_urls), self.name)
                     await actor.call(address, said, timeout_s=ASK_S)
             except ActorError:
-                # It starts again, or has no quorum: who was a master stays one.
+                # The member is restarting or has no quorum: keep the current list.
                 pass
             await anyio.sleep(FOLLOW_S)
 
 
 def place_of(member: MemberInfo) -> int:
-    """Return the number of the master that a member is part of: a rebuilt one has another."""
+    """Return the number of a member's master, which differs from its id after a rebuild."""
     rest = member.address.removeprefix("store/")
     return int(rest) if rest.isdecimal() else member.id

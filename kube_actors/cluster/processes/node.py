@@ -42,7 +42,7 @@ READY_POLL_S = 0.05
 
 @attrs.frozen(kw_only=True)
 class NodeOptions:
-    """``data_dir`` keeps the pods' files; without it they are gone when the node ends."""
+    """Options of a node process. Without ``data_dir`` the pods' files are deleted on exit."""
 
     name: str
     join: Join
@@ -60,7 +60,10 @@ class NodeOptions:
 
 
 class NodeProcess:
-    """``async with NodeProcess(options) as node: await node.ready()``."""
+    """A node that runs in its own process.
+
+    Use ``async with NodeProcess(options) as node: await node.ready()``.
+    """
 
     def __init__(self, options: NodeOptions) -> None:
         if options.name in options.join.masters:
@@ -84,7 +87,7 @@ class NodeProcess:
             await anyio.sleep(READY_POLL_S)
 
     def missing(self) -> str:
-        """Say what is not there yet."""
+        """Return why the node is not ready."""
         masters = len(self.options.join.names)
         connected = len(self.network.connected)
         said = f"the node is not Ready: connected to {connected} of {masters} masters"
@@ -131,7 +134,7 @@ class NodeProcess:
 
                 async def run(actor: Actor) -> None:
                     await self.network.wait_for(*plan.apiservers)
-                    # A master binds the port of DNS before it is heard of.
+                    # A master binds the DNS port before it connects to its peers.
                     block = real_plan(options.pki.block())
                     known = attrs.evolve(plan, dns=await answering_dns(block) if plan.real else ())
                     await run_node(system, known, machine, directory, options.images, actor)

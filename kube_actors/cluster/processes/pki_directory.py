@@ -57,7 +57,7 @@ class Issued:
 
 @attrs.frozen
 class PkiDirectory:
-    """Reads and writes ``path``; raises PkiRefused."""
+    """The PKI directory at ``path``. Its methods raise PkiRefused."""
 
     path: Path
 
@@ -94,9 +94,9 @@ class PkiDirectory:
         valid_s: float = YEAR_S,
         node: bool = False,
     ) -> Issued:
-        """Make the certificate of the process ``name``, reachable at ``hosts``.
+        """Issue the certificate of the process ``name``, reachable at ``hosts``.
 
-        With that of a ``node`` nobody can pose as the API server.
+        A ``node`` certificate cannot be used to impersonate the API server.
         """
         if not _NAME.fullmatch(name) or name in RESERVED:
             raise PkiRefused(
@@ -124,9 +124,9 @@ class PkiDirectory:
     def issue_etcd_client(
         self, name: str, *, now_s: float, entropy: Entropy, valid_s: float = YEAR_S
     ) -> Issued:
-        """Make ``etcd-NAME.crt`` and its key, which open the etcd door and nothing else.
+        """Issue ``etcd-NAME.crt`` and its key, which are valid only for the etcd endpoints.
 
-        To etcd's Auth API its bearer is the user ``name``. The authority is made if there is none.
+        etcd's Auth API sees the holder as user ``name``. The CA is created if it is missing.
         """
         if not _CLIENT_NAME.fullmatch(name) or f"etcd-{name}" == ETCD_AUTHORITY:
             raise PkiRefused(
@@ -142,7 +142,7 @@ class PkiDirectory:
 
     @property
     def etcd_authority(self) -> Path:
-        """Where the certificate is that signed those of the etcd door's clients."""
+        """The path of the CA certificate for etcd clients."""
         return self.path / f"{ETCD_AUTHORITY}.crt"
 
     def _make_etcd_authority(self, now_s: float, entropy: Entropy) -> None:
@@ -183,7 +183,7 @@ class PkiDirectory:
             ) from error
 
     def keys(self, name: str) -> ClusterKeys:
-        """Return what master ``name`` needs to serve; its authority has a key if that is here."""
+        """Return the keys of master ``name``, including the CA's private key if it is present."""
         if "kubernetes.default.svc" not in self.hosts(name):
             raise PkiRefused(
                 f"{self.path / name}.crt is a node's and cannot serve the API: remove it and its "
@@ -203,7 +203,7 @@ class PkiDirectory:
             raise PkiRefused(f"a key in {self.path} is damaged ({error})") from error
 
     def hosts(self, name: str) -> tuple[str, ...]:
-        """Return what the certificate of ``name`` is for."""
+        """Return the subject alternative names in the certificate of ``name``."""
         return _issued(name, self._certificate(self.path / f"{name}.crt")).hosts
 
     def block(self) -> int:

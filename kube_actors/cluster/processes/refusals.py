@@ -13,11 +13,11 @@ class Network(Protocol):
 
     @property
     def refusals(self) -> Mapping[str, str]:
-        """Why others refuse this process, by their names."""
+        """The reasons why peers reject this process, by peer name."""
 
 
 def refusals(network: Network) -> list[str]:
-    """Say who refuses this process and why, and what to do about it if that is known."""
+    """Return messages on which peers reject this process and why, with the remedy if known."""
     found = {name: text for name, text in network.refusals.items() if name not in network.connected}
     said = [f"{name} refuses this process: {text}" for name, text in sorted(found.items())]
     if any("may not have" in text for text in found.values()):
