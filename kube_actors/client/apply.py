@@ -1,7 +1,7 @@
-"""Declarative changes: manifests are applied on the server, by the manager ``kube-actors``.
+"""Server-side apply of manifests, with the field manager ``kube-actors``.
 
-The server merges each object into what is there, knows which fields this manager stated before, and
-takes out what it no longer states. Fields that it does not know are refused, not dropped.
+The server merges each object into the live one and removes the fields that this manager no longer
+sets. Unknown fields are rejected, not dropped.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -28,15 +28,15 @@ MANAGER = "kube-actors"
 
 
 def objects_of(manifest: Object | Sequence[Object] | str | Path) -> list[Object]:
-    """Give the objects of a manifest; raises ``MalformedManifest``, ``OSError`` or TypeError.
+    """Return the objects of a manifest; raises ``MalformedManifest``, ``OSError`` or TypeError.
 
-    Files and texts that hold no object at all are malformed; an empty sequence is not.
+    Files and strings without any object are malformed; an empty sequence is not.
     """
     return [each.value for each in read_manifest(manifest)]
 
 
 def read_manifest(manifest: Any) -> list[ManifestObject]:
-    """Do as ``objects_of``, and keep where each object is written; ``apply`` takes the result."""
+    """Like ``objects_of``, but keep each object's file and line. ``apply`` accepts the result."""
     parts = list(_parts(manifest))
     objects = [each for part in parts for each in _read(part)]
     if not objects and any(isinstance(part, str | Path) for part in parts):
@@ -81,9 +81,9 @@ async def apply_all(
     *,
     force: bool,
 ) -> list[Object]:
-    """Apply in order; the first failure ends it, and what was applied stays.
+    """Apply the objects in order, stopping at the first failure without rolling back.
 
-    The error for an object that comes from a file begins with the file and the line.
+    Errors for objects from a file start with the file and line.
     """
     applied = []
     for each in read_manifest(manifest):

@@ -1,4 +1,4 @@
-"""How long to wait before the next try: doubling, bounded, spread by jitter."""
+"""Capped exponential backoff with jitter."""
 
 from collections.abc import Callable
 from random import Random
@@ -8,7 +8,7 @@ from attrs import define, field
 
 @define
 class Backoff:
-    """``next_s`` grows from ``first_s`` to ``max_s``; ``jitter`` 0.5 adds up to a half."""
+    """Retry delays that double from ``first_s`` to ``max_s``; ``jitter`` 0.5 adds up to 50%."""
 
     random: Random | Callable[[], Random]
     first_s: float = 0.05
@@ -24,5 +24,5 @@ class Backoff:
         return delay_s * (1 + self.jitter * random.random())
 
     def reset(self) -> None:
-        """It worked: the next delay is the first again."""
+        """Start again from the first delay, after a success."""
         self._tries = 0

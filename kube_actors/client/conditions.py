@@ -1,4 +1,4 @@
-"""What one may wait for, as kubectl's ``--for`` says it, and whether an object has it. Pure."""
+"""Parse and evaluate wait conditions in the syntax of ``kubectl wait --for``. No I/O."""
 
 import re
 from collections.abc import Callable
@@ -46,7 +46,7 @@ def _find_condition(obj: Object, type_: str) -> dict[str, Any] | None:
 
 
 def _has_condition(obj: Object | None, type_: str, status: str) -> bool:
-    """Whether a condition has a status, said about the present generation of the object."""
+    """Check whether a condition has this status for the object's current generation."""
     if obj is None:
         return False
     found = _find_condition(obj, type_)
@@ -156,7 +156,7 @@ def parse_condition(condition: str | Predicate | Condition) -> Condition:
 
 
 def pods_of(obj: Object) -> str | None:
-    """The label selector of the pods that an object makes or leads to, None when it has none."""
+    """Return the label selector of a workload's or Service's pods, or None if it has none."""
     selector = (obj.get("spec") or {}).get("selector")
     if not isinstance(selector, dict):
         return None
@@ -167,7 +167,7 @@ def pods_of(obj: Object) -> str | None:
 
 
 def pod_trouble(pod: Object) -> str:
-    """Why a pod is not Ready, in the words of its containers or the scheduler; "" if it is."""
+    """Return why a pod is not Ready, from its container or scheduling status; "" if it is Ready."""
     status = pod.get("status") or {}
     ready = _find_condition(pod, "Ready") or {}
     if ready.get("status") == "True" or status.get("phase") == "Succeeded":
@@ -192,7 +192,7 @@ def pod_trouble(pod: Object) -> str:
 
 
 def summary(obj: Object | None) -> str:
-    """How the object stands, for those who waited in vain."""
+    """Summarize an object's phase and conditions for a timeout message."""
     if obj is None:
         return "it is not there"
     status = obj.get("status") or {}

@@ -1,7 +1,7 @@
-"""Finding kinds that are not built in, by asking the API server what it serves.
+"""API discovery client: finds the kinds that are not built in.
 
-Only custom kinds need it, so nothing is asked until a name is not known. Then it takes one request
-where the server has aggregated discovery (Kubernetes 1.30), and one per group version elsewhere.
+Discovery runs only when a name is unknown. It takes one request with aggregated discovery
+(Kubernetes 1.30), and otherwise one per group version.
 """
 
 from collections.abc import Awaitable, Callable, Iterator
@@ -70,7 +70,7 @@ def _resource(resource: dict[str, Any], siblings: list[dict[str, Any]]) -> dict[
 
 
 async def discover(get: Get, known: Kinds) -> Kinds:
-    """Give the built-in kinds of ``known`` and every kind that is served besides."""
+    """Return the built-in kinds of ``known`` plus all other kinds that the server serves."""
     builtin = Kinds(kind for kind in known.all() if kind.definition is None)
     listed = await get("/apis", accept=f"{discovery.AGGREGATED_MEDIA_TYPE},application/json")
     if "groups" in listed:

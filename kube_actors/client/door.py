@@ -168,7 +168,7 @@ class Door:
                 apiserver, request, timeout_s=self.attempt_s if reads else self.write_s
             )
         except ActorEnded:
-            # No server and no patience would help.
+            # Our own actor has ended, so no retry can help.
             raise
         except (*_NOT_RECEIVED, *_UNKNOWN) as error:
             self._count(apiserver, request, "<error>")

@@ -1,9 +1,9 @@
-"""Says what happens as Events, without ever making the one who says it wait.
+"""Event recorder: writes Kubernetes Events in the background, never blocking the caller.
 
-Events wait in a bounded queue: when it is full the new one is dropped and counted. One that says
-the same as before raises the count of the first, and from the tenth message for one reason all are
-counted in one. One object cannot flood the cluster: after a burst it gets one event of each type in
-five minutes. The rules and numbers are those of client-go's ``EventCorrelator``.
+The queue is bounded; when it is full, new events are dropped and counted. A duplicate increments
+the count of the original, and from the tenth message with the same reason all are aggregated into
+one event. After a burst, each object is rate-limited to one event per type every five minutes. The
+rules and numbers are those of client-go's ``EventCorrelator``.
 """
 
 from collections import OrderedDict
@@ -24,7 +24,7 @@ REFILL_S = 300.0
 SIMILAR_MAX = 10
 SIMILAR_S = 600.0
 LINGER_S = 0.05
-"""What an event tells of is usually still under way, and in one process would wait for it."""
+"""Delay before writing, so that an event does not slow down the work it reports on."""
 _TRIES_MAX = 5
 _RETRY_S = 1.0
 _NAME_MAX, _MESSAGE_MAX = 253 - 17, 1024
@@ -43,12 +43,12 @@ class _Said:
     message: str
     timestamp: str
     key: _Key
-    """Who have the same are one event."""
+    """Entries with the same key are merged into one Event."""
 
 
 @define
 class _Remembered:
-    """An event that exists: where it is and how often it was said."""
+    """The name and count of an Event that has been written."""
 
     namespace: str
     name: str
@@ -57,7 +57,7 @@ class _Remembered:
 
 @define
 class _Bucket:
-    """What an object may still have said of one type."""
+    """The token bucket for one object and event type."""
 
     tokens: float
     filled_s: float
@@ -80,7 +80,7 @@ def _used(recent: OrderedDict[_Key, _Value], key: _Key, new: _Value) -> _Value:
 
 
 class EventRecorder:
-    """Spawn ``run``; it writes what ``record`` takes in."""
+    """Queues events with ``record`` and writes them in ``run``, which the caller must spawn."""
 
     def __init__(self, client: Client, component: str, clock: Clock, *, host: str = "") -> None:
         self._client = client
@@ -95,10 +95,13 @@ class EventRecorder:
         self.dropped = 0
 
     def record(self, about: Reference, type: str, reason: str, message: str) -> None:
-        """Say something about an object.
+        """Queue an event about an object, without blocking.
 
-        ``about`` has apiVersion, kind, namespace, name, uid and maybe fieldPath; ``type`` is
-        Normal or Warning.
+        Args:
+            about: The object's apiVersion, kind, namespace, name, uid and optionally fieldPath.
+            type: "Normal" or "Warning".
+            reason: The event's reason.
+            message: The event's message; truncated to 1024 characters.
         """
         source = (*(about.get(each, "") for each in _NAMES), type)
         if len(self._queue) >= QUEUE_MAX or not self._allowed(source):
@@ -153,7 +156,7 @@ class EventRecorder:
                 await anyio.sleep(_RETRY_S * (1 + self._client.actor.random.random()))
             except StatusError as error:
                 if error.code < 500 and error.code != 429:
-                    # Its namespace is going, or it may not be said: saying it again is no use.
+                    # Forbidden, or the namespace is terminating: a retry is pointless.
                     break
                 await anyio.sleep(_RETRY_S * (1 + self._client.actor.random.random()))
         self.dropped += 1
@@ -174,7 +177,7 @@ class EventRecorder:
             except StatusError as error:
                 if error.code != 404:
                     raise
-                # It expired: tell it anew.
+                # The Event expired: create a new one.
                 del self._known[said.key]
         event = self._event(said)
         await self._client.create(event)

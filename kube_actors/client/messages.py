@@ -1,25 +1,26 @@
-"""What components say to each other: the channel door of the apiserver, kubelets and proxies.
+"""Actor messages between components: API requests, kubelet calls and proxy calls.
 
-Objects ride as ``Blob`` (JSON bytes, resourceVersion included) and are decoded only by who needs
-them. An ``ApiRequest`` means exactly what the same request over HTTP means: both doors enter one
-pipeline.
+Objects travel as ``Blob`` (JSON bytes, including resourceVersion) and are decoded only where
+needed. An ``ApiRequest`` is equivalent to the same request over HTTP: both enter one pipeline.
 """
 
 from kube_actors.actor import ActorError, Blob, message
 
 STORED = "application/vnd.kube-actors.stored+json"
-"""What a view accepts: its watch events bring the very bytes that the store holds.
+"""Media type for informers: watch events carry the store's bytes unchanged.
 
-They are without resourceVersion, which is the event's ``resource_version``.
+Those lack the resourceVersion, which is in the event's ``resource_version``.
 """
 
 
 @message("api.request")
 class ApiRequest:
-    """One request: ``path`` without query, e.g. ``/apis/apps/v1/namespaces/a/deployments/web``.
+    """An API request.
 
-    ``content_type`` is that of ``body`` (JSON, YAML or a patch type). ``user`` and ``groups`` are
-    who asks; the door trusts the channel it came by. ``headers`` are for who is behind a proxy.
+    ``path`` has no query, e.g. ``/apis/apps/v1/namespaces/a/deployments/web``. ``content_type``
+    describes ``body`` (JSON, YAML or a patch type). ``user`` and ``groups`` identify the caller;
+    the server trusts the channel they arrive on. ``headers`` are for the backend of a proxy
+    request.
     """
 
     method: str
@@ -35,7 +36,7 @@ class ApiRequest:
 
 @message("api.response")
 class ApiResponse:
-    """``body`` is an object, a list or a ``Status`` as JSON bytes; ``warnings`` are 299 texts."""
+    """An API response. ``body`` is JSON; ``warnings`` holds the Warning (299) messages."""
 
     status: int
     body: Blob
@@ -95,29 +96,31 @@ class ReadLog:
 
 @message("kubelet.log_chunk")
 class LogChunk:
-    """What a container wrote, as bytes; a chunk need not end at the end of a line."""
+    """A chunk of container output, which may end in the middle of a line."""
 
     data: Blob
 
 
 @message("kubelet.read_usage")
 class ReadUsage:
-    """A call to ``kubelet/<node>``, answered by ``NodeUsage``: what runs there uses how much."""
+    """Request to ``kubelet/<node>`` for its pods' resource usage; the reply is ``NodeUsage``."""
 
 
 @message("kubelet.read_pods")
 class ReadPods:
-    """A call to ``kubelet/<node>``, answered by an ``ApiResponse``: the PodList that it holds."""
+    """Request to ``kubelet/<node>`` for its PodList; the reply is an ``ApiResponse``."""
 
 
 @message("kubelet.shut_down")
 class ShutDown:
-    """A call to ``kubelet/<node>``: its machine goes off. It comes back when its pods ended."""
+    """Request to ``kubelet/<node>`` for a graceful node shutdown; returns when the pods
+    have ended.
+    """
 
 
 @message("kubelet.container_usage")
 class ContainerUsage:
-    """``cpu_cores`` is a mean over the last seconds; ``memory_bytes`` is resident now."""
+    """A container's usage: mean ``cpu_cores`` over the last seconds, resident ``memory_bytes``."""
 
     name: str
     cpu_cores: float
@@ -126,7 +129,7 @@ class ContainerUsage:
 
 @message("kubelet.pod_usage")
 class PodUsage:
-    """``made_up`` says where a simulated pod's numbers come from, "" for those measured."""
+    """A pod's usage. ``made_up`` names the source of simulated numbers; "" if they are measured."""
 
     pod_uid: str
     window_s: float
@@ -136,7 +139,7 @@ class PodUsage:
 
 @message("kubelet.node_usage")
 class NodeUsage:
-    """``at`` is in unix seconds; the node uses what its pods use together."""
+    """A node's usage, which is the sum of its pods'. ``at`` is in Unix seconds."""
 
     at: float
     pods: tuple[PodUsage, ...]
@@ -144,7 +147,7 @@ class NodeUsage:
 
 @message("kubelet.refused")
 class KubeletRefused(ActorError):
-    """The kubelet cannot do it; ``reason`` is NotFound, BadRequest or Internal."""
+    """The kubelet rejected a request; ``reason`` is NotFound, BadRequest or Internal."""
 
     reason: str
     text: str
@@ -161,14 +164,14 @@ class AssignAddress:
 
 @message("proxy.address_assigned")
 class AddressAssigned:
-    """The answer to ``AssignAddress``: the same for a pod until it is released."""
+    """The reply to ``AssignAddress``; a pod keeps its address until it is released."""
 
     ip: str
 
 
 @message("proxy.release_address")
 class ReleaseAddress:
-    """Told, not called: the pod is gone and its address may be given again."""
+    """One-way message: the pod is gone and its address may be reused."""
 
     pod_uid: str
 

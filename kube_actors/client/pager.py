@@ -1,4 +1,4 @@
-"""Whole lists from pages, as client-go's ``tools/pager`` reads them."""
+"""List pagination: read a whole list in pages, like client-go's ``tools/pager``."""
 
 from collections.abc import Awaitable, Callable
 

@@ -1,4 +1,4 @@
-"""Where things are in the API: the paths of resources and objects."""
+"""URL paths of API resources and objects."""
 
 from kube_actors.api import Kind
 
@@ -24,9 +24,9 @@ def path_of(kind: Kind, namespace: str | None = None, name: str = "", subresourc
 
 
 def object_path(kind: Kind, namespace: str | None, name: str, subresource: str = "") -> str:
-    """The path of one object; TypeError and ValueError for what names none.
+    """Return the path of one object; raises TypeError or ValueError for an invalid name.
 
-    An empty name would be the path of all of them: a deletion would take them all.
+    An empty name would address the whole collection, and a delete would remove all of it.
     """
     if not isinstance(name, str):
         raise TypeError(f"the name of an object of {kind.plural} is a text, not {name!r}")

@@ -1,7 +1,7 @@
-"""Which API server to ask: one and the same until it fails, then the next that is not in doubt.
+"""API server selection: stick to one server until it fails, then move to the next healthy one.
 
-A server that did not answer is in doubt for a while and is passed over as long as another is not.
-Where each client begins is spread by its name, so that they do not all lean on one server.
+A server that did not respond is skipped for a while, unless all are failing. The first choice is a
+hash of the client's name, which spreads clients across the servers.
 """
 
 from collections.abc import Sequence
@@ -10,13 +10,13 @@ from zlib import crc32
 from kube_actors.actor import Address
 
 GONE_S = 5.0
-"""How long a server that was not there stays in doubt; it may be starting."""
+"""How long to skip an unreachable server; it may be starting."""
 SILENT_S = 30.0
-"""How long one that did not answer in time does; it is likely cut off."""
+"""How long to skip a server that timed out; it is probably partitioned."""
 
 
 class Servers:
-    """Times are seconds of the local clock."""
+    """A client's order of preference among API servers. Times are local clock seconds."""
 
     def __init__(self, addresses: Sequence[Address], name: str) -> None:
         if not addresses:
@@ -29,17 +29,17 @@ class Servers:
         return [*self.addresses[self._first :], *self.addresses[: self._first]]
 
     def order(self, now_s: float) -> list[Address]:
-        """The servers to ask, the preferred one first; all of them if all are in doubt."""
+        """Return the servers to try, preferred first; all of them if all have failed recently."""
         ring = self._ring()
         trusted = [each for each in ring if self._doubt_until_s.get(each, now_s) <= now_s]
         return trusted or ring
 
     def preferred(self, now_s: float) -> Address:
-        """The server to ask first, also when all are in doubt."""
+        """Return the server to try first, even if all have failed recently."""
         return self.order(now_s)[0]
 
     def avoid(self, address: Address, now_s: float, doubt_s: float = 0.0) -> None:
-        """Prefer another; ``doubt_s`` 0 means that the server works but could not do it."""
+        """Prefer another server, and skip this one for ``doubt_s`` (0 if it did respond)."""
         if doubt_s > 0:
             self._doubt_until_s[address] = now_s + doubt_s
         if self.addresses[self._first] == address:

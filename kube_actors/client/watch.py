@@ -1,7 +1,7 @@
-"""One watch on one API server: its events in order, until it ends.
+"""A single watch on one API server, which yields its events in order.
 
-It ends by itself whenever the server wants; going on from the last revision is
-for the one who watches. A failure at opening or within the watch is raised as what it is.
+The server may end it at any time; resuming from the last revision is up to the caller. Failures on
+opening or during the watch are raised as exceptions.
 """
 
 from collections.abc import Iterator
@@ -58,7 +58,7 @@ class Watch:
         return event
 
     async def next_batch(self) -> WatchBatch:
-        """Give the next events as they came; raises StopAsyncIteration at the end."""
+        """Return the next batch of events; raises StopAsyncIteration at the end."""
         try:
             batch: WatchBatch = await anext(self.stream)
         except ActorError as error:

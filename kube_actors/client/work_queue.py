@@ -1,10 +1,9 @@
-"""A queue of keys whose work is done again until it holds.
+"""Rate-limited work queue for controllers, like client-go's ``workqueue``.
 
-It promises: a key is worked on by one worker at a time; adding a key that waits does nothing;
-adding a key that is being worked on queues it once more for when that is done; keys come out in
-the order they went in. A key added after a delay comes at the earliest of its times. Rate limiting
-doubles a key's delay with each failure, from 5 ms to 1000 s, until ``forget``. Its size is bounded
-by the number of different keys.
+A key is processed by one worker at a time. Adding a queued key does nothing; adding a key that is
+being processed requeues it when it is done. Keys come out in FIFO order. A key with several delayed
+adds is queued at the earliest. Rate limiting doubles a key's delay with each failure, from 5 ms to
+1000 s, until ``forget``. The size is bounded by the number of distinct keys.
 """
 
 import heapq
@@ -32,7 +31,7 @@ workqueue_work_duration_seconds How long keys were worked on.""")
 
 @frozen
 class WorkQueueStatistics:
-    """How many keys wait, are worked on, come later, and have failed since ``forget``."""
+    """The numbers of keys that are queued, being processed, delayed, and failing."""
 
     waiting: int
     processing: int
@@ -41,7 +40,13 @@ class WorkQueueStatistics:
 
 
 class WorkQueue:
-    """Spawn ``run``; it keeps the delays."""
+    """A deduplicating queue of keys. Spawn ``run``, which queues delayed keys when they are due.
+
+    Args:
+        clock: The clock for delays.
+        backoff_first_s: The first delay of ``add_rate_limited``.
+        backoff_max_s: Its longest delay.
+    """
 
     def __init__(
         self,
@@ -70,13 +75,13 @@ class WorkQueue:
         return len(self._queue)
 
     def statistics(self) -> WorkQueueStatistics:
-        """Give the counts as they are now; a key may be in several of them."""
+        """Return the current counts; a key may be included in several."""
         return WorkQueueStatistics(
             len(self._queue), len(self._processing), len(self._due_s), len(self._failures)
         )
 
     def tell(self, metrics: Metrics, name: str) -> None:
-        """Put what the queue has done into ``metrics``, which know ``MEANINGS``."""
+        """Export the queue's metrics to ``metrics``, which must include ``MEANINGS``."""
         labels = (("name", name),)
         metrics.gauge("workqueue_depth", len(self._queue), labels)
         now_s = self._clock.monotonic()
@@ -90,7 +95,7 @@ class WorkQueue:
         metrics.put("workqueue_work_duration_seconds", self._worked, labels)
 
     def add(self, key: Hashable) -> None:
-        """Queue a key, unless it waits already; one being worked on comes again after ``done``."""
+        """Queue a key unless it is queued; a key being processed is requeued after ``done``."""
         if key in self._dirty:
             return
         self._dirty[key] = self._clock.monotonic()
@@ -107,7 +112,7 @@ class WorkQueue:
                 return
 
     def add_after(self, key: Hashable, delay_s: float) -> None:
-        """Add later; of several times for one key the earliest holds."""
+        """Queue a key after a delay; with several pending delays the earliest wins."""
         if delay_s <= 0:
             self.add(key)
             return
@@ -130,7 +135,7 @@ class WorkQueue:
         self.add_after(key, min(self._first_s * 2 ** min(failures, 40), self._max_s))
 
     def forget(self, key: Hashable) -> None:
-        """The key's work succeeded: its next failure waits as its first."""
+        """Reset the key's backoff after a success."""
         self._failures.pop(key, None)
 
     def failures(self, key: Hashable) -> int:
@@ -164,7 +169,9 @@ class WorkQueue:
                 return
 
     def done(self, key: Hashable) -> None:
-        """The key's work ended, well or not; if it was added meanwhile it waits again."""
+        """Mark a key as processed, successfully or not; it is requeued if it was added
+        meanwhile.
+        """
         began_s = self._processing.pop(key, None)
         if began_s is not None:
             self._worked.observe(self._clock.monotonic() - began_s)

@@ -1,6 +1,6 @@
-"""One of many leads, by a Lease; the others hold nothing but a poll of it.
+"""Leader election with a Lease; standby candidates only poll it.
 
-What a candidate may conclude from a Lease is pure and decided on its own clock alone.
+The decision logic is pure and uses only the candidate's own clock.
 """
 
 from kube_actors.client.election.leader_elector import ElectionTimes, LeaderElector

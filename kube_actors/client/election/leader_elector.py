@@ -1,9 +1,9 @@
-"""One of many leads, by a Lease; the others wait and hold nothing but a poll of it.
+"""Leader election with a Lease: acquire, renew and release. Standby candidates only poll it.
 
-The leader works inside a cancel scope whose deadline is ``renew_deadline_s`` after the start of
-its last successful renewal, and others wait ``lease_duration_s`` after they saw that renewal: it
-has stopped before anyone else starts, whatever the clocks say, as long as they run at about the
-same rate. On a clean exit the Lease is released, so that the next one leads at once.
+The leader works in a cancel scope that expires ``renew_deadline_s`` after the start of its last
+successful renewal. The others wait ``lease_duration_s`` after they saw that renewal. So the leader
+stops before anyone else starts, regardless of clock skew, as long as the clocks run at about the
+same rate. A clean exit releases the Lease, so that the next leader starts at once.
 """
 
 import logging
@@ -25,7 +25,10 @@ _log = logging.getLogger(__name__)
 
 @frozen
 class ElectionTimes:
-    """Seconds, Kubernetes' own; a leader must give up well before the others may take over."""
+    """Leader election timings in seconds, with Kubernetes' defaults.
+
+    A leader must give up well before the others may take over.
+    """
 
     lease_duration_s: float = 15.0
     renew_deadline_s: float = 10.0
@@ -42,7 +45,16 @@ class ElectionTimes:
 
 
 class LeaderElector:
-    """Stand for election under ``identity``, which no other candidate may share."""
+    """A candidate in a leader election.
+
+    Args:
+        client: The API client.
+        lease_namespace: The namespace of the Lease.
+        lease_name: The name of the Lease.
+        identity: This candidate's name, which must be unique.
+        clock: The local clock.
+        times: The timings; Kubernetes' defaults if omitted.
+    """
 
     def __init__(
         self,
@@ -66,18 +78,18 @@ class LeaderElector:
 
     @property
     def leading(self) -> bool:
-        """Whether ``lead`` is running; false before the Lease is given back."""
+        """True while ``lead`` is running; it turns False before the Lease is released."""
         return self._leading
 
     @property
     def leader(self) -> str:
-        """Who led when last looked; empty if nobody did."""
+        """The identity of the last observed leader; empty if there was none."""
         return self._observed.record.holder
 
     async def run(self, lead: Callable[[], Awaitable[None]]) -> None:
-        """Wait for the lead, run ``lead`` while it lasts, and begin again when it is lost.
+        """Acquire leadership and run ``lead``; return when it returns.
 
-        Returns when ``lead`` returns. ``lead`` is cancelled when the lead is lost.
+        If leadership is lost, ``lead`` is cancelled, and called again after the next acquisition.
         """
         while True:
             started_s = await self._acquire()
@@ -127,10 +139,10 @@ class LeaderElector:
                 return
 
     async def _try(self) -> bool:
-        """Take or keep the lead; False if somebody has it or the API did not answer."""
+        """Acquire or renew the Lease; return False if another holds it or the request failed."""
         try:
             if self._leading and self._lease is not None:
-                # The Lease is almost surely as we left it: save the look.
+                # The Lease is almost certainly unchanged: skip the read.
                 try:
                     return await self._write(self._lease)
                 except StatusError as error:
@@ -141,8 +153,8 @@ class LeaderElector:
             return False
 
     async def _look_and_take(self) -> bool:
-        # Who waits need not know the latest: an old record is held for as long as a new one, and
-        # what is written over it is refused.
+        # A standby may read from the cache: a stale record blocks it as long as a fresh one,
+        # and an update based on it is rejected.
         at_hand = "" if self._leading else "0"
         try:
             lease = await self._client.get(
@@ -182,7 +194,7 @@ class LeaderElector:
         return claimed(before, self.identity, times.lease_duration_s, stamp)
 
     async def _release(self) -> None:
-        """Give the Lease back if it is ours; what keeps us from it is left to time."""
+        """Release the Lease if we hold it. On failure it is left to expire."""
         try:
             lease = await self._client.get("leases", self._name, self._namespace)
             record = LeaseRecord.of(lease)

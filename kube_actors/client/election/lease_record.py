@@ -1,7 +1,7 @@
-"""What a Lease says about who leads, and what a candidate may conclude from it. Pure.
+"""The leader election record in a Lease, and the rules for its expiry. No I/O.
 
-Clocks of different machines are never compared: a candidate notes when, by its own clock, it last
-saw the record change, and holds the leader to the record's duration from then on.
+Clocks of different machines are never compared. A candidate notes when, by its own clock, it last
+saw the record change, and counts the lease duration from then.
 """
 
 import math
@@ -14,7 +14,7 @@ from kube_actors.api import Object
 
 @frozen
 class LeaseRecord:
-    """The part of a Lease's spec that election uses; times are the holder's own words."""
+    """The election fields of a Lease's spec; the timestamps are from the holder's clock."""
 
     holder: str = ""
     duration_s: int = 0
@@ -35,7 +35,7 @@ class LeaseRecord:
         )
 
     def written_into(self, lease: Object) -> Object:
-        """The Lease with this record; what else it has is kept."""
+        """Return a copy of the Lease with this record, keeping its other fields."""
         spec: dict[str, Any] = dict(lease.get("spec") or {})
         spec |= {
             "holderIdentity": self.holder,
@@ -49,24 +49,24 @@ class LeaseRecord:
 
 @frozen
 class Observation:
-    """The last record seen and when it was first seen so, in seconds of the local clock."""
+    """The last observed record and when it was first observed, in local clock seconds."""
 
     record: LeaseRecord = LeaseRecord()
     since_s: float = -math.inf
 
     def seen(self, record: LeaseRecord, now_s: float) -> "Observation":
-        """Take note; an unchanged record keeps its time."""
+        """Return the observation after seeing ``record``; an unchanged record keeps its time."""
         return self if record == self.record else Observation(record, now_s)
 
     def held_by_other(self, identity: str, now_s: float) -> bool:
-        """Whether somebody else may still be leading."""
+        """Check whether another candidate may still be leading."""
         if self.record.holder in ("", identity):
             return False
         return now_s < self.since_s + self.record.duration_s
 
 
 def claimed(before: LeaseRecord, identity: str, duration_s: float, timestamp: str) -> LeaseRecord:
-    """The record by which ``identity`` takes or keeps the lead."""
+    """Return the record with which ``identity`` acquires or renews the Lease."""
     mine = before.holder == identity
     return LeaseRecord(
         identity,
@@ -78,5 +78,5 @@ def claimed(before: LeaseRecord, identity: str, duration_s: float, timestamp: st
 
 
 def released(before: LeaseRecord, timestamp: str) -> LeaseRecord:
-    """The record by which a leader steps down: whoever comes first may lead at once."""
+    """Return the record with which a leader steps down, so that any candidate can take over."""
     return evolve(before, holder="", duration_s=1, acquired=timestamp, renewed=timestamp)

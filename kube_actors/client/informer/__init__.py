@@ -1,6 +1,6 @@
-"""A view of all objects of a kind, kept by watching, that outlives any API server.
+"""Informer: a watch-driven cache of all objects of a kind that survives API server failover.
 
-An informer keeps, per object, what its owner asked for: the bytes, or a small frozen record.
+For each object it stores what its owner asks for: the raw bytes, or a small immutable record.
 """
 
 from kube_actors.client.informer.informer import Informer

@@ -1,9 +1,9 @@
-"""A view of all objects of a kind, kept by watching, that outlives any API server.
+"""Informer and reflector: a watch-driven cache of one kind that survives API server failover.
 
-It starts as a stream of what is there, ended by a bookmark, and goes on with changes; when the
-watch breaks it goes on from the last revision at another server, and when that revision is gone
-(410) it takes stock anew. Handlers see every change of the view, in order, after the view and its
-indexes have changed. What it keeps per object is what ``project`` gives, never a decoded tree.
+It starts with a streaming list ended by a bookmark, then applies changes. If the watch breaks, it
+resumes from the last revision on another server; if that revision is compacted (410), it relists.
+Handlers see every change in order, after the cache and its indexes are updated. The cache stores
+the result of ``project``, never the decoded object.
 """
 
 import sys
@@ -34,18 +34,18 @@ _SHORT_WATCH_S = 1.0
 _UNWATCHABLE = (403, 405)
 """A kind that can be listed but not watched is polled, as by client-go's reflector."""
 _CREDIT = 32
-"""Batches that a server may be ahead: one message back for every sixteen."""
+"""Flow control window in batches; one acknowledgement is sent per sixteen."""
 
 
 @lru_cache(maxsize=1024)
 def _shared_key(namespace: str, name: str) -> Key:
-    """Make a key; views of one process that hear of an object at about one time share it."""
+    """Return a key, shared by the informers in this process that saw the object recently."""
     return (sys.intern(namespace), sys.intern(name))
 
 
 @frozen
 class InformerStatistics:
-    """How the informer fares; ``relists`` counts the times it took stock."""
+    """An informer's counters; ``relists`` counts its full lists, including the first."""
 
     objects: int
     relists: int
@@ -55,7 +55,7 @@ class InformerStatistics:
 
 
 class _Patience:
-    """Ends a watch that says nothing, not even bookmarks: its server is cut off from the store."""
+    """Idle timeout for a watch. A server that sends not even bookmarks has lost the store."""
 
     __slots__ = ("_timer", "_timers", "_watch", "heard_s", "lost")
 
@@ -81,13 +81,22 @@ class _Patience:
 
 
 class Informer(Generic[T]):
-    """Spawn ``run``, await ``wait_synced``, then read.
+    """A local cache of the objects of one kind. Spawn ``run``, await ``wait_synced``, then read.
 
-    ``project`` makes what is kept of a decoded object; without it that is a ``Record``. Handlers
-    are called with (old, new): None for old is an addition, None for new a deletion, and then old
-    is the object's last state. An object deleted and made again under its name while no watch was
-    open is seen as one change from the old to the new. ``keep_stored`` keeps the bytes besides,
-    which are the store's own within one process: see ``stored``.
+    Handlers are called with (old, new). ``old`` is None for an addition. ``new`` is None for a
+    deletion, and ``old`` is then the object's final state. An object that was deleted and recreated
+    while no watch was open appears as a single update.
+
+    Args:
+        client: The API client.
+        kind: The kind to watch.
+        project: Converts a decoded object to the cached value; a ``Record`` by default.
+        namespace: None means all namespaces.
+        label_selector: Restricts the objects by label.
+        field_selector: Restricts the objects by field.
+        indexes: Index functions by name; each returns the index values of a cached value.
+        keep_stored: Also keep the raw bytes, for ``stored``. In a single process they are shared
+            with the store.
     """
 
     def __init__(
@@ -121,7 +130,7 @@ class Informer(Generic[T]):
 
     @property
     def synced(self) -> bool:
-        """The view has been complete once; it may lag, but never goes back."""
+        """True once the initial list is complete. The cache may lag, but never goes backwards."""
         return self._synced
 
     @property
@@ -130,47 +139,47 @@ class Informer(Generic[T]):
         return self._revision
 
     async def wait_synced(self) -> None:
-        """Wait until the view has been complete once; at once if it already has."""
+        """Wait until the initial list is complete."""
         if not self._synced:
             if self._syncing is None:
                 self._syncing = anyio.Event()
             await self._syncing.wait()
 
     def get(self, namespace: str, name: str) -> T | None:
-        """Give what is kept of an object, None if the view does not show it."""
+        """Return the cached value of an object, or None."""
         return self._view.get((namespace, name))
 
     def stored(self, namespace: str, name: str) -> Object | None:
-        """Decode an object as the view shows it; asserts that ``keep_stored`` was asked for."""
+        """Decode and return a cached object, or None. Requires ``keep_stored``."""
         assert self._keep_stored
         record = self._stored.get((namespace, name))
         return None if record is None else record.object()
 
     def values(self) -> list[T]:
-        """Give everything in the view, in the order in which it came."""
+        """Return all cached values in insertion order."""
         return self._view.values()
 
     def indexed(self, index: str, value: str) -> list[T]:
-        """Objects that ``index`` gives ``value``; KeyError if there is no such index."""
+        """Return the objects with ``value`` in ``index``; raises KeyError for an unknown index."""
         return self._view.indexed(index, value)
 
     def count(self, index: str, value: str) -> int:
-        """How many ``indexed`` would give, in constant time."""
+        """Return the length of ``indexed(index, value)`` in constant time."""
         return self._view.count(index, value)
 
     def __len__(self) -> int:
         return len(self._view)
 
     def statistics(self) -> InformerStatistics:
-        """Give the counts as they are now, in a value of its own."""
+        """Return a snapshot of the counters."""
         return InformerStatistics(
             len(self._view), self._relists, self._watches, self._failures, self._revision
         )
 
     def subscribe(self, handler: Handler[T]) -> None:
-        """Call ``handler`` for what is there now and then for every change.
+        """Call ``handler`` for each cached object, and then for every change.
 
-        Handlers must not wait, and run one after the other in the order of their subscription.
+        Handlers must not block. They run one at a time, in subscription order.
         """
         for value in self._view.values():
             handler(None, value)
@@ -179,10 +188,12 @@ class Informer(Generic[T]):
     async def run(
         self, synced: Callable[[], None] | None = None, parking: Parking | None = None
     ) -> None:
-        """Keep the view until cancelled.
+        """Keep the cache up to date until cancelled.
 
-        ``synced`` is called when it is complete for the first time: that takes no task that waits.
-        News is waited for in ``parking``, with no cancel scope open: it may be ``actor.resting``.
+        Args:
+            synced: Called when the initial list is complete, which saves a waiting task.
+            parking: The wait queue in which to wait for events. No cancel scope is open meanwhile,
+                so it may be ``actor.resting``.
         """
         self._tell_synced = synced
         actor = self._client.actor
@@ -240,7 +251,7 @@ class Informer(Generic[T]):
             async with watch:
                 while True:
                     try:
-                        # Not through a name, which would keep a batch until the next one.
+                        # No local variable: it would keep the batch alive until the next.
                         self._accept_all(await watch.next_batch())
                     except StopAsyncIteration:
                         if empty and timers.now() - began_s < _SHORT_WATCH_S:
@@ -253,7 +264,9 @@ class Informer(Generic[T]):
                         backoff.reset()
 
     def _spread(self, kind: Kind) -> float:
-        """From 0 to 1, so that watches do not end together; a draw would cost more than a view."""
+        """Return jitter in [0, 1) for watch timeouts: a hash, since an RNG costs too much
+        memory.
+        """
         name = f"{self._client.actor.address}/{kind.plural}/{self._watches}"
         return crc32(name.encode()) / 2**32
 
@@ -274,7 +287,7 @@ class Informer(Generic[T]):
             return
         obj: Object = orjson.loads(event.object)
         meta = obj["metadata"]
-        # Who holds which field is packed in stored bytes, and no view's business.
+        # managedFields is packed in the stored bytes, and no informer needs it.
         meta.pop("managedFields", None)
         meta.setdefault("resourceVersion", str(event.resource_version))
         key = _shared_key(meta.get("namespace", ""), meta["name"])

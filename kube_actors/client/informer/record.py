@@ -1,4 +1,4 @@
-"""What an informer keeps of an object when nobody says otherwise: its name, labels and bytes."""
+"""The value that an informer caches by default: an object's name, labels and raw bytes."""
 
 import sys
 from typing import Any
@@ -12,7 +12,7 @@ from kube_actors.api import Object, shared_labels
 
 @frozen
 class Record:
-    """``blob`` is the object's JSON as the store holds it, the same bytes within one process."""
+    """A cached object. ``blob`` is its JSON, shared with the store within one process."""
 
     namespace: str
     name: str
@@ -30,7 +30,7 @@ class Record:
 
 
 def record_of(obj: dict[str, Any], blob: Blob) -> Record:
-    """Keep a decoded object and its bytes; names and labels are shared within the process."""
+    """Build a ``Record``; names and labels are interned within the process."""
     meta = obj["metadata"]
     return Record(
         sys.intern(meta.get("namespace", "")),

@@ -1,8 +1,7 @@
-"""The objects an informer knows, by key and by index. Pure bookkeeping.
+"""An informer's indexed store (client-go's Indexer). No I/O.
 
-An index maps text to the objects that have it; it is kept as objects come and go, so that reading
-it costs what it finds. Everything is in the order in which it came: the same events give the same
-order.
+An index maps strings to objects and is updated incrementally, so a lookup costs time proportional
+to its result. Everything is in insertion order, so the same events give the same order.
 """
 
 from collections.abc import Callable, Iterable, Mapping
@@ -14,7 +13,7 @@ IndexFunction = Callable[[T], Iterable[str]]
 
 
 class View(Generic[T]):
-    """Objects by (namespace, name)."""
+    """An indexed collection of objects, keyed by (namespace, name)."""
 
     def __init__(self, indexes: Mapping[str, IndexFunction[T]]) -> None:
         self._objects: dict[Key, T] = {}
@@ -25,28 +24,28 @@ class View(Generic[T]):
         return len(self._objects)
 
     def get(self, key: Key) -> T | None:
-        """Give the object under a key, or None."""
+        """Return the object with this key, or None."""
         return self._objects.get(key)
 
     def keys(self) -> list[Key]:
-        """Give a copy of the keys, in the order in which they first came."""
+        """Return a copy of the keys in insertion order."""
         return list(self._objects)
 
     def values(self) -> list[T]:
-        """Give a copy of the objects, in the order in which their keys first came."""
+        """Return a list of the objects in insertion order."""
         return list(self._objects.values())
 
     def indexed(self, index: str, value: str) -> list[T]:
-        """Objects that ``index`` gives ``value``; KeyError if there is no such index."""
+        """Return the objects with ``value`` in ``index``; raises KeyError for an unknown index."""
         keys = self._indexes[index].get(value)
         return [self._objects[key] for key in keys] if keys else []
 
     def count(self, index: str, value: str) -> int:
-        """How many objects ``indexed`` would give."""
+        """Return the length of ``indexed(index, value)``."""
         return len(self._indexes[index].get(value) or ())
 
     def put(self, key: Key, new: T) -> T | None:
-        """Keep ``new``; gives what it replaced."""
+        """Store ``new`` and return the object it replaced, if any."""
         old = self._objects.get(key)
         self._objects[key] = new
         for name, function in self._functions.items():
@@ -62,7 +61,7 @@ class View(Generic[T]):
         return old
 
     def drop(self, key: Key) -> T | None:
-        """Forget; gives what was there."""
+        """Remove and return the object with this key, if any."""
         old = self._objects.pop(key, None)
         if old is not None:
             for name, function in self._functions.items():

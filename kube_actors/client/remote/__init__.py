@@ -1,7 +1,7 @@
-"""The same ``Client`` for any cluster that a kubeconfig leads to: what was tested here ships.
+"""A ``Client`` for any real cluster, from a kubeconfig, so that tested code runs unchanged.
 
-One actor stands in for the API servers and passes every request on by HTTP, so informers, elections
-and work queues are what they are everywhere. It takes ``kube-actors[operators]``.
+One actor stands in for the API servers and forwards every request over HTTP, so informers, leader
+election and work queues need no changes. Requires ``kube-actors[operators]``.
 """
 
 from kube_actors._dependencies import require_extra

@@ -1,4 +1,4 @@
-"""An actor that answers as an API server does, with what one answers it over HTTP."""
+"""Gateway actor: forwards ``ApiRequest`` messages to a remote API server over HTTP."""
 
 import os
 import re
@@ -40,17 +40,17 @@ _WARNING = re.compile(r'299 \S+ "((?:[^"\\]|\\.)*)"')
 async def connect(kubeconfig: str | Path | None = None, context: str = "") -> AsyncIterator[Client]:
     """Open a ``Client`` for the cluster that kubectl would use: ``async with connect() as client``.
 
-    The client always acts as the context's user and defaults to the context's namespace. Of a
-    pod's streams it has logs and ``proxy``, where a status from 400 on is a ``StatusError``. A
-    write whose connection broke is a 504: nobody knows whether it happened.
+    The client always acts as the context's user and defaults to the context's namespace. Of the pod
+    streams it supports logs and ``proxy``, where a status of 400 or more raises ``StatusError``. If
+    the connection breaks during a write, the result is a 504 and the outcome is unknown.
 
     Args:
-        kubeconfig: one file; by default the merged files of $KUBECONFIG, else ``~/.kube/config``,
-            else the service account of the pod in which the program runs.
-        context: the context to use instead of the current-context.
+        kubeconfig: One file. Defaults to the merged files of $KUBECONFIG, then ``~/.kube/config``,
+            then the in-cluster service account.
+        context: The context to use instead of the current-context.
 
     Raises:
-        BadKubeconfig: with the file and the line.
+        BadKubeconfig: The kubeconfig is unusable; the message gives the file and line.
     """
     access = find_access(kubeconfig, context)
     await access.headers()

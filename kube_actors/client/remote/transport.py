@@ -194,7 +194,7 @@ async def closing(pieces: AsyncIterator[bytes]) -> AsyncIterator[AsyncIterator[b
 
 
 def _first_cause(error: BaseException) -> BaseException:
-    """On trio httpx has no words for a certificate that is not trusted."""
+    """Return the first cause with a message: on trio, httpx has none for untrusted certificates."""
     while not str(error) and (cause := error.__cause__ or error.__context__):
         error = cause
     return error

@@ -1,4 +1,7 @@
-"""Talking to programs and ports in pods: what is said on the way, and a client's end of it."""
+"""Pod streaming: exec, attach, port-forward, logs, copy and proxy.
+
+This package has the session messages, the SPDY framing and the client side.
+"""
 
 from kube_actors.client.talks import spdy
 from kube_actors.client.talks.pods import PodTalks

@@ -1,7 +1,7 @@
-"""Files as the ``tar`` in a pod takes and gives them. Everything here blocks.
+"""Pack and unpack tar archives for ``kubectl cp``-style copies. All functions block.
 
-Links are followed, as by ``scp``. What a pod sends is a stranger's word: it may name nothing but
-files and directories below the one that was asked for (CVE-2019-11246 was kubectl's trust in it).
+Links are followed, as by ``scp``. An archive from a pod is untrusted: it may contain only files and
+directories under the requested path (kubectl's CVE-2019-11246 came from trusting it).
 """
 
 import os
@@ -16,7 +16,7 @@ PIECE_BYTES = 1 << 20
 
 
 def packed(source: Path, name: str) -> Generator[bytes, None, None]:
-    """Give the archive of a file or a directory in pieces; raises OSError."""
+    """Yield the tar archive of a file or directory in chunks; raises OSError."""
     gathered = bytearray()
     for piece in _members(source, name):
         gathered += piece
@@ -49,13 +49,13 @@ def _members(source: Path, name: str) -> Iterator[bytes]:
 
 
 def unpack(archive: IO[bytes], name: str, target: Path) -> None:
-    """Make ``target`` of what the archive calls ``name``, or put that into a directory ``target``.
+    """Extract the archive's entry ``name`` as ``target``, or into it if it is a directory.
 
-    Before anything is written, raises ValueError for an archive with anything else in it, and
-    FileExistsError where a device or a link to a directory is in its way. Raises OSError.
+    Before writing anything, raises ValueError if the archive contains anything else, and
+    FileExistsError if a device or a link to a directory is in the way. Raises OSError.
     """
     archive.seek(0)
-    # Whatever it is: else the pod would choose between one file and all that are beside it.
+    # Regardless of the entry's type, or the pod could overwrite the file's siblings.
     target = target / name if target.is_dir() else target
     try:
         with tarfile.open(fileobj=archive, mode="r:") as opened:
@@ -68,7 +68,9 @@ def unpack(archive: IO[bytes], name: str, target: Path) -> None:
 
 
 def _listed(opened: tarfile.TarFile, archive: IO[bytes]) -> Iterator[tarfile.TarInfo]:
-    """``tarfile`` takes a broken header for the end, and may go in circles (CVE-2025-8194)."""
+    """Yield the members. ``tarfile`` reads a bad header as the end, and can loop
+    (CVE-2025-8194).
+    """
     last = -1
     for member in opened:
         if member.size < 0 or member.offset <= last:
@@ -83,7 +85,7 @@ def _listed(opened: tarfile.TarFile, archive: IO[bytes]) -> Iterator[tarfile.Tar
 def _placed(
     member: tarfile.TarInfo, name: str, target: Path, files: set[Path]
 ) -> tuple[tarfile.TarInfo, Path, Path | None]:
-    """Return it with its path, and for a hard link that of one of the ``files`` before it."""
+    """Validate a member; return it, its path, and for a hard link its target among ``files``."""
 
     def below(path: str) -> Path:
         first, *rest = PurePosixPath(path).parts or ("",)

@@ -1,4 +1,4 @@
-"""A command in a pod from its beginning to its end: plain ones, and ``tar`` to copy files."""
+"""Run a command in a pod to completion: ordinary commands, and ``tar`` to copy files."""
 
 import tempfile
 from collections.abc import Awaitable, Callable, Sequence
@@ -21,7 +21,7 @@ _COMPLAINT_BYTES_MAX = 4096
 
 
 async def completed(begin: Begin, command: Sequence[str], stdin: bytes) -> CompletedProcess[bytes]:
-    """Run it, and keep all that it says."""
+    """Run a command and capture its stdout and stderr."""
     said: dict[str, list[bytes]] = {"stdout": [], "stderr": []}
 
     async def hear(source: str, data: bytes) -> None:
@@ -101,7 +101,7 @@ async def _to_its_end(
     feed: Callable[[], Awaitable[None]],
     hear: Callable[[str, bytes], Awaitable[None]],
 ) -> int:
-    """Return the exit code; it need not have read all that it was fed."""
+    """Run until the command exits and return its exit code; it need not read all its input."""
 
     async def fed() -> None:
         with suppress(anyio.BrokenResourceError):

@@ -1,7 +1,7 @@
-"""What kubectl does with running pods, as methods that ``Client`` and ``Cluster`` share.
+"""kubectl's pod operations (logs, exec, attach, cp, port-forward) for ``Client`` and ``Cluster``.
 
-Nothing that begins something in a pod is ever tried twice. All raise ``StatusError`` for what is
-refused or whose node is lost, and ``ActorError`` when no API server answers.
+A request that starts something in a pod is never retried. All methods raise ``StatusError`` if the
+request is rejected or the node is lost, and ``ActorError`` if no API server responds.
 """
 
 from abc import ABC, abstractmethod
@@ -31,7 +31,7 @@ _REMOVE_S = 5.0
 
 
 class PodTalks(ABC):
-    """Logs, commands, files, ports and HTTP of pods."""
+    """Mixin with the pod streaming methods: logs, exec, copy, port-forward and HTTP proxy."""
 
     @property
     @abstractmethod
@@ -49,7 +49,18 @@ class PodTalks(ABC):
         limit_bytes: int | None = None,
         since_s: int | None = None,
     ) -> str:
-        """Give what the container has written so far."""
+        """Return a container's log so far.
+
+        Args:
+            namespace: The pod's namespace.
+            pod: The pod's name.
+            container: May be omitted if the pod has only one.
+            previous: Read the log of the container's previous run.
+            timestamps: Prefix each line with its time.
+            tail_lines: Return only this many lines from the end.
+            limit_bytes: Return at most this many bytes.
+            since_s: Return only the lines of the last ``since_s`` seconds.
+        """
         query = _log_query(container, previous, timestamps, tail_lines, limit_bytes, since_s)
         request = ApiRequest("GET", _path(namespace, pod, "log"), query, accept="*/*")
         response = await self._api.door.request(request)
@@ -70,9 +81,11 @@ class PodTalks(ABC):
         limit_bytes: int | None = None,
         since_s: int | None = None,
     ) -> AsyncIterator[AsyncIterator[bytes]]:
-        """``async with`` it for what a container has written and will write, until it ends.
+        """Follow a container's log until it ends. Use with ``async with``; arguments as in
+        ``logs``.
 
-        A piece need not end with a line.
+        Yields:
+            An async iterator of byte chunks, which may end in the middle of a line.
         """
         query = _log_query(container, previous, timestamps, tail_lines, limit_bytes, since_s)
         path = _path(namespace, pod, "log")
@@ -92,9 +105,20 @@ class PodTalks(ABC):
         container: str = "",
         stdin: bytes = b"",
     ) -> CompletedProcess[bytes]:
-        """Run a command in a container, to its end or until cancelled.
+        """Run a command in a container until it exits or the call is cancelled.
 
-        An exit code is no error. Raises TypeError for a command that is one text.
+        Args:
+            namespace: The pod's namespace.
+            pod: The pod's name.
+            command: The program and its arguments.
+            container: May be omitted if the pod has only one.
+            stdin: The command's input.
+
+        Returns:
+            The exit code, stdout and stderr. A nonzero exit code does not raise.
+
+        Raises:
+            TypeError: ``command`` is a single string.
         """
         return await completed(self._begin(namespace, pod, container), command, stdin)
 
@@ -108,7 +132,16 @@ class PodTalks(ABC):
         stdin: bool = False,
         tty: bool = False,
     ) -> AbstractAsyncContextManager[PodStream]:
-        """``async with`` it to talk to a command while it runs; on a terminal all is stdout."""
+        """Start a command and return an async context manager for its ``PodStream``.
+
+        Args:
+            namespace: The pod's namespace.
+            pod: The pod's name.
+            command: The program and its arguments.
+            container: May be omitted if the pod has only one.
+            stdin: Allow sending input.
+            tty: Allocate a terminal; all output then arrives as stdout.
+        """
         words = (("command", each) for each in _words(command))
         return self._talk(namespace, pod, "exec", (*_streams(container, stdin, tty), *words))
 
@@ -121,33 +154,51 @@ class PodTalks(ABC):
         stdin: bool = False,
         tty: bool = False,
     ) -> AbstractAsyncContextManager[PodStream]:
-        """``async with`` it to hear a container's own program, and with ``stdin`` to talk to it."""
+        """Attach to a container's main process; otherwise like ``exec_stream``."""
         return self._talk(namespace, pod, "attach", _streams(container, stdin, tty))
 
     def port_forward(
         self, namespace: str, pod: str, port: int
     ) -> AbstractAsyncContextManager[PodStream]:
-        """``async with`` it for one TCP connection to a pod's port, wherever its node is."""
+        """Return an async context manager for one TCP connection to a pod's port, on any node."""
         return self._talk(namespace, pod, "portforward", (("ports", str(port)),))
 
     async def copy_to(
         self, namespace: str, pod: str, source: str | Path, target: str, *, container: str = ""
     ) -> None:
-        """``kubectl cp``: make ``target`` a copy of a file or a directory of this machine.
+        """Copy a local file or directory into a container, like ``kubectl cp``. Links are followed.
 
-        A target that ends with "/" is the directory to put it in. Links are followed. Raises
-        OSError, and CalledProcessError with the words of the container's ``tar``.
+        Args:
+            namespace: The pod's namespace.
+            pod: The pod's name.
+            source: The local path.
+            target: The path in the container; with a trailing "/", the directory to copy into.
+            container: May be omitted if the pod has only one.
+
+        Raises:
+            OSError: A local file cannot be read.
+            CalledProcessError: The container's ``tar`` failed; includes its error output.
         """
         await copy_in(self._begin(namespace, pod, container), Path(source), target)
 
     async def copy_from(
         self, namespace: str, pod: str, source: str, target: str | Path, *, container: str = ""
     ) -> None:
-        """``kubectl cp``: make ``target`` a copy of a file or a directory of the container.
+        """Copy a file or directory out of a container, like ``kubectl cp``.
 
-        It goes into a target that is a directory, as by ``cp``. Nothing is written until all
-        has come, and nothing limits how much that is.
-        Raises as ``copy_to``, and ValueError if the pod sends what was not asked for, or a device.
+        Nothing is written to ``target`` until everything has arrived. There is no size limit.
+
+        Args:
+            namespace: The pod's namespace.
+            pod: The pod's name.
+            source: The path in the container.
+            target: The local path; an existing directory is copied into, as by ``cp``.
+            container: May be omitted if the pod has only one.
+
+        Raises:
+            OSError: A local file cannot be written.
+            CalledProcessError: The container's ``tar`` failed.
+            ValueError: The pod sent a device, or something that was not requested.
         """
         await copy_out(self._begin(namespace, pod, container), source, Path(target))
 
@@ -162,10 +213,21 @@ class PodTalks(ABC):
         headers: Mapping[str, str] | None = None,
         body: bytes = b"",
     ) -> AsyncIterator[ProxyResponse]:
-        """``async with`` it for the answer to one HTTP request, whatever its status.
+        """Send one HTTP request through the API server's proxy. Use with ``async with``.
 
-        ``target`` is ``pod/web``, ``service/web:80``, ``pod/https:web:8443`` or ``node/node-1``;
-        ``path`` is as in a URL, with its query. Raises ValueError for another target.
+        Args:
+            namespace: The namespace of the pod or Service.
+            target: ``pod/web``, ``service/web:80``, ``pod/https:web:8443`` or ``node/node-1``.
+            path: The URL path, with its query.
+            method: The HTTP method.
+            headers: The request headers.
+            body: The request body.
+
+        Yields:
+            The response, whatever its status.
+
+        Raises:
+            ValueError: ``target`` is not a pod, Service or node.
         """
         named, _, name = target.partition("/")
         kind = await self._api.kind(named) if name else None
@@ -194,11 +256,23 @@ class PodTalks(ABC):
         tty: bool = False,
         timeout_s: float = 60.0,
     ) -> AsyncIterator[PodStream]:
-        """``kubectl run -i --rm``: ``async with`` it to talk to a new pod, which goes afterwards.
+        """Run a temporary pod and attach to it, like ``kubectl run -i --rm``. Use with ``async
+        with``.
 
-        What it says before it is attached to is only in its log, its exit code only in its status.
-        Raises TimeoutError if it does not start in ``timeout_s``, ``StatusError`` with the reason
-        if it cannot, has ended already or is deleted.
+        Output from before the attach is only in the pod's log, and the exit code only in its
+        status.
+
+        Args:
+            namespace: The namespace of the new pod.
+            name: The name of the pod and its container.
+            image: The container image.
+            command: Overrides the image's command.
+            tty: Allocate a terminal.
+            timeout_s: How long the container may take to start.
+
+        Raises:
+            TimeoutError: The container did not start in time.
+            StatusError: It cannot start, has already ended, or the pod was deleted.
         """
         spec = {"containers": [_listening(name, image, command, tty)], "restartPolicy": "Never"}
         meta = {"name": name, "namespace": namespace, "labels": {"run": name}}
@@ -231,9 +305,10 @@ class PodTalks(ABC):
         tty: bool = False,
         timeout_s: float = 60.0,
     ) -> AsyncIterator[PodStream]:
-        """``kubectl debug -i``: ``async with`` it to talk to a new ephemeral container of a pod.
+        """Add an ephemeral container to a pod and attach to it, like ``kubectl debug -i``.
 
-        It sees the processes of the container ``target``. Raises as ``run_pod``.
+        Use with ``async with``. The new container sees the processes of the container ``target``.
+        The other arguments and the errors are as in ``run_pod``.
         """
         name = f"debugger-{self._api.actor.random.getrandbits(32):08x}"
         container = _listening(name, image, command, tty)
@@ -311,7 +386,7 @@ def _listening(name: str, image: str, command: Sequence[str], tty: bool) -> Obje
 
 
 def _fate(pod: Object, container: str) -> str | None:
-    """Say "" when it runs, why when it does not, None while that is open."""
+    """Return "" if the container runs, the reason if it will not, and None if still pending."""
     status = pod.get("status") or {}
     every = (*status.get("containerStatuses", ()), *status.get("ephemeralContainerStatuses", ()))
     state = next((each.get("state") for each in every if each["name"] == container), None) or {}

@@ -1,4 +1,4 @@
-"""What a pod, a Service or a node answers to HTTP that an API server has passed on."""
+"""HTTP requests to a pod, Service or node through the API server's proxy subresource."""
 
 import re
 from collections.abc import AsyncGenerator, AsyncIterator
@@ -18,11 +18,11 @@ OF_ONE_HOP = frozenset(
         b"upgrade", b"sec-websocket-extensions",
     )
 )  # fmt: skip
-"""Headers that are about one connection, or say who asks."""
+"""Hop-by-hop and authentication headers, which are not forwarded."""
 
 
 def is_passed_on(name: bytes, value: bytes) -> bool:
-    """Say whether a request's header, its name in lower case, is for who is behind a proxy."""
+    """Check whether a request header (with a lower-case name) is forwarded to the backend."""
     if name in OF_ONE_HOP or name.startswith(b"impersonate-"):
         return False
     return bool(_NAME.fullmatch(name)) and not _LINE_END.search(value)
@@ -30,7 +30,7 @@ def is_passed_on(name: bytes, value: bytes) -> bool:
 
 @frozen
 class ProxyResponse:
-    """``headers`` are as they came, names in lower case; iterate over it for the body."""
+    """A proxied HTTP response. Header names are in lower case; iterate over it for the body."""
 
     status: int
     headers: tuple[tuple[str, str], ...] = field(repr=False)
@@ -46,7 +46,7 @@ class ProxyResponse:
 
 @asynccontextmanager
 async def proxied(door: Door, request: ApiRequest) -> AsyncIterator[ProxyResponse]:
-    """Ask once. Raises as ``opened``; 503 also where the body breaks off."""
+    """Send the request once. Raises like ``opened``, and a 503 if the body is truncated."""
     async with opened(door, request) as items:
         head = await anext(items)
         async with aclosing(bytes(each.data) async for each in items) as pieces:

@@ -1,8 +1,8 @@
-"""What an apiserver and a kubelet say to each other while somebody talks to a program in a pod.
+"""Messages between API server and kubelet for exec, attach and port-forward sessions.
 
-The program's output is a stream, as fast as its reader takes it. What is typed goes the other way
-piece by piece, each a stream without items that ends once the program has taken it: neither end
-runs ahead, and a piece comes once whatever the network loses, which a call does not promise.
+Output is a stream with backpressure. Input goes the other way in chunks, each sent as an empty
+stream that ends once the program has consumed it. So neither side runs ahead, and each chunk is
+delivered once even if the network loses messages, which a plain call does not guarantee.
 """
 
 from collections.abc import AsyncIterator, Callable
@@ -15,13 +15,13 @@ from kube_actors.client.messages import ApiRefused, KubeletRefused
 
 @message("kubelet.open_session")
 class OpenSession:
-    """Opened with ``actor.stream("kubelet/<node>", …)``; yields ``SessionOpened``, then
-    ``SessionOutput`` as it comes, then ``SessionEnded``.
+    """Open an exec, attach or port-forward session with ``actor.stream("kubelet/<node>", …)``.
 
-    ``command`` runs beside the container's own program; without one it is that program itself.
-    Leaving the stream ends a command that still runs. With ``only_look`` nothing is begun, and the
-    stream ends once it is known that the container runs. Without a ``container`` it is a TCP
-    connection to the pod's ``port``. ``uid``, if said, tells the pod from others of its name.
+    The stream yields ``SessionOpened``, any number of ``SessionOutput``, then ``SessionEnded``.
+    With ``command`` it is an exec, which is ended when the stream is closed; without, an attach.
+    With ``only_look`` nothing starts, and the stream ends once the container is known to be
+    running. Without ``container`` it is a TCP connection to the pod's ``port``. ``uid``, if given,
+    distinguishes the pod from others of the same name.
     """
 
     namespace: str
@@ -39,14 +39,14 @@ class OpenSession:
 
 @message("kubelet.session_opened")
 class SessionOpened:
-    """``number`` names the session in what the same apiserver says to it."""
+    """The session is open; ``number`` identifies it in later messages from the same API server."""
 
     number: int
 
 
 @message("kubelet.session_output")
 class SessionOutput:
-    """Bytes of ``stdout`` or ``stderr``, which is what ``stream`` says."""
+    """A chunk of output; ``stream`` is ``stdout`` or ``stderr``."""
 
     stream: str
     data: Blob
@@ -54,7 +54,7 @@ class SessionOutput:
 
 @message("kubelet.session_ended")
 class SessionEnded:
-    """A command's exit code; ``problem`` says why it did not even run, or is not heard."""
+    """The command's exit code; ``problem`` explains why it did not start or its output was lost."""
 
     exit_code: int
     problem: str = ""
@@ -62,7 +62,7 @@ class SessionEnded:
 
 @message("kubelet.session_input")
 class SessionInput:
-    """Said with ``say``; ``last`` ends the input once ``data`` was taken."""
+    """A chunk of input, sent with ``say``; ``last`` closes the input after ``data``."""
 
     session: int
     data: Blob
@@ -71,7 +71,7 @@ class SessionInput:
 
 @message("kubelet.session_size")
 class SessionSize:
-    """Said with ``say``: the terminal has other measures now."""
+    """A terminal resize, sent with ``say``."""
 
     session: int
     columns: int
@@ -83,9 +83,10 @@ async def say(
     said: SessionInput | SessionSize,
     output: StreamReader,
 ) -> bool:
-    """Wait until it is taken; False if the session is over.
+    """Send input or a resize and wait until it is consumed; return False if the session is over.
 
-    When nobody knows whether it was taken, ``output`` breaks: no program goes on behind a gap.
+    If delivery is uncertain, ``output`` is broken off, so that no program continues after lost
+    input.
     """
     try:
         async with open_stream(said) as items:

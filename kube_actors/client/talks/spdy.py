@@ -1,6 +1,6 @@
-"""The frames of SPDY/3.1 that Kubernetes' clients and servers use. Pure.
+"""SPDY/3.1 framing, as far as Kubernetes' clients and servers use it. No I/O.
 
-Source: "SPDY Protocol, Draft 3.1", section 2. Those clients know no windows and no settings.
+Source: "SPDY Protocol, Draft 3.1", section 2. Those clients use neither flow control nor settings.
 """
 
 import struct
@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping
 from attrs import field, frozen
 
 CONTROL_BYTES_MAX = 16 << 10
-"""Of a control frame, and of its headers once they are inflated."""
+"""Size limit of a control frame, and of its decompressed headers."""
 
 _WORDS = (
     b"options,head,post,put,delete,trace,accept,accept-charset,accept-encoding,accept-language,acc"
@@ -43,12 +43,12 @@ NO_SETTINGS = _HEAD.pack(_VERSION_3 | _SETTINGS, 4) + bytes(4)
 
 
 class NotSpdy(ValueError):
-    """What came is no frame; nothing behind it can be understood."""
+    """The data is not a valid SPDY frame, so the rest of the connection cannot be parsed."""
 
 
 @frozen
 class Opened:
-    """The client begins a stream; the headers' names are in lower case."""
+    """SYN_STREAM: the client opens a stream. Header names are in lower case."""
 
     stream: int
     headers: dict[str, str]
@@ -56,14 +56,14 @@ class Opened:
 
 @frozen
 class Accepted:
-    """The server takes a stream."""
+    """SYN_REPLY: the server accepts a stream."""
 
     stream: int
 
 
 @frozen
 class Data:
-    """A frame's bytes, or as many of them as have come; ``last`` ends the peer's side."""
+    """The part of a data frame that has arrived; ``last`` closes the peer's side."""
 
     stream: int
     data: bytes = field(repr=False)
@@ -72,14 +72,14 @@ class Data:
 
 @frozen
 class Reset:
-    """The client gives a stream up."""
+    """RST_STREAM: the peer aborts a stream."""
 
     stream: int
 
 
 @frozen
 class Pinged:
-    """``answer`` is to be sent back."""
+    """PING: ``answer`` is the frame to send back."""
 
     answer: bytes = field(repr=False)
 
@@ -88,7 +88,7 @@ Event = Opened | Accepted | Data | Reset | Pinged
 
 
 class Framer:
-    """One per connection: headers are compressed across frames, each way."""
+    """SPDY encoder and decoder. One per connection, since header compression spans frames."""
 
     def __init__(self) -> None:
         self._buffer = bytearray()
@@ -96,7 +96,7 @@ class Framer:
         self._deflater = zlib.compressobj(memLevel=1, zdict=DICTIONARY)
 
     def feed(self, data: bytes) -> Iterator[Event | None]:
-        """Give what the bytes say, None for a frame without meaning here; raises ``NotSpdy``."""
+        """Parse bytes and yield events, None for an ignored frame; raises ``NotSpdy``."""
         buffer = self._buffer
         buffer += data
         while len(buffer) >= _HEAD.size:
@@ -150,7 +150,9 @@ class Framer:
         return _control_frame(_SYN_REPLY, stream.to_bytes(4) + self._packed({}))
 
     def open(self, stream: int, headers: Mapping[str, str]) -> bytes:
-        """Begin a stream as a client, whose numbers are odd; in order, as replies."""
+        """Encode a SYN_STREAM. Client stream ids are odd; send frames in the order they
+        were made.
+        """
         return _control_frame(_SYN_STREAM, stream.to_bytes(4) + bytes(6) + self._packed(headers))
 
     def _packed(self, headers: Mapping[str, str]) -> bytes:
@@ -160,12 +162,12 @@ class Framer:
 
 
 def data_frame(stream: int, data: bytes, *, last: bool = False) -> bytes:
-    """Frame less than 16 MB; ``last`` ends our side."""
+    """Encode a data frame of less than 16 MB; ``last`` closes our side."""
     return _HEAD.pack(stream, len(data) | (_FIN if last else 0)) + data
 
 
 def refusal_frame(stream: int) -> bytes:
-    """Refuse a stream."""
+    """Encode a RST_STREAM with REFUSED_STREAM."""
     return _control_frame(_RST_STREAM, _HEAD.pack(stream, _REFUSED_STREAM))
 
 

@@ -1,4 +1,4 @@
-"""A step that its caller's leaving must not cut in two."""
+"""Shield an async operation from its caller's cancellation."""
 
 import math
 from collections.abc import Awaitable, Callable
@@ -12,9 +12,9 @@ T = TypeVar("T")
 
 
 async def seen_through(step: Callable[[], Awaitable[T]], patience_s: float = math.inf) -> T:
-    """Let a cancellation wait for ``step``, up to ``patience_s``.
+    """Run ``step``, delaying a cancellation by up to ``patience_s`` to let it finish.
 
-    In a task of its own: no shield holds against asyncio's ``Task.cancel`` and ``timeout``.
+    It runs in its own task, because no shield stops asyncio's ``Task.cancel`` and ``timeout``.
     """
     shield, done, results = anyio.CancelScope(shield=True), anyio.Event(), []
 

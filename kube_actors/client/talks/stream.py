@@ -19,7 +19,12 @@ _PIECE_BYTES = 1 << 18
 
 
 class PodStream(ByteStream):
-    """What was received last came from ``source``; a command's ``exit_code`` at the end."""
+    """A byte stream to a process or port in a pod.
+
+    Attributes:
+        source: Where the last received bytes came from: "stdout" or "stderr".
+        exit_code: The command's exit code, once it has ended.
+    """
 
     def __init__(self, items: StreamReader, door: Door, number: int) -> None:
         self._items, self._number = items, number
@@ -30,7 +35,11 @@ class PodStream(ByteStream):
         self.exit_code: int | None = None
 
     async def receive(self, max_bytes: int = 65536) -> bytes:
-        """Raises ``EndOfStream``, and ``StatusError`` if it could not begin or its node is lost."""
+        """Return the next bytes of output.
+
+        Raises ``EndOfStream`` at the end, ``StatusError`` if it could not start or its node is
+        lost.
+        """
         while not self._rest:
             item = await anext(self._items, None)
             if isinstance(item, SessionOutput):
@@ -43,18 +52,20 @@ class PodStream(ByteStream):
         return data
 
     async def send(self, item: bytes) -> None:
-        """Wait until it is taken; raises ``BrokenResourceError`` when the talk is over."""
+        """Send input and wait until it is consumed; raises ``BrokenResourceError`` after
+        the end.
+        """
         for begin in range(0, len(item), _PIECE_BYTES):
             piece = Blob(item[begin : begin + _PIECE_BYTES])
             if not await self._say(SessionInput(self._number, piece)):
                 raise anyio.BrokenResourceError
 
     async def send_eof(self) -> None:
-        """Say that no more comes."""
+        """Close the input."""
         await self._say(SessionInput(self._number, Blob(b""), last=True))
 
     async def resize(self, columns: int, rows: int) -> None:
-        """Tell the terminal its size, if there is one; raises ValueError for what none has."""
+        """Resize the terminal, if there is one; raises ValueError for an impossible size."""
         if not (0 <= columns < 1 << 16 and 0 <= rows < 1 << 16):
             raise ValueError(f"a terminal has up to 65535 columns and rows, not {columns} x {rows}")
         await self._say(SessionSize(self._number, columns, rows))
@@ -82,8 +93,8 @@ def _exit_code(status: dict[str, Any]) -> int:
 
 @asynccontextmanager
 async def opened(door: Door, request: ApiRequest) -> AsyncIterator[StreamReader]:
-    """Ask for a stream, at one server and never twice. Raises ``StatusError``, ``ActorError``."""
-    # A read may be repeated: it finds a server that answers, and needs no right of its own.
+    """Open a stream on one server, without retries. Raises ``StatusError``, ``ActorError``."""
+    # Find a live server with a read, which is safe to retry and needs no permission.
     await door.request(ApiRequest("GET", "/version"))
     try:
         async with door.actor.stream(door.apiserver, door.signed(request)) as items:
@@ -94,6 +105,6 @@ async def opened(door: Door, request: ApiRequest) -> AsyncIterator[StreamReader]
 
 @asynccontextmanager
 async def open_stream(door: Door, request: ApiRequest) -> AsyncIterator[PodStream]:
-    """Begin to talk; raises as ``opened``."""
+    """Open an exec, attach or port-forward session; raises like ``opened``."""
     async with opened(door, request) as items:
         yield PodStream(items, door, (await anext(items)).number)
