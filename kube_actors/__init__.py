@@ -10,6 +10,8 @@ faults, and ``testing`` offers both to pytest. ``cli`` is the command line.
 
 from typing import TYPE_CHECKING, Any
 
+from kube_actors import _compat_finder
+
 if TYPE_CHECKING:
     from kube_actors.cluster import (
         Cluster,
@@ -22,6 +24,8 @@ if TYPE_CHECKING:
     )
 
 __all__ = ["Cluster", "FaultRule", "Image", "InvalidConfig", "NodeSpec", "NotReady", "Timings"]
+
+_compat_finder.install()
 
 
 def __getattr__(name: str) -> Any:

@@ -1,10 +1,11 @@
 """Names of earlier releases that today's code no longer uses, in tables.
 
 Nothing imports this package until a program asks for an old name through one of the hooks in
-``kube_actors._compat_hooks``. Old names raise no warning. The tables refer to today's code by
-strings, so that an old name loads only the package it belongs to.
+``_compat_hooks`` and ``_compat_finder``. Old names raise no warning. The tables refer to today's
+code by strings, so that an old name loads only the package it belongs to.
 """
 
 from kube_actors._compat.lookup import old_attribute, old_keywords, old_name
+from kube_actors._compat.modules import old_module
 
-__all__ = ["old_attribute", "old_keywords", "old_name"]
+__all__ = ["old_attribute", "old_keywords", "old_module", "old_name"]

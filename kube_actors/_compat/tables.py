@@ -26,3 +26,8 @@ KEYWORDS: Final = {
     "Supervisor.__init__": {"system": "runtime"},
 }
 """Renamed parameters. The hook is ``accepts_old_keywords``."""
+
+MODULES: Final = {
+}
+"""Modules and packages that have moved. What was below a package has moved with it. The hook is
+``kube_actors._compat_finder``."""
