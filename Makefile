@@ -5,8 +5,8 @@ PYTHON ?= python3
 VENV := .venv
 BIN := $(VENV)/bin
 STAMP := $(VENV)/.installed
-QUICK := tests/test_structure.py tests/test_house_rules.py tests/test_architecture.py tests/compat/test_surface.py \
-  tests/actor tests/boundary tests/raft tests/store/state tests/controllers/workloads tests/cluster/test_simulated_nodes.py
+QUICK := tests/test_structure.py tests/test_conventions.py tests/test_architecture.py tests/compat/test_surface.py \
+  tests/actor tests/serialization tests/raft tests/store/state tests/controllers/workloads tests/cluster/test_simulated_nodes.py
 BENCHMARKS := $(subst /,.,$(basename $(filter-out benchmarks/harness/%,$(wildcard benchmarks/*/*.py))))
 
 .PHONY: demo quick wheel lowest test lint types layers docs bench-smoke bench soak check clean setup

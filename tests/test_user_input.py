@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 import attrs
 
-from kube_actors import boundary, debug
-from kube_actors.actor.talk import window
+from kube_actors import debug, serialization
+from kube_actors.actor.messaging import window
 from kube_actors.actor.tcp import TcpConfig
 from kube_actors.api import manifest
 from kube_actors.api.manifest import json_text
@@ -15,14 +15,14 @@ from kube_actors.api.patches.json_patch import COPIED_BYTES_MAX, OPERATIONS_MAX
 from kube_actors.api.validation import configuration, metadata
 from kube_actors.apiserver import ApiServerConfig, request
 from kube_actors.apiserver.http import Limits
-from kube_actors.boundary import yaml_values
 from kube_actors.etcd.gateway import calls, proto_json
 from kube_actors.etcd.services import lease
 from kube_actors.grpc import server as grpc_server
+from kube_actors.serialization import yaml_values
 from kube_actors.simulation import schedule
 from kube_actors.simulation.linearizability import edn
 from kube_actors.store import MemberConfig
-from kube_actors.store.access import tokens
+from kube_actors.store.auth import tokens
 from tests.test_structure import ROOT, module_name
 
 # The packages that are handed paths by users. The others read only what they wrote themselves.
@@ -88,7 +88,7 @@ def test_a_way_past_the_reader_is_found() -> None:
 
 def test_only_the_reader_parses_yaml() -> None:
     parsing = [name for name, tree in trees("(import|from) yaml") if any(yaml_parsers(tree))]
-    assert parsing == ["kube_actors.boundary.yaml_values"]
+    assert parsing == ["kube_actors.serialization.yaml_values"]
 
 
 def test_nobody_opens_a_users_file_past_the_reader() -> None:
@@ -106,10 +106,10 @@ def test_the_documented_limits_are_those_in_force() -> None:
     documented = {what: int(number.replace(",", "")) * UNITS[unit] for what, number, unit in rows}
     server, store = attrs.fields(ApiServerConfig), attrs.fields(MemberConfig)
     in_force = {
-        "Size of a manifest": boundary.FILE_BYTES_MAX,
-        "Size of a history": boundary.LOG_BYTES_MAX,
-        "Size of a password": boundary.SECRET_BYTES_MAX,
-        "Values in one": boundary.FILE_VALUES_MAX,
+        "Size of a manifest": serialization.FILE_BYTES_MAX,
+        "Size of a history": serialization.LOG_BYTES_MAX,
+        "Size of a password": serialization.SECRET_BYTES_MAX,
+        "Values in one": serialization.FILE_VALUES_MAX,
         "Nesting in YAML": yaml_values.DEPTH_MAX,
         "Values that the aliases": yaml_values.ALIAS_VALUES_MAX,
         "Text that the aliases": yaml_values.ALIAS_CHARS_MAX,

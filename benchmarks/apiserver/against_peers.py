@@ -36,7 +36,7 @@ from benchmarks.apiserver.https import load
 from benchmarks.harness.report import Row, median, publish
 from kube_actors import Cluster
 from kube_actors.actor.loop import short_collections
-from kube_actors.apiserver.who import create_authority, issue_client, issue_server
+from kube_actors.apiserver.auth import create_authority, issue_client, issue_server
 
 VERBS = {"POST": "create", "GET": "get"}
 THEIRS = "kube-apiserver"

@@ -22,8 +22,8 @@ import anyio
 from benchmarks.harness.control_plane import CONFIG_MAPS, Plane, config_map, plane
 from benchmarks.harness.report import Row, publish
 from kube_actors.apiserver import create_app
+from kube_actors.apiserver.auth import create_authority, issue_client, issue_server, server_context
 from kube_actors.apiserver.http import serve
-from kube_actors.apiserver.who import create_authority, issue_client, issue_server, server_context
 
 CONNECTIONS = 16
 Prepare = Callable[[Plane, Path], Awaitable[None]]

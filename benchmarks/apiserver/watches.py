@@ -26,8 +26,8 @@ from benchmarks.harness.memory import forget_peak, held_bytes
 from benchmarks.harness.report import Row, publish
 from kube_actors.actor.tcp import listening
 from kube_actors.apiserver import StaticToken, create_app
+from kube_actors.apiserver.auth import create_authority, issue_client, issue_server, server_context
 from kube_actors.apiserver.http import serve
-from kube_actors.apiserver.who import create_authority, issue_client, issue_server, server_context
 
 WATCHES = 1000
 WARM = 50

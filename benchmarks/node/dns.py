@@ -15,9 +15,9 @@ import anyio
 
 from benchmarks.harness.report import Row, publish
 from kube_actors.dns import open_sockets
-from kube_actors.dns.answering import Answering
-from kube_actors.dns.answers import Answers
 from kube_actors.dns.records import ServiceRecord, SliceRecord
+from kube_actors.dns.resolver import Answering
+from kube_actors.dns.response_cache import Answers
 from kube_actors.dns.sockets import serve_udp
 from kube_actors.dns.upstreams import Upstreams
 from kube_actors.dns.zone import Zone

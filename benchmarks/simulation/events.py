@@ -14,7 +14,7 @@ import anyio
 
 from benchmarks.harness.report import Row, publish
 from benchmarks.simulation.cluster import cluster
-from kube_actors.actor.talk import Envelope, decode
+from kube_actors.actor.messaging import Envelope, decode
 from kube_actors.simulation import determinism
 from kube_actors.simulation.cluster import ClusterWorld
 from kube_actors.simulation.surroundings import LoggedNetwork

@@ -18,7 +18,21 @@ from kube_actors.actor.errors import (
     Unreachable,
 )
 from kube_actors.actor.event_log import event_of, log_event, spell
-from kube_actors.actor.life import (
+from kube_actors.actor.loop import Clock, Parking
+from kube_actors.actor.memory_network import MemoryNetwork
+from kube_actors.actor.message import Blob, message, register
+from kube_actors.actor.messaging import (
+    Delivery,
+    Frame,
+    Network,
+    Overflow,
+    StreamReader,
+    StreamWriter,
+    decode,
+    encode,
+)
+from kube_actors.actor.metrics import Histogram, Metrics, MetricsText, ReadMetrics, read_meanings
+from kube_actors.actor.supervision import (
     Actor,
     ActorSystem,
     Answering,
@@ -34,20 +48,6 @@ from kube_actors.actor.life import (
     Tasks,
     Workers,
     tell_metrics,
-)
-from kube_actors.actor.loop import Clock, Parking
-from kube_actors.actor.memory_network import MemoryNetwork
-from kube_actors.actor.message import Blob, message, register
-from kube_actors.actor.metrics import Histogram, Metrics, MetricsText, ReadMetrics, read_meanings
-from kube_actors.actor.talk import (
-    Delivery,
-    Frame,
-    Network,
-    Overflow,
-    StreamReader,
-    StreamWriter,
-    decode,
-    encode,
 )
 from kube_actors.actor.tcp import TcpConfig, TcpNetwork, Tls, mutual_tls
 

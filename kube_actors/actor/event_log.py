@@ -10,7 +10,7 @@ import logging
 import re
 from typing import Any
 
-from kube_actors.boundary import printable
+from kube_actors.serialization import printable
 
 _PLAIN = re.compile(r"[^\s\"=\\]+")
 

@@ -17,7 +17,7 @@ from kube_actors.actor.address import Address, prefixes
 from kube_actors.actor.errors import MalformedMessage
 from kube_actors.actor.link_rules import NO_FAULT, Fault, Rules
 from kube_actors.actor.loop import Timers
-from kube_actors.actor.talk import Envelope, Frame, undeliverable
+from kube_actors.actor.messaging import Envelope, Frame, undeliverable
 
 HELD_MAX = 65_536
 """Envelopes a held link keeps; the oldest are lost beyond that."""

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable, Mapping
 from math import inf
 
 from kube_actors.actor.message import Blob, message
-from kube_actors.actor.process_numbers import MEANINGS, process_numbers
+from kube_actors.actor.process_metrics import MEANINGS, process_numbers
 
 SECONDS = (0.001, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0)
 Labels = tuple[tuple[str, str], ...]

@@ -7,7 +7,7 @@ cache.
 
 from kube_actors.apiserver.actor import run_apiserver
 from kube_actors.apiserver.config import ApiServerConfig, StaticToken
-from kube_actors.apiserver.doors import create_app
+from kube_actors.apiserver.endpoints import create_app
 from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.target import parse_target
 

@@ -15,6 +15,14 @@ from kube_actors.actor import Actor, Clock, Metrics
 from kube_actors.api import Kind, errors
 from kube_actors.apiserver.aggregation import ApiServices, Forwarder
 from kube_actors.apiserver.audit import AuditWriter
+from kube_actors.apiserver.auth import (
+    NodeAuthorizer,
+    Signer,
+    Tokens,
+    front_proxy_client,
+    load_chain,
+    load_key,
+)
 from kube_actors.apiserver.bootstrap import (
     is_bootstrapped,
     relocate,
@@ -26,21 +34,13 @@ from kube_actors.apiserver.bootstrap import (
 from kube_actors.apiserver.cache import ReadIndex, WatchCache, run_feed
 from kube_actors.apiserver.config import ApiServerConfig
 from kube_actors.apiserver.custom import ServedKinds
-from kube_actors.apiserver.doors import Door
+from kube_actors.apiserver.endpoints import Door
 from kube_actors.apiserver.housekeeping import run_bookmarks, run_compaction
 from kube_actors.apiserver.metrics import MEANINGS, MeasuredStore, RequestCounts
 from kube_actors.apiserver.oidc import id_tokens
 from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.simulated_addresses import SimulatedAddresses
 from kube_actors.apiserver.webhooks import WebhookClient
-from kube_actors.apiserver.who import (
-    NodeAuthorizer,
-    Signer,
-    Tokens,
-    front_proxy_client,
-    load_chain,
-    load_key,
-)
 from kube_actors.network import guard_addresses
 from kube_actors.store import Store, StoreClient
 

@@ -26,6 +26,7 @@ from kube_actors.apiserver.audit import (
     decide,
     holds_secrets,
 )
+from kube_actors.apiserver.auth import Attributes
 from kube_actors.apiserver.decoding import decode_body, is_heavy_body
 from kube_actors.apiserver.request import (
     Answer,
@@ -41,7 +42,6 @@ from kube_actors.apiserver.request import (
 from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.side_thread import LIGHT_BYTES
 from kube_actors.apiserver.target import Target
-from kube_actors.apiserver.who import Attributes
 
 T = TypeVar("T")
 _DECISION = "authorization.k8s.io/decision"

@@ -21,11 +21,12 @@ from kube_actors.api import errors, names
 from kube_actors.api.selectors import FieldSelector, parse_field_selector
 from kube_actors.apiserver.admission import restrict_subresource
 from kube_actors.apiserver.auditing import Audit, begin_audit, is_secret
+from kube_actors.apiserver.auth import Attributes, authenticate, impersonate
 from kube_actors.apiserver.call import Call, unheard
 from kube_actors.apiserver.decoding import check_size, is_heavy_body, media_type
 from kube_actors.apiserver.metrics import Waited
+from kube_actors.apiserver.non_resource import routes
 from kube_actors.apiserver.output import encode, negotiate, plain_type, recorded
-from kube_actors.apiserver.pages import pages
 from kube_actors.apiserver.request import (
     JSON,
     Answer,
@@ -59,7 +60,6 @@ from kube_actors.apiserver.verbs import (
     update,
     watch,
 )
-from kube_actors.apiserver.who import Attributes, authenticate, impersonate
 from kube_actors.store.messages import (
     Compacted,
     Corrupt,
@@ -217,7 +217,7 @@ async def _serve(
             raise errors.service_unavailable("service unavailable")
         return await server.forwarder.forward(remote, request, target, user)
     if not target.is_resource:
-        return await pages.answer(server, request, target, user)
+        return await routes.answer(server, request, target, user)
     if target.kind is None:
         # Another master may have acknowledged the kind a moment ago.
         await server.read_index.wait()

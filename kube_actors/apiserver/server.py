@@ -13,16 +13,16 @@ from kube_actors.apiserver.admission import Turns
 from kube_actors.apiserver.admission.policies import Policies
 from kube_actors.apiserver.admission.webhooks import AdmissionWebhooks
 from kube_actors.apiserver.aggregation import ApiServices, Forwarder
+from kube_actors.apiserver.apply_cache import Intents
 from kube_actors.apiserver.audit import AuditWriter
+from kube_actors.apiserver.auth import NodeAuthorizer, Tokens
 from kube_actors.apiserver.cache import ReadIndex, ResourceCache, WatchCache
 from kube_actors.apiserver.config import ApiServerConfig
 from kube_actors.apiserver.custom import Conversion, ServedKinds
-from kube_actors.apiserver.intents import Intents
 from kube_actors.apiserver.metrics import RequestCounts
 from kube_actors.apiserver.request import KeptPieces
 from kube_actors.apiserver.side_thread import SideThread
 from kube_actors.apiserver.webhooks import WebhookClient
-from kube_actors.apiserver.who import NodeAuthorizer, Tokens
 from kube_actors.store import Store
 
 OpenStream = Callable[[str, Any], StreamReader]

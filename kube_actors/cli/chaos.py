@@ -148,8 +148,8 @@ def _plain(given: dict[str, Any]) -> dict[str, Any]:
 
 def _read(file: Path) -> list[Any]:
     """Read rules and check them here, where their lines are known. Raises UsageError."""
-    from kube_actors.boundary import InputError, read_documents
     from kube_actors.debug import REQUEST_BYTES_MAX, REQUESTS, FaultRule
+    from kube_actors.serialization import InputError, read_documents
 
     rules: list[Any] = []
     try:

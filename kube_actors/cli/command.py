@@ -439,10 +439,10 @@ def status(kubeconfig: Kubeconfig, output: str, watch: bool) -> None:
 
 from kube_actors.cli.chaos import chaos  # noqa: E402  (their options need nothing heavy)
 from kube_actors.cli.images import images  # noqa: E402
-from kube_actors.cli.looking import top  # noqa: E402
 from kube_actors.cli.operators import test, trace  # noqa: E402
 from kube_actors.cli.sim import sim  # noqa: E402
 from kube_actors.cli.store import store  # noqa: E402
+from kube_actors.cli.top import top  # noqa: E402
 
 store.add_command(serve)
 for _command in (chaos, images, sim, store, test, top, trace):

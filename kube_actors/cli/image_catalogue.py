@@ -10,8 +10,8 @@ from typing import Any
 import click
 from attrs import field, frozen
 
-from kube_actors.boundary import Boundary, InputError, Malformed, read_document, shown
 from kube_actors.node.images import Image
+from kube_actors.serialization import Boundary, InputError, Malformed, read_document, shown
 
 
 @frozen

@@ -11,7 +11,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 from kube_actors.actor import spell
-from kube_actors.boundary import printable
+from kube_actors.serialization import printable
 
 
 def begin_log(options: dict[str, Any]) -> None:

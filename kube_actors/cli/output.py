@@ -42,7 +42,7 @@ def is_terminal(*, err: bool = False) -> bool:
 def _escaped(line: str) -> str:
     if line.isprintable():  # The common case spares ``--help`` and ``--version`` an import.
         return line
-    from kube_actors.boundary import printable
+    from kube_actors.serialization import printable
 
     return printable(line)
 

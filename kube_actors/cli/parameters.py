@@ -8,7 +8,7 @@ import click
 
 
 class InputPath(click.Path):
-    """An existing file that ``kube_actors.boundary`` will read; ``-`` is standard input."""
+    """An existing file that ``kube_actors.serialization`` will read; ``-`` is standard input."""
 
     def __init__(self, *, dir_okay: bool = False) -> None:
         super().__init__(exists=True, dir_okay=dir_okay, path_type=Path)
@@ -16,7 +16,7 @@ class InputPath(click.Path):
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
         """Check the path, or return ``STDIN``."""
         if value == "-":
-            from kube_actors.boundary import STDIN
+            from kube_actors.serialization import STDIN
 
             return STDIN
         return super().convert(value, param, ctx)

@@ -7,11 +7,11 @@ from typing import Any
 
 import click
 
-from kube_actors.boundary import Malformed
 from kube_actors.cli.default_directory import Kubeconfig
 from kube_actors.cli.output import echo, echo_json, is_terminal
 from kube_actors.cli.remote import CannotReach, ask
 from kube_actors.debug import ClusterStatus, MemberState, StoreState
+from kube_actors.serialization import Malformed
 
 READ_ONLY_EXIT = 3
 WATCH_S = 1.0

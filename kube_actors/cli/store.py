@@ -179,8 +179,8 @@ def snapshot() -> None:
 @click.argument("file", type=click.Path(dir_okay=False, path_type=Path))
 def save(kubeconfig: Kubeconfig, file: Path) -> None:
     """Save the store of a running cluster to FILE, whole and verified or not at all."""
-    from kube_actors.boundary import private_opener
     from kube_actors.cli.remote import download
+    from kube_actors.serialization import private_opener
     from kube_actors.store import CorruptLog, decode_saved
 
     part = file.with_name(file.name + ".part")
@@ -243,8 +243,8 @@ def restore(file: Path, data_dir: Path, masters: int, **options: Any) -> None:
     """
     import anyio
 
-    from kube_actors.boundary import make_private_directory
     from kube_actors.cluster import keep_masters
+    from kube_actors.serialization import make_private_directory
     from kube_actors.store import DiskError, restore_directories
 
     saved = _read(file)

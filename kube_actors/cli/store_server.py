@@ -6,7 +6,6 @@ from typing import Any
 import anyio
 import click
 
-from kube_actors.boundary import make_private_directory
 from kube_actors.cli.default_directory import DEFAULT_DIRECTORY
 from kube_actors.cli.etcd import load_etcd, usage_lines
 from kube_actors.cli.foreground import run_until_signal
@@ -15,6 +14,7 @@ from kube_actors.cli.options import quota_of
 from kube_actors.cli.output import echo
 from kube_actors.cluster import NotReady, sweep_scratch
 from kube_actors.cluster.etcd import CannotListen, EtcdListen, StoreServer
+from kube_actors.serialization import make_private_directory
 
 
 def run_store_server(*, backend: str, **options: Any) -> None:

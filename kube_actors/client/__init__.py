@@ -9,8 +9,6 @@ from kube_actors.client import messages
 from kube_actors.client.apply import objects_of, read_manifest
 from kube_actors.client.client import Client
 from kube_actors.client.conditions import parse_condition, pod_trouble
-from kube_actors.client.door import MEANINGS as REQUEST_MEANINGS
-from kube_actors.client.door import Door, status_of
 from kube_actors.client.election import ElectionTimes, LeaderElector
 from kube_actors.client.event_recorder import EventRecorder
 from kube_actors.client.informer import Informer, Record
@@ -36,7 +34,7 @@ from kube_actors.client.messages import (
     WatchBatch,
     WatchEvent,
 )
-from kube_actors.client.talks import (
+from kube_actors.client.streaming import (
     OpenSession,
     PodStream,
     PodTalks,
@@ -48,6 +46,8 @@ from kube_actors.client.talks import (
     SessionSize,
     say,
 )
+from kube_actors.client.transport import MEANINGS as REQUEST_MEANINGS
+from kube_actors.client.transport import Door, status_of
 from kube_actors.client.waiting import wait_for
 from kube_actors.client.watch import INITIAL_EVENTS_END, Watch
 from kube_actors.client.work_queue import MEANINGS as QUEUE_MEANINGS

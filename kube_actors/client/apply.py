@@ -21,8 +21,8 @@ from kube_actors.api.manifest import (
     malformed,
     parse_manifest,
 )
-from kube_actors.boundary import has_suffix
 from kube_actors.client.verbs import Verbs
+from kube_actors.serialization import has_suffix
 
 MANAGER = "kube-actors"
 

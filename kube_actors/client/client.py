@@ -10,9 +10,9 @@ from kube_actors.actor import Actor, Address, Metrics
 from kube_actors.api import BUILTIN, Kind, Kinds, Object
 from kube_actors.client.apply import apply_all
 from kube_actors.client.conditions import Predicate
-from kube_actors.client.door import Door
 from kube_actors.client.paths import object_path
-from kube_actors.client.talks import PodTalks
+from kube_actors.client.streaming import PodTalks
+from kube_actors.client.transport import Door
 from kube_actors.client.verbs import Verbs, delete_options
 from kube_actors.client.waiting import wait_for
 

@@ -13,10 +13,10 @@ from kube_actors.actor import Actor, Blob
 from kube_actors.api import Kind, Kinds, Object, UnknownKind
 from kube_actors.api.manifest import dump_json
 from kube_actors.client.discovery import discover
-from kube_actors.client.door import Door, status_of
 from kube_actors.client.messages import ApiRequest, ApiResponse
 from kube_actors.client.pager import PAGE_SIZE, list_pages, with_item_types
 from kube_actors.client.paths import object_path, path_of
+from kube_actors.client.transport import Door, status_of
 from kube_actors.client.watch import Watch
 
 PatchType = Literal["merge", "json", "strategic", "apply"]

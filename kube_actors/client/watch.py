@@ -11,8 +11,8 @@ import orjson
 
 from kube_actors.actor import ActorError
 from kube_actors.api import from_status
-from kube_actors.client.door import Door
 from kube_actors.client.messages import ApiRefused, ApiRequest, WatchBatch, WatchEvent
+from kube_actors.client.transport import Door
 
 INITIAL_EVENTS_END = "k8s.io/initial-events-end"
 

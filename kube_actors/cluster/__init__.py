@@ -11,7 +11,7 @@ from kube_actors.cluster.directory import DirectoryRefused, keep_masters, sweep_
 from kube_actors.cluster.faults import Faults, UnknownTarget
 from kube_actors.cluster.host_loop import FORKED
 from kube_actors.cluster.keys import ADMIN_GROUP, ADMIN_USER, cluster_number, write_kubeconfig
-from kube_actors.cluster.life import NotRunning, RunsAlready
+from kube_actors.cluster.lifecycle import NotRunning, RunsAlready
 from kube_actors.cluster.master import Engine
 from kube_actors.cluster.readiness import NotReady
 from kube_actors.debug import FaultRule

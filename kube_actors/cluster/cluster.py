@@ -20,12 +20,11 @@ from kube_actors.actor.loop import HostClock, serving
 from kube_actors.api import with_port
 from kube_actors.apiserver import ApiServerConfig
 from kube_actors.apiserver.audit import AuditConfig
+from kube_actors.apiserver.auth import kubeconfig, server_context
 from kube_actors.apiserver.http import serve
 from kube_actors.apiserver.oidc import TokenIssuer
-from kube_actors.apiserver.who import kubeconfig, server_context
 from kube_actors.client import Client, wait_for
 from kube_actors.cluster.addresses import Wiring, dns_place, wired
-from kube_actors.cluster.answers import ChaosDone, plain
 from kube_actors.cluster.config import (
     QUOTA_BYTES,
     ClusterConfig,
@@ -35,10 +34,10 @@ from kube_actors.cluster.config import (
     node_specs,
     taken,
 )
+from kube_actors.cluster.dashboard import Lookout, Page
 from kube_actors.cluster.directory import cluster_directory, keep_masters
 from kube_actors.cluster.disks import StoreDisks
 from kube_actors.cluster.faults import Faults, Machine
-from kube_actors.cluster.front_door import FrontDoor, listen, reached_at
 from kube_actors.cluster.health import Health
 from kube_actors.cluster.host_loop import CheckedLibrary
 from kube_actors.cluster.keys import (
@@ -48,13 +47,14 @@ from kube_actors.cluster.keys import (
     keys_for,
     write_kubeconfig,
 )
-from kube_actors.cluster.life import Life
-from kube_actors.cluster.looking import Lookout, Page
+from kube_actors.cluster.lifecycle import Life
+from kube_actors.cluster.load_balancer import FrontDoor, listen, reached_at
 from kube_actors.cluster.master import Engine, MasterPlan, api_config, run_master
 from kube_actors.cluster.node import plan_node, run_node, stage_player
 from kube_actors.cluster.readiness import in_waves, master_states, node_states, wait_ready
 from kube_actors.cluster.store_administration import StoreAdministration
-from kube_actors.cluster.talking import Talking
+from kube_actors.cluster.store_status import ChaosDone, plain
+from kube_actors.cluster.streaming import Talking
 from kube_actors.debug import REQUESTS, ChaosVerb, ClusterStatus, Nothing
 from kube_actors.dns import Resolve
 from kube_actors.node import HEARTBEAT_SLOTS

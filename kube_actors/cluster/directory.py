@@ -11,9 +11,9 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from kube_actors.boundary import make_private_directory, remove_tree, write_private
 from kube_actors.cluster.formats import FORMAT_FILE, FORMAT_VERSION, format_problem
 from kube_actors.host import lock_file, unlock_file
+from kube_actors.serialization import make_private_directory, remove_tree, write_private
 
 SCRATCH = "kube-actors-"
 MARK = "scratch"

@@ -12,7 +12,7 @@ import attrs
 import yaml
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
-from kube_actors.apiserver.who import (
+from kube_actors.apiserver.auth import (
     Entropy,
     KeyPair,
     create_authority,
@@ -22,7 +22,7 @@ from kube_actors.apiserver.who import (
     issue_server,
     load_key,
 )
-from kube_actors.boundary import decode_text, make_private_directory, write_private
+from kube_actors.serialization import decode_text, make_private_directory, write_private
 
 ADMIN_USER = "kubernetes-admin"
 ADMIN_GROUP = "system:masters"

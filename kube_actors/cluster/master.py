@@ -10,13 +10,13 @@ import attrs
 
 from kube_actors.actor import Actor, ActorSystem, Address, Child, Restart, Supervisor
 from kube_actors.apiserver import ApiServerConfig, Server, StaticToken, create_app, run_apiserver
-from kube_actors.apiserver.who import KeyPair, Signer, load_key, sign_request, sign_secret_token
+from kube_actors.apiserver.auth import KeyPair, Signer, load_key, sign_request, sign_secret_token
 from kube_actors.client import ElectionTimes
 from kube_actors.cluster.addresses import Wiring
 from kube_actors.cluster.config import QUOTA_BYTES, ClusterConfig, Timings
 from kube_actors.cluster.faults import Machine
-from kube_actors.cluster.front_door import FrontDoor
 from kube_actors.cluster.keys import ADMIN_GROUP, ADMIN_USER, ClusterKeys
+from kube_actors.cluster.load_balancer import FrontDoor
 from kube_actors.controllers import ControllersConfig, SignToken, run_controllers
 from kube_actors.raft import SafetyViolation
 from kube_actors.scheduler import SchedulerConfig, SchedulerConfiguration, run_scheduler

@@ -16,8 +16,8 @@ from kube_actors.api import Object, StatusError
 from kube_actors.client import STORED, Client
 from kube_actors.cluster.config import ClusterConfig
 from kube_actors.cluster.faults import Faults
-from kube_actors.cluster.front_door import FrontDoor
 from kube_actors.cluster.health import Health
+from kube_actors.cluster.load_balancer import FrontDoor
 from kube_actors.debug import MasterState, NodeState
 
 READY_POLL_S = 0.02

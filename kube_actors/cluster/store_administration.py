@@ -14,7 +14,7 @@ from kube_actors.actor import (
     Overloaded,
     Unreachable,
 )
-from kube_actors.cluster.answers import (
+from kube_actors.cluster.store_status import (
     Alarms,
     Defragmented,
     DefragmentedStore,

@@ -10,7 +10,7 @@ from typing import Final, Literal
 
 from attrs import fields, frozen
 
-from kube_actors.boundary import Malformed
+from kube_actors.serialization import Malformed
 
 ApiFault = Literal[
     "status",

@@ -8,7 +8,7 @@ from typing import Any, Final, Literal
 
 from attrs import Attribute, field, frozen
 
-from kube_actors.boundary import Boundary, Malformed
+from kube_actors.serialization import Boundary, Malformed
 
 REQUESTS: Final = Boundary(camel=True)
 

@@ -5,7 +5,7 @@ from typing import Any, Final
 
 from attrs import frozen
 
-from kube_actors.boundary import Boundary
+from kube_actors.serialization import Boundary
 
 _STATUS: Final = Boundary(camel=True, omit_defaults=True)
 

@@ -17,8 +17,8 @@ from kube_actors.actor import (
 )
 from kube_actors.actor.loop import run_aside
 from kube_actors.client import REQUEST_MEANINGS, Client, Informer
-from kube_actors.dns.answers import Answers
 from kube_actors.dns.records import ServiceRecord, SliceRecord, record_service, record_slice
+from kube_actors.dns.response_cache import Answers
 from kube_actors.dns.sockets import Answerer, DnsSockets, serve_tcp, serve_udp
 from kube_actors.dns.upstreams import Upstreams
 from kube_actors.dns.zone import Zone
@@ -173,8 +173,8 @@ class _Answering:
         """Return the response to a packet; None if it is not a query."""
         if self._loaded is None:
             async with self._loading:
-                await run_aside(partial(import_module, "kube_actors.dns.answering"))
-                from kube_actors.dns.answering import Answering
+                await run_aside(partial(import_module, "kube_actors.dns.resolver"))
+                from kube_actors.dns.resolver import Answering
 
                 self._loaded = self._loaded or Answering(*self._parts).answer
         return await self._loaded(packet, tcp=tcp)

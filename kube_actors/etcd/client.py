@@ -12,7 +12,7 @@ from typing import Any, TypeVar
 import anyio
 from attrs import field, frozen
 
-from kube_actors.etcd import failures, refusals
+from kube_actors.etcd import client_errors, failures
 from kube_actors.etcd.history import OFFSET_KEY, History, stored_offset
 from kube_actors.etcd.offsets import from_etcd, to_etcd
 from kube_actors.etcd.schema import Parser, pb
@@ -122,7 +122,7 @@ class Session:
         try:
             return parse(response, await unary([*token, *required]))
         except GrpcError as error:
-            if not refusals.is_stale_token(error):
+            if not client_errors.is_stale_token(error):
                 raise
         token = await self.credentials.refresh(self.subchannel, token)
         return parse(response, await unary([*token, *required]))
@@ -181,7 +181,7 @@ class Session:
         try:
             offset = await self.verify()
         except GrpcError as error:
-            if not refusals.has_no_leader(error):
+            if not client_errors.has_no_leader(error):
                 raise
             offset = stored_offset(await send(pb.RangeRequest(key=OFFSET_KEY, serializable=True)))
         answer = await send(to_etcd(request, offset))
@@ -246,7 +246,7 @@ class EtcdClient:
         self, attempt: Callable[[Session], Awaitable[T]], *, repeatable: bool, revision: int = 0
     ) -> T:
         """Try each endpoint, the first twice, and all of them again while an election lasts."""
-        translate = refusals.read_failure if repeatable else refusals.write_failure
+        translate = client_errors.read_failure if repeatable else client_errors.write_failure
         while True:
             leaderless: GrpcError | None = None
             for _ in range(self.endpoints + 1):
@@ -257,11 +257,11 @@ class EtcdClient:
                 else:
                     self._leaderless_since_s = None
                     return result
-                safe = repeatable or refusals.was_not_applied(error)
-                if not safe or not refusals.is_about_server(error):
+                safe = repeatable or client_errors.was_not_applied(error)
+                if not safe or not client_errors.is_about_server(error):
                     leaderless = None
                     break
-                if refusals.has_no_leader(error):
+                if client_errors.has_no_leader(error):
                     leaderless = error
             if leaderless is None or not self._election_may_end():
                 error = leaderless or error
@@ -278,7 +278,7 @@ class EtcdClient:
             endpoint = session.subchannel.endpoint
             return await attempt(session)
         except GrpcError as error:
-            if session is not None and refusals.is_about_server(error):
+            if session is not None and client_errors.is_about_server(error):
                 self.abandon(session)
             raise AttemptFailed(error, str(endpoint)) from error
 

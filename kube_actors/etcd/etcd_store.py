@@ -14,10 +14,10 @@ from typing import Any
 from kube_actors.actor import Actor, DeadlineExceeded
 from kube_actors.etcd.addresses import InvalidAddress, ReloadingDial, parse_endpoints
 from kube_actors.etcd.client import EtcdClient, EtcdUser, Session
+from kube_actors.etcd.client_errors import TOO_LARGE
 from kube_actors.etcd.history import History
 from kube_actors.etcd.key_values import range_to, ranged_from, txn_from, txn_to
 from kube_actors.etcd.member_status import read_status
-from kube_actors.etcd.refusals import TOO_LARGE
 from kube_actors.etcd.schema import pb
 from kube_actors.etcd.watch_stream import open_watch
 from kube_actors.grpc import Dial, Endpoint, dial_tcp

@@ -15,7 +15,7 @@ import anyio
 import attrs
 
 from kube_actors.etcd import failures
-from kube_actors.etcd.refusals import FOREIGN
+from kube_actors.etcd.client_errors import FOREIGN
 from kube_actors.etcd.schema import pb
 from kube_actors.grpc import Code, GrpcError
 

@@ -7,7 +7,7 @@ serves neither ``MemberList`` nor linearizable reads. Neither must make a workin
 from functools import partial
 from typing import Any
 
-from kube_actors.etcd import failures, refusals
+from kube_actors.etcd import client_errors, failures
 from kube_actors.etcd.client import AttemptFailed, EtcdClient, Session
 from kube_actors.etcd.schema import pb
 from kube_actors.grpc import Code, GrpcError
@@ -26,9 +26,9 @@ async def read_status(client: EtcdClient) -> MemberStatus:
             status = await client.once(partial(_status, client))
         except AttemptFailed as failed:
             error, server = failed.error, failed.server
-            if refusals.has_no_leader(error) or error.text == refusals.LEARNER:
+            if client_errors.has_no_leader(error) or error.text == client_errors.LEARNER:
                 best = best or _member_status(client, pb.StatusResponse(), 0)
-            elif not refusals.is_about_server(error):
+            elif not client_errors.is_about_server(error):
                 best = None
                 break
         else:
@@ -38,7 +38,7 @@ async def read_status(client: EtcdClient) -> MemberStatus:
             best = status
     if best is not None:
         return best
-    raise refusals.read_failure(error, server=server, revision=0, members=client.members)
+    raise client_errors.read_failure(error, server=server, revision=0, members=client.members)
 
 
 async def _status(client: EtcdClient, session: Session) -> MemberStatus:

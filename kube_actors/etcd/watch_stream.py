@@ -8,7 +8,7 @@ from typing import Any
 import anyio
 
 from kube_actors.actor import ActorCrashed
-from kube_actors.etcd import refusals
+from kube_actors.etcd import client_errors
 from kube_actors.etcd.client import REQUIRE_LEADER, EtcdClient, Session, parse
 from kube_actors.etcd.history import OFFSET_KEY
 from kube_actors.etcd.key_values import event_from
@@ -92,8 +92,10 @@ class _Stream:
             watched = await self._next_revisions()
         except GrpcError as error:
             server = str(self._session.subchannel.endpoint)
-            if not refusals.is_about_server(error):
-                raise refusals.refusal(error, server=server, revision=self._revision) from error
+            if not client_errors.is_about_server(error):
+                raise client_errors.refusal(
+                    error, server=server, revision=self._revision
+                ) from error
             self._client.abandon(self._session)
             raise ActorCrashed(f"{server} ({error.text})") from error
         self._revision = max(self._revision, watched.revision)
@@ -125,7 +127,7 @@ class _Stream:
         if answer.compact_revision:
             raise Compacted(answer.compact_revision + self._offset)
         if answer.canceled:
-            raise refusals.from_cancel_reason(answer.cancel_reason)
+            raise client_errors.from_cancel_reason(answer.cancel_reason)
         history = self._session.history
         if history is not None and not history.record(self._offset, None, answer):
             await self._session.verify(again=True)

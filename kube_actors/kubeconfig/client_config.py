@@ -7,10 +7,10 @@ from urllib.parse import SplitResult, quote, urlsplit
 
 from attrs import field, frozen
 
-from kube_actors.boundary import InputError, read_bytes
 from kube_actors.kubeconfig.exec_plugin import ExecPlugin, parse_exec
 from kube_actors.kubeconfig.files import Section
 from kube_actors.kubeconfig.proxies import proxy_from_environment
+from kube_actors.serialization import InputError, read_bytes
 
 _EXEC_EXTENSION = "client.authentication.k8s.io/exec"
 _TOLD_TO_PLUGINS = (

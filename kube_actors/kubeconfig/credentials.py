@@ -6,10 +6,10 @@ from base64 import b64encode
 from contextlib import suppress
 from pathlib import Path
 
-from kube_actors.boundary import InputError, read_text, trusting, write_private
 from kube_actors.kubeconfig.client_config import ClientConfig, content
 from kube_actors.kubeconfig.exec_plugin import ExecCredential, ExecPlugin
 from kube_actors.kubeconfig.files import BadKubeconfig
+from kube_actors.serialization import InputError, read_text, trusting, write_private
 
 _BAD_PAIR = "not a matching client certificate and unencrypted key in PEM format"
 

@@ -7,7 +7,7 @@ from typing import Any
 
 from attrs import define, field, frozen
 
-from kube_actors.boundary import Document, InputError, read_document, shown
+from kube_actors.serialization import Document, InputError, read_document, shown
 
 _Keys = tuple[str | int, ...]
 

@@ -4,7 +4,6 @@ import os
 from collections.abc import Mapping
 from pathlib import Path
 
-from kube_actors.boundary import Document, InputError, read_text
 from kube_actors.kubeconfig.client_config import ClientConfig, resolve
 from kube_actors.kubeconfig.files import (
     BadKubeconfig,
@@ -13,6 +12,7 @@ from kube_actors.kubeconfig.files import (
     Section,
     merge_files,
 )
+from kube_actors.serialization import Document, InputError, read_text
 
 SERVICE_ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 

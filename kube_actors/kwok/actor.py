@@ -13,10 +13,10 @@ from attrs import frozen
 from kube_actors.actor import Actor, ActorError, Address
 from kube_actors.api import Object, StatusError
 from kube_actors.client import Client, EventRecorder, Informer, WorkQueue
-from kube_actors.kwok.scene import FAKE, Scene
 from kube_actors.kwok.spec import ResourceRef, StageSpec
 from kube_actors.kwok.stage import Stage, choose
 from kube_actors.kwok.steps import MANAGER, play, reference_to
+from kube_actors.kwok.template_functions import FAKE, Scene
 
 WORKERS = 32
 _NODES, _PODS = ResourceRef("Node"), ResourceRef("Pod")

@@ -15,9 +15,9 @@ from kube_actors.api import Object
 from kube_actors.api.cel import DYN, Environment, Variable
 from kube_actors.api.cel.admission import Expression
 from kube_actors.api.manifest import InvalidConfiguration, decode_yaml
-from kube_actors.boundary import Boundary
-from kube_actors.kwok.scene import Scene
 from kube_actors.kwok.spec import Match, Patch, StageSpec, ValueFrom
+from kube_actors.kwok.template_functions import Scene
+from kube_actors.serialization import Boundary
 
 Query = Callable[[Object], list[Any]]
 """Returns the non-null results; none if the object lacks the path."""

@@ -9,13 +9,13 @@ The ``connect_*`` functions never dial the made-up address of a simulated pod, n
 """
 
 from kube_actors.network.delays import carry_late
-from kube_actors.network.fabric import Fabric, family_of, socket_family, table
 from kube_actors.network.guard import SimulatedAddress, guard_addresses
 from kube_actors.network.http import HttpConnection, MalformedResponse, StaleConnection
 from kube_actors.network.node import HostPort, NodeNetwork
+from kube_actors.network.node_network import Fabric, family_of, socket_family, table
 from kube_actors.network.routes import connect_tcp, connect_udp, connect_within, reason_of
-from kube_actors.network.tether import tether
 from kube_actors.network.tools import NoNetwork
+from kube_actors.network.veth_link import tether
 
 __all__ = [
     "socket_family",

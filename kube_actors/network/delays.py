@@ -13,8 +13,8 @@ from ipaddress import IPv4Address, IPv4Network
 import anyio
 
 from kube_actors.api import untwinned
-from kube_actors.network.fabric import Fabric
 from kube_actors.network.node import MAC, NodeNetwork
+from kube_actors.network.node_network import Fabric
 
 HELD_MAX = 1000
 """Packets under way; more are lost, as netem loses them."""

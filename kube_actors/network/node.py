@@ -9,7 +9,7 @@ from typing import NamedTuple
 import anyio
 
 from kube_actors.api import stacked, twin, with_port
-from kube_actors.network.fabric import Fabric, family_of, table
+from kube_actors.network.node_network import Fabric, family_of, table
 
 MAC = "02:00:00:00:00:02"
 """Of the lower end of every link."""

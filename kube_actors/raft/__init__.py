@@ -90,7 +90,7 @@ from kube_actors.raft.errors import (
     TransferRefused,
     UnknownMessage,
 )
-from kube_actors.raft.frozen_quickly import quickly
+from kube_actors.raft.fast_init import quickly
 from kube_actors.raft.handover import has_ready
 from kube_actors.raft.log import LogStorage, MemoryLog
 from kube_actors.raft.messages import (

@@ -12,7 +12,7 @@ from typing import Final, NewType, Union, get_args
 
 from attrs import frozen
 
-from kube_actors.raft.frozen_quickly import quickly
+from kube_actors.raft.fast_init import quickly
 
 Term = NewType("Term", int)
 Index = NewType("Index", int)

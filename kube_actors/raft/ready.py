@@ -11,7 +11,7 @@ from enum import Enum
 
 from attrs import frozen
 
-from kube_actors.raft.frozen_quickly import quickly
+from kube_actors.raft.fast_init import quickly
 from kube_actors.raft.messages import Entry, HardState, Message, Snapshot
 
 

@@ -8,13 +8,13 @@ from typing import TYPE_CHECKING
 
 from kube_actors._compat_hooks import old_names
 from kube_actors.scheduler.actor import SchedulerConfig, run_scheduler
+from kube_actors.scheduler.cache import NodeState, Snapshot, project_node
 from kube_actors.scheduler.configuration import (
     SchedulerConfiguration,
     load_scheduler,
     read_scheduler,
 )
 from kube_actors.scheduler.cycle import Placement, Unschedulable, schedule
-from kube_actors.scheduler.picture import NodeState, Snapshot, project_node
 from kube_actors.scheduler.plugins import Profile
 from kube_actors.scheduler.pods import project_pod
 from kube_actors.scheduler.queue import QueueTimes, Refusal, SchedulingQueue

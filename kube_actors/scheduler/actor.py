@@ -14,6 +14,7 @@ from anyio.streams.memory import MemoryObjectReceiveStream, MemoryObjectSendStre
 
 from kube_actors.actor import Actor, Address, Metrics, tell_metrics
 from kube_actors.client import Client, ElectionTimes, EventRecorder, LeaderElector
+from kube_actors.scheduler.cache import Misfit, Snapshot
 from kube_actors.scheduler.configuration import Rate
 from kube_actors.scheduler.cycle import (
     Placement,
@@ -24,10 +25,9 @@ from kube_actors.scheduler.cycle import (
     still_fits,
 )
 from kube_actors.scheduler.device_writer import DeviceWriter
+from kube_actors.scheduler.event_handlers import Watching
 from kube_actors.scheduler.extenders import ExtenderFailed, Extenders, open_extenders
 from kube_actors.scheduler.metrics import MEANINGS, Attempts, Result
-from kube_actors.scheduler.pacing import paced
-from kube_actors.scheduler.picture import Misfit, Snapshot
 from kube_actors.scheduler.plugins import (
     DEFAULT_PROFILE,
     VOLUME_PLUGINS,
@@ -42,8 +42,8 @@ from kube_actors.scheduler.pod_writer import FAILED, Binding, PodWriter
 from kube_actors.scheduler.pods import PodInfo
 from kube_actors.scheduler.preemption import NoPreemption, Preemption, best_of, preempt
 from kube_actors.scheduler.queue import QueueTimes, Refusal, SchedulingQueue
+from kube_actors.scheduler.rate_limiter import paced
 from kube_actors.scheduler.volume_writer import VolumeWriter
-from kube_actors.scheduler.watching import Watching
 
 USER = "system:kube-scheduler"
 GROUPS = ("system:authenticated",)

@@ -12,7 +12,7 @@ from random import Random
 
 import attrs
 
-from kube_actors.scheduler.picture import Answers, Misfit, NodeState, Snapshot
+from kube_actors.scheduler.cache import Answers, Misfit, NodeState, Snapshot
 from kube_actors.scheduler.plugins import (
     AROUND,
     DEFAULT_PROFILE,

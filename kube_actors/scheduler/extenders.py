@@ -14,7 +14,7 @@ import orjson
 
 from kube_actors.api import Object
 from kube_actors.api.manifest import load_json
-from kube_actors.scheduler.picture import Misfit, Snapshot
+from kube_actors.scheduler.cache import Misfit, Snapshot
 from kube_actors.scheduler.plugins import Extender
 from kube_actors.scheduler.pods import PodInfo
 from kube_actors.scheduler.preemption import Candidate
@@ -74,7 +74,9 @@ class Extenders:
         snapshot: Snapshot,
         whole: Callable[[PodInfo], Object | None],
     ) -> Sequence[Candidate]:
-        """Return the candidates that extenders accept, with their victims; raises ExtenderFailed."""
+        """Return the candidates that extenders accept, with their victims; raises
+        ExtenderFailed.
+        """
         for extender in self._clients:
             if not (candidates and extender.preempt_verb and extender.cares_for(pod)):
                 continue

@@ -11,8 +11,8 @@ from functools import reduce
 
 import attrs
 
+from kube_actors.scheduler.cache import Misfit, NodeState, Snapshot
 from kube_actors.scheduler.cycle import Unschedulable, count_reasons, misfit_of
-from kube_actors.scheduler.picture import Misfit, NodeState, Snapshot
 from kube_actors.scheduler.plugins import DEFAULT_PROFILE, Profile
 from kube_actors.scheduler.pods import PodInfo
 

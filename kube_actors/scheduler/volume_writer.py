@@ -10,7 +10,7 @@ from kube_actors.actor import ActorError
 from kube_actors.api import StatusError
 from kube_actors.api.storage import SELECTED_NODE, Claim
 from kube_actors.client import Client
-from kube_actors.scheduler.picture import Storage
+from kube_actors.scheduler.cache import Storage
 from kube_actors.scheduler.plugins import VolumeChoice
 
 BOUND_BY_CONTROLLER = "pv.kubernetes.io/bound-by-controller"

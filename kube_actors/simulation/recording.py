@@ -12,7 +12,14 @@ from typing import Any, Literal, cast, get_args
 
 from attrs import evolve, field, frozen
 
-from kube_actors.boundary import Boundary, InputError, Malformed, decode_text, parse_json, shown
+from kube_actors.serialization import (
+    Boundary,
+    InputError,
+    Malformed,
+    decode_text,
+    parse_json,
+    shown,
+)
 
 __all__ = [
     "Datum",

@@ -11,7 +11,7 @@ from kube_actors.api import StatusError
 from kube_actors.client import Client
 from kube_actors.simulation import Fault
 from kube_actors.simulation.cluster import ClusterWorld
-from kube_actors.testing.crashing_door import CrashingDoor
+from kube_actors.testing.crashing_transport import CrashingDoor
 
 KILL = "kill-operator"
 """At its time; with an ``amount``, right after so many writes from then on."""

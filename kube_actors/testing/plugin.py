@@ -13,7 +13,7 @@ import pytest
 if TYPE_CHECKING:
     from kube_actors.testing.blocking import BlockingCluster
     from kube_actors.testing.clusters import Clusters
-    from kube_actors.testing.trying import Trying
+    from kube_actors.testing.operator_search import Trying
     from kube_actors.testing.world import World
 
 
@@ -49,7 +49,7 @@ def pytest_configure(config: pytest.Config) -> None:
 @pytest.fixture
 def kube_actors_test(request: pytest.FixtureRequest) -> "Trying":
     """What ``kube-actors test`` does: ``kube_actors_test("./operator", setup=…, steps=…)``."""
-    from kube_actors.testing.trying import Trying
+    from kube_actors.testing.operator_search import Trying
 
     names = ("seed", "seeds", "explore", "place", "report")
     seed, count, *others = (request.config.getoption(f"--world-{name}") for name in names)

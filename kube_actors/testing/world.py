@@ -17,8 +17,8 @@ from kube_actors.simulation import FaultSchedule, Finding, Run, Shrunk, shrink_s
 from kube_actors.simulation.cluster import PROMISES, Change, ClusterWorld, Part, Plan
 from kube_actors.simulation.cluster.faults import VERBS, Shape, draw_schedule
 from kube_actors.testing.kills import KILL, draw_kills, live
-from kube_actors.testing.trying import Trying
-from kube_actors.testing.witness import Witness
+from kube_actors.testing.operator_search import Trying
+from kube_actors.testing.recorder import Witness
 from kube_actors.trials import BadTrial, Program, Verdict
 
 Operator = Callable[[Client], Awaitable[None]]

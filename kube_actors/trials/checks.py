@@ -11,7 +11,8 @@ from typing import Any
 from kube_actors.api import Object
 from kube_actors.api.cel import DYN, CelError, Environment, Variable
 from kube_actors.api.manifest import MANIFEST_SUFFIXES
-from kube_actors.boundary import (
+from kube_actors.client import parse_condition
+from kube_actors.serialization import (
     Document,
     InputError,
     has_suffix,
@@ -20,7 +21,6 @@ from kube_actors.boundary import (
     read_documents,
     shown,
 )
-from kube_actors.client import parse_condition
 from kube_actors.trials.record import State
 from kube_actors.trials.vocabulary import Objects, pattern_problem, resource_problem
 

@@ -4,7 +4,7 @@ from collections import Counter
 
 from attrs import Factory, define, frozen
 
-from kube_actors.boundary import printable
+from kube_actors.serialization import printable
 from kube_actors.trials.comparison import Mask
 from kube_actors.trials.mishaps import MISHAPS, Mishap
 from kube_actors.trials.record import ORACLES, Record, Remark

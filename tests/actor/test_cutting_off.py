@@ -6,9 +6,9 @@ import anyio
 import pytest
 
 from kube_actors.actor import Actor, ActorCrashed, ActorSystem, Child, Supervisor
-from kube_actors.actor.talk import Port
-from tests.actor.life.worlds import Ask
-from tests.actor.talk.worlds import run_echo
+from kube_actors.actor.messaging import Port
+from tests.actor.messaging.worlds import run_echo
+from tests.actor.supervision.worlds import Ask
 
 pytestmark = pytest.mark.anyio
 

@@ -14,7 +14,7 @@ from kube_actors.actor import (
     Supervisor,
     message,
 )
-from tests.actor.talk.worlds import Item, Items, run_echo
+from tests.actor.messaging.worlds import Item, Items, run_echo
 
 pytestmark = pytest.mark.anyio
 

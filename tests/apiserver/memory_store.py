@@ -20,7 +20,7 @@ from kube_actors.store.messages import (
     Watched,
 )
 from kube_actors.store.state import Keyspace, Leases, read_range
-from kube_actors.store.state.steps import run
+from kube_actors.store.state.incremental import run
 from kube_actors.store.state.txn import applying_txn
 
 

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from kube_actors.apiserver.verbs.managing import program
+from kube_actors.apiserver.verbs.field_manager import program
 from tests.apiserver.world import MAPS, MERGE, Answered, World, config_map, world
 
 APPLY = "application/apply-patch+yaml"

@@ -12,14 +12,14 @@ import pytest
 from kube_actors.actor import Blob
 from kube_actors.apiserver import StaticToken, auditing, create_app, decoding
 from kube_actors.apiserver.audit import AuditConfig, MemoryLog, read_policy
-from kube_actors.apiserver.doors.channel import to_request
+from kube_actors.apiserver.auth import create_key, encode_key
+from kube_actors.apiserver.endpoints.channel import to_request
 from kube_actors.apiserver.pipeline import handle
 from kube_actors.apiserver.protobuf import MEDIA_TYPE
 from kube_actors.apiserver.request import PiecesAnswer
 from kube_actors.apiserver.verbs import creation
-from kube_actors.apiserver.who import create_key, encode_key
 from kube_actors.client import ApiRequest
-from tests.apiserver.doors.exchange import Exchange
+from tests.apiserver.endpoints.exchange import Exchange
 from tests.apiserver.world import MAPS, MASTERS, PODS, World, config_map, pod, world
 
 HEAD = b"apiVersion: audit.k8s.io/v1\nkind: Policy\n"

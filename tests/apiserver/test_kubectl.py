@@ -20,8 +20,7 @@ from anyio.abc import SocketAttribute
 from anyio.streams.tls import TLSStream
 
 from kube_actors.apiserver import StaticToken, create_app
-from kube_actors.apiserver.http import serve
-from kube_actors.apiserver.who import (
+from kube_actors.apiserver.auth import (
     KeyPair,
     create_authority,
     create_key,
@@ -31,7 +30,8 @@ from kube_actors.apiserver.who import (
     kubeconfig,
     server_context,
 )
-from kube_actors.apiserver.who.pki import client_context
+from kube_actors.apiserver.auth.pki import client_context
+from kube_actors.apiserver.http import serve
 from tests.apiserver.world import World, world
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]

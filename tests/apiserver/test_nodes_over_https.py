@@ -8,9 +8,9 @@ from pathlib import Path
 import orjson
 import pytest
 
-from kube_actors.apiserver.who import KeyPair, issue_client, kubeconfig
+from kube_actors.apiserver.auth import KeyPair, issue_client, kubeconfig
+from tests.apiserver.auth.node.kubelets import PODS, SPACE, pod, secret
 from tests.apiserver.test_kubectl import Site, site
-from tests.apiserver.who.node.kubelets import PODS, SPACE, pod, secret
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
 

@@ -9,7 +9,7 @@ from kube_actors.apiserver import create_app
 from kube_actors.client import ApiRefused, ApiRequest
 from kube_actors.client.messages import STORED
 from kube_actors.store.messages import DeleteRange, Put, Txn
-from tests.apiserver.doors.exchange import Exchange
+from tests.apiserver.endpoints.exchange import Exchange
 from tests.apiserver.memory_store import MemoryStore
 from tests.apiserver.world import (
     MAPS,

@@ -7,7 +7,7 @@ import anyio
 import pytest
 
 from kube_actors.apiserver.transaction import Plan
-from kube_actors.apiserver.verbs import admitting
+from kube_actors.apiserver.verbs import admission
 from tests.apiserver.world import MERGE, Answered, World, world
 
 pytestmark = pytest.mark.anyio
@@ -32,14 +32,14 @@ def lease(time: str | None, metadata: Any = (), **spec: Any) -> dict[str, Any]:
 def short(monkeypatch: pytest.MonkeyPatch) -> list[Plan]:
     """What was decided the short way."""
     made: list[Plan] = []
-    real = admitting.plan_renewal
+    real = admission.plan_renewal
 
     def counted(*args: Any) -> Plan | None:
         plan = real(*args)
         made.extend([plan] if plan else [])
         return plan
 
-    monkeypatch.setattr(admitting, "plan_renewal", counted)
+    monkeypatch.setattr(admission, "plan_renewal", counted)
     return made
 
 
@@ -122,7 +122,7 @@ async def test_both_ways_lead_to_the_same(
     before, change, options, is_short = CASES[case]
     found = await story(before, change, options)
     assert bool(short) == is_short
-    monkeypatch.setattr(admitting, "plan_renewal", lambda *_: None)
+    monkeypatch.setattr(admission, "plan_renewal", lambda *_: None)
     assert found == await story(before, change, options)
 
 

@@ -13,9 +13,9 @@ from click.testing import CliRunner
 
 from kube_actors import cli
 from kube_actors.actor import spell
-from kube_actors.boundary import printable
 from kube_actors.cli.log_lines import TextLines
 from kube_actors.cli.output import echo, echo_report
+from kube_actors.serialization import printable
 
 HOSTILE = "\x1b]0;title\x07\nforged"
 ESCAPED = r"\x1b]0;title\x07\nforged"

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from kube_actors.apiserver.who import create_authority, issue_server
+from kube_actors.apiserver.auth import create_authority, issue_server
 from tests.kubectl.conftest import Kubectl
 
 pytestmark = [pytest.mark.real_time, pytest.mark.kubectl]

@@ -10,7 +10,7 @@ import pytest
 import websocket
 
 from kube_actors import FaultRule
-from kube_actors.apiserver.who.pki import client_context
+from kube_actors.apiserver.auth.pki import client_context
 from kube_actors.testing import BlockingCluster
 from tests.node.whole import container, pod
 

@@ -11,7 +11,7 @@ import anyio.to_thread
 import pytest
 
 from kube_actors import Cluster
-from kube_actors.apiserver.who import KeyPair, encode_key, kubeconfig
+from kube_actors.apiserver.auth import KeyPair, encode_key, kubeconfig
 from tests.controllers.certificates.test_requests import CLIENT, KEY, request
 from tests.polling import NotYet, eventually
 

@@ -7,7 +7,7 @@ import anyio
 import orjson
 import pytest
 
-from kube_actors.cluster.front_door import FrontDoor
+from kube_actors.cluster.load_balancer import FrontDoor
 from kube_actors.debug import REQUESTS, ChaosVerb
 from kube_actors.store import MemberStatus
 

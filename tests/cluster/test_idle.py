@@ -7,7 +7,7 @@ import pytest
 
 from kube_actors import Cluster
 from kube_actors.actor import Clock
-from kube_actors.actor.talk import Envelope, decode
+from kube_actors.actor.messaging import Envelope, decode
 from kube_actors.simulation.surroundings import LoggedNetwork
 
 pytestmark = pytest.mark.anyio

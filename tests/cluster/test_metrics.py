@@ -6,7 +6,7 @@ import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
 from kube_actors import Cluster, NodeSpec
-from tests.apiserver.doors.test_doors import Exchange
+from tests.apiserver.endpoints.test_endpoints import Exchange
 
 pytestmark = pytest.mark.anyio
 

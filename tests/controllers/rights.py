@@ -4,8 +4,8 @@ from collections.abc import Iterable, Iterator
 from typing import Any
 
 from kube_actors.api import BUILTIN
+from kube_actors.apiserver.auth import uncovered
 from kube_actors.apiserver.bootstrap.policy import policy_objects
-from kube_actors.apiserver.who import uncovered
 from kube_actors.controllers.loop import (
     Controller,
     Create,

@@ -2,7 +2,7 @@
 
 import pytest
 
-from kube_actors.apiserver.who import uncovered
+from kube_actors.apiserver.auth import uncovered
 from kube_actors.controllers import ControllersConfig
 from kube_actors.controllers.registry import controllers
 from tests.controllers.rights import ROLES, role_of

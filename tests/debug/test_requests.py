@@ -7,7 +7,6 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kube_actors.boundary import Malformed
 from kube_actors.cluster.store_administration import StoreAdministration
 from kube_actors.debug import (
     REQUESTS,
@@ -21,6 +20,7 @@ from kube_actors.debug import (
     RebuiltStore,
     UpdatedMember,
 )
+from kube_actors.serialization import Malformed
 from tests.cluster.test_faults import works
 from tests.cluster.test_store_administration import simulated
 

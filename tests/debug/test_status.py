@@ -8,8 +8,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kube_actors.boundary import Malformed
 from kube_actors.debug import ClusterStatus, MemberState, StoreState
+from kube_actors.serialization import Malformed
 
 SILENT = {"members": {"1": {"answers": False}}, "leader": 0, "readOnly": True, "engine": False}
 

@@ -7,8 +7,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kube_actors.dns.answering import FOREIGN_S, TTL_S, Answering
-from kube_actors.dns.answers import Answers
+from kube_actors.dns.resolver import FOREIGN_S, TTL_S, Answering
+from kube_actors.dns.response_cache import Answers
 from kube_actors.dns.upstreams import Upstreams
 from kube_actors.dns.zone import Zone
 from tests.dns.records import Known, endpoints, service

@@ -1,6 +1,6 @@
 """Answers are kept by what they are about, in bounded room."""
 
-from kube_actors.dns.answers import QUESTIONS_MAX, Answers
+from kube_actors.dns.response_cache import QUESTIONS_MAX, Answers
 
 
 def test_only_what_depends_on_the_object_is_forgotten() -> None:

@@ -19,7 +19,7 @@ from tests.apiserver import (
     test_refusals,
     test_services,
 )
-from tests.apiserver.who import test_access
+from tests.apiserver.auth import test_access
 from tests.etcd.real_etcd import RealEtcd, etcdctl
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]

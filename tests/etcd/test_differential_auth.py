@@ -266,7 +266,7 @@ SCRIPTS: dict[str, list[Step]] = {
 @pytest.fixture(autouse=True)
 def cheap(monkeypatch: pytest.MonkeyPatch) -> None:
     """The parameters lie beside each hash: these are as good for a test."""
-    monkeypatch.setattr("kube_actors.store.access.passwords._LOG_N", 2)
+    monkeypatch.setattr("kube_actors.store.auth.passwords._LOG_N", 2)
 
 
 async def _compare(url: str, script: list[Step]) -> None:

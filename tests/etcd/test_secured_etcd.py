@@ -11,9 +11,9 @@ import anyio
 import pytest
 
 from kube_actors.actor import ActorError, ActorSystem, Blob
-from kube_actors.apiserver.who import create_authority, issue_client, issue_server
-from kube_actors.boundary import write_private
+from kube_actors.apiserver.auth import create_authority, issue_client, issue_server
 from kube_actors.etcd import engine
+from kube_actors.serialization import write_private
 from kube_actors.store.messages import InvalidRequest, LeaseGrant, Put, Range, Txn, Watch
 from tests.cluster.test_up import Up
 from tests.etcd.real_etcd import RealEtcd, etcdctl, real_etcd

@@ -13,8 +13,8 @@ import yaml
 from kube_actors import Cluster, InvalidConfig
 from kube_actors.api import Object
 from kube_actors.kwok import read_stages
-from kube_actors.kwok.scene import Scene
 from kube_actors.kwok.stage import Stage, choose
+from kube_actors.kwok.template_functions import Scene
 from tests.node.whole import events, pod, run
 
 pytestmark = pytest.mark.anyio

@@ -10,7 +10,7 @@ import pytest
 from kube_actors import Cluster
 from kube_actors.actor import MemoryNetwork
 from kube_actors.api import StatusError
-from kube_actors.apiserver.who.pki import client_context
+from kube_actors.apiserver.auth.pki import client_context
 from tests.node.whole import cluster_of, container, pod, run
 
 pytestmark = pytest.mark.anyio

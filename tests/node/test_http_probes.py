@@ -11,7 +11,7 @@ import pytest
 from anyio.abc import ByteStream, SocketAttribute
 from anyio.streams.tls import TLSListener
 
-from kube_actors.apiserver.who import create_authority, issue_server, server_context
+from kube_actors.apiserver.auth import create_authority, issue_server, server_context
 from kube_actors.node.probes import ProbeErrored, ProbeFailed, run_hook, run_probe
 from kube_actors.node.runtimes import SimulatedRuntime
 

@@ -3,7 +3,7 @@
 from typing import Any
 
 from kube_actors.scheduler import Refusal, Unschedulable
-from kube_actors.scheduler.news import News
+from kube_actors.scheduler.queueing_hints import News
 from tests.scheduler.test_cycle import cluster, decide, node, pod
 from tests.scheduler.test_volumes import add_claim, add_volume, mounting
 

@@ -6,7 +6,7 @@ import pytest
 
 from kube_actors.api.selectors import LabelSelector
 from kube_actors.api.storage import project_claim, project_class, project_volume
-from kube_actors.scheduler.picture import Misfit, Snapshot, project_capacity, project_limits
+from kube_actors.scheduler.cache import Misfit, Snapshot, project_capacity, project_limits
 from kube_actors.scheduler.plugins import choose_volumes
 from tests.scheduler.test_cycle import cluster, node, placed_on, pod, refusal
 

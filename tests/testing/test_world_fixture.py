@@ -15,7 +15,7 @@ from kube_actors.client import Client
 from kube_actors.simulation import FaultSchedule, Finding, Run
 from kube_actors.simulation.cluster import PROMISES, Change
 from kube_actors.testing import World, WorldBroken, WorldSettings
-from kube_actors.testing.trying import Trying
+from kube_actors.testing.operator_search import Trying
 
 pytest_plugins = ["pytester"]
 

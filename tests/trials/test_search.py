@@ -13,7 +13,7 @@ from kube_actors.apiserver.pipeline import apply
 from kube_actors.cli import main
 from kube_actors.client.remote import connect
 from kube_actors.testing import World
-from kube_actors.testing.trying import Trying
+from kube_actors.testing.operator_search import Trying
 from kube_actors.trials import (
     MISHAPS,
     BadTrial,

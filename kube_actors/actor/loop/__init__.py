@@ -11,9 +11,7 @@ from kube_actors.actor.loop.clock import Clock, loop_time
 from kube_actors.actor.loop.collector import growing, serving, short_collections
 from kube_actors.actor.loop.exception_groups import only
 from kube_actors.actor.loop.host_clock import HostClock
-from kube_actors.actor.loop.parking import Library, Parking, Slot
-from kube_actors.actor.loop.running import running_library
-from kube_actors.actor.loop.shortage import (
+from kube_actors.actor.loop.resource_exhaustion import (
     MEMORY,
     RESERVE,
     ROOM_BYTES,
@@ -21,7 +19,9 @@ from kube_actors.actor.loop.shortage import (
     run_aside,
     shortage,
 )
+from kube_actors.actor.loop.running import running_library
 from kube_actors.actor.loop.timers import Timer, Timers
+from kube_actors.actor.loop.wait_queue import Library, Parking, Slot
 
 __all__ = [
     "serving",

@@ -11,8 +11,8 @@ from kube_actors.actor.tcp.bare_stream import BareStream
 from kube_actors.actor.tcp.config import TcpConfig, Tls, mutual_tls
 from kube_actors.actor.tcp.listening import accept_stream
 from kube_actors.actor.tcp.network import TcpNetwork
-from kube_actors.actor.tcp.troubles import seldom
-from kube_actors.boundary import trusting
+from kube_actors.actor.tcp.rate_limited_log import seldom
+from kube_actors.serialization import trusting
 
 __all__ = [
     "BareStream",

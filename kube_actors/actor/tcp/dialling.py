@@ -11,8 +11,8 @@ from anyio.abc import TaskGroup
 
 from kube_actors.actor.tcp.config import Endpoint, TcpConfig
 from kube_actors.actor.tcp.connection import Connection
-from kube_actors.actor.tcp.greetings import Greetings
-from kube_actors.actor.tcp.troubles import Troubles
+from kube_actors.actor.tcp.pending_handshakes import Greetings
+from kube_actors.actor.tcp.rate_limited_log import Troubles
 from kube_actors.host import close_on_fork
 
 

@@ -14,7 +14,7 @@ from typing import Final
 
 from kube_actors.actor.address import Address
 from kube_actors.actor.errors import MalformedMessage
-from kube_actors.actor.talk import CALL, KINDS, Envelope, Frame
+from kube_actors.actor.messaging import CALL, KINDS, Envelope, Frame
 
 HELLO: Final = 64
 """Who speaks: JSON, see ``handshake``."""

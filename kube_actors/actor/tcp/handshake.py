@@ -12,7 +12,7 @@ import attrs
 
 from kube_actors.actor.errors import MalformedMessage
 from kube_actors.actor.tcp.schema import differences
-from kube_actors.boundary import Boundary, Malformed
+from kube_actors.serialization import Boundary, Malformed
 
 PROTOCOL = 2
 NAME_MAX = 253

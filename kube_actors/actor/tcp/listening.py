@@ -25,7 +25,7 @@ from anyio.streams.tls import TLSStream
 
 from kube_actors.actor.tcp.bare_stream import BareStream, SecureStream
 from kube_actors.actor.tcp.config import Endpoint
-from kube_actors.actor.tcp.troubles import seldom
+from kube_actors.actor.tcp.rate_limited_log import seldom
 from kube_actors.host import close_on_fork, descriptors_max
 
 SHORTAGE_S = 0.1

@@ -22,7 +22,7 @@ from kube_actors.actor.address import Address
 from kube_actors.actor.errors import MalformedMessage, Unreachable
 from kube_actors.actor.event_log import log_event
 from kube_actors.actor.loop import Timers, only
-from kube_actors.actor.talk import (
+from kube_actors.actor.messaging import (
     CALL,
     CANCEL,
     ITEM,
@@ -38,13 +38,13 @@ from kube_actors.actor.tcp.control import addresses_told, control, leave
 from kube_actors.actor.tcp.dialling import Dialling
 from kube_actors.actor.tcp.events import Due, Events, running_events
 from kube_actors.actor.tcp.frames import GONE, HELD, HELLO, PING, REFUSED
-from kube_actors.actor.tcp.greetings import Greetings, gives_way
 from kube_actors.actor.tcp.handshake import Hello, read_addresses
 from kube_actors.actor.tcp.listening import listening
 from kube_actors.actor.tcp.peers import Peer, Routes
+from kube_actors.actor.tcp.pending_handshakes import Greetings, gives_way
+from kube_actors.actor.tcp.rate_limited_log import Troubles
 from kube_actors.actor.tcp.schema import schema_digests
 from kube_actors.actor.tcp.statistics import TcpStatistics
-from kube_actors.actor.tcp.troubles import Troubles
 
 logger = logging.getLogger(__name__)
 

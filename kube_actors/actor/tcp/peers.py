@@ -8,7 +8,7 @@ import logging
 
 from kube_actors.actor.address import Address
 from kube_actors.actor.errors import ActorCrashed, MalformedMessage, Overloaded
-from kube_actors.actor.talk import (
+from kube_actors.actor.messaging import (
     CALL,
     CANCEL,
     END,

@@ -8,7 +8,7 @@ object belong to admission instead.
 from collections.abc import Callable
 
 from kube_actors.api.defaults import cluster, network, pods, workloads
-from kube_actors.api.defaults.held import held
+from kube_actors.api.defaults.zero_values import held
 from kube_actors.api.kinds import Kind, Object
 
 _ADMISSION = "admissionregistration.k8s.io/v1"

@@ -4,7 +4,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, TypeVar
 
-from kube_actors.boundary import InputError, parse_document, read_document
+from kube_actors.serialization import InputError, parse_document, read_document
 
 T = TypeVar("T")
 

@@ -11,7 +11,7 @@ from typing import Any
 
 from kube_actors.api.causes import shortened
 from kube_actors.api.manifest.json_text import malformed
-from kube_actors.boundary import (
+from kube_actors.serialization import (
     Document,
     InputError,
     list_files,

@@ -1,4 +1,5 @@
-"""YAML bodies of the API, read by Kubernetes' rules (``kube_actors.boundary``) and written back.
+"""YAML bodies of the API, read by Kubernetes' rules (``kube_actors.serialization``) and written
+back.
 
 Errors have the API's status codes and kube-apiserver's wording.
 """
@@ -11,7 +12,7 @@ import yaml
 
 from kube_actors.api.manifest.json_text import Decoded, MalformedManifest, decode_json, malformed
 from kube_actors.api.manifest.nodes import NODES_MAX, too_many_nodes
-from kube_actors.boundary import InputError, TooManyValues, load_yaml, needs_yaml_quotes
+from kube_actors.serialization import InputError, TooManyValues, load_yaml, needs_yaml_quotes
 
 # A number with a point or an exponent, where one may stand in JSON: YAML makes integers of some.
 _FRACTIONS = [re.compile(start + rb"\s*-?[0-9]+[.eE]") for start in (rb":(?<=\":)", rb",", rb"\[")]

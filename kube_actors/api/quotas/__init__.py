@@ -5,8 +5,8 @@ recomputes usage from scratch. Both measure an object with its resource's ``Mete
 rules follow ``apiserver/pkg/admission/plugin/resourcequota`` and ``pkg/quota/v1``.
 """
 
-from kube_actors.api.quotas.charging import charged
-from kube_actors.api.quotas.counting import counted_as, recounted
+from kube_actors.api.quotas.evaluation import charged
 from kube_actors.api.quotas.meters import is_counted, meter, resource_limited
+from kube_actors.api.quotas.usage import counted_as, recounted
 
 __all__ = ["charged", "counted_as", "is_counted", "meter", "recounted", "resource_limited"]

@@ -3,8 +3,8 @@
 from typing import Any
 
 from kube_actors.api.tables.durations import age
+from kube_actors.api.tables.formatting import NONE, UNSET, Object, meta, name, spec, status
 from kube_actors.api.tables.printer import Printer, columns
-from kube_actors.api.tables.words import NONE, UNSET, Object, meta, name, spec, status
 
 _MODES = {
     "ReadWriteOnce": "RWO",

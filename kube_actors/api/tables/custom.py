@@ -10,9 +10,9 @@ import orjson
 
 from kube_actors.api.kinds import Custom
 from kube_actors.api.tables.durations import parse_time, since
+from kube_actors.api.tables.formatting import Object, name
 from kube_actors.api.tables.json_paths import BadPath, compile_path
 from kube_actors.api.tables.printer import Column, Printer, columns
-from kube_actors.api.tables.words import Object, name
 
 Cell = Callable[[Object, float], Any]
 _SORTED = orjson.OPT_SORT_KEYS

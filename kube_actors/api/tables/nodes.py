@@ -4,8 +4,17 @@ from typing import Any
 
 from kube_actors.api.quantities import parse_quantity
 from kube_actors.api.tables.durations import age, since
+from kube_actors.api.tables.formatting import (
+    NONE,
+    UNKNOWN,
+    Object,
+    meta,
+    name,
+    number,
+    spec,
+    status,
+)
 from kube_actors.api.tables.printer import Printer, columns
-from kube_actors.api.tables.words import NONE, UNKNOWN, Object, meta, name, number, spec, status
 
 _ROLE_PREFIX = "node-role.kubernetes.io/"
 _ROLE = "kubernetes.io/role"

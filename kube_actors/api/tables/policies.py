@@ -3,8 +3,7 @@
 from typing import Any
 
 from kube_actors.api.tables.durations import age
-from kube_actors.api.tables.printer import Printer, columns
-from kube_actors.api.tables.words import (
+from kube_actors.api.tables.formatting import (
     NONE,
     UNSET,
     Object,
@@ -14,6 +13,7 @@ from kube_actors.api.tables.words import (
     spec,
     status,
 )
+from kube_actors.api.tables.printer import Printer, columns
 
 
 def _policy(counted: str) -> Printer:

@@ -3,11 +3,11 @@
 from typing import Any
 
 from kube_actors.api.kinds import Kind
-from kube_actors.api.tables import configuration, nodes, pods, policies, traffic, workloads
+from kube_actors.api.tables import configuration, networking, nodes, pods, policies, workloads
 from kube_actors.api.tables.custom import printer_of_custom
 from kube_actors.api.tables.durations import age
+from kube_actors.api.tables.formatting import Object, name
 from kube_actors.api.tables.printer import Printer, columns
-from kube_actors.api.tables.words import Object, name
 
 
 def _name_and_age(obj: Object, now_s: float) -> list[Any]:
@@ -18,7 +18,7 @@ GENERIC = Printer(columns("Name", "Age"), _name_and_age)
 _PRINTERS: dict[tuple[str, str], Printer] = {
     ("", "pods"): pods.POD,
     **workloads.PRINTERS,
-    **traffic.PRINTERS,
+    **networking.PRINTERS,
     **nodes.PRINTERS,
     **configuration.PRINTERS,
     **policies.PRINTERS,

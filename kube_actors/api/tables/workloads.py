@@ -4,8 +4,7 @@ from itertools import chain, repeat
 from typing import Any
 
 from kube_actors.api.tables.durations import age, human_duration, parse_time, since
-from kube_actors.api.tables.printer import Printer, columns
-from kube_actors.api.tables.words import (
+from kube_actors.api.tables.formatting import (
     NONE,
     UNSET,
     Object,
@@ -20,6 +19,7 @@ from kube_actors.api.tables.words import (
     spec,
     status,
 )
+from kube_actors.api.tables.printer import Printer, columns
 
 
 def _wide(obj: Object) -> list[Any]:

@@ -13,6 +13,7 @@ from kube_actors.apiserver.admission.chain import (
 )
 from kube_actors.apiserver.admission.expressions import Unmatched
 from kube_actors.apiserver.admission.expressions import values_of as admission_values
+from kube_actors.apiserver.admission.keyed_lock import Turns
 from kube_actors.apiserver.admission.limit_ranger import judge as judge_limits
 from kube_actors.apiserver.admission.matching import CONNECT, AdmissionRequest
 from kube_actors.apiserver.admission.namespace_lifecycle import refuse_immortal
@@ -24,7 +25,6 @@ from kube_actors.apiserver.admission.node import (
 )
 from kube_actors.apiserver.admission.placement import resize, topology
 from kube_actors.apiserver.admission.service_account import lacks_default
-from kube_actors.apiserver.admission.turns import Turns
 
 __all__ = [
     "lacks_default",

@@ -8,7 +8,7 @@ import anyio
 
 from kube_actors.apiserver.request import Relayed, Request
 from kube_actors.apiserver.webhooks import told
-from kube_actors.client.talks import OF_ONE_HOP, is_passed_on
+from kube_actors.client.streaming import OF_ONE_HOP, is_passed_on
 from kube_actors.network import HttpConnection, MalformedResponse, connect_tcp
 
 Headers = list[tuple[bytes, bytes]]

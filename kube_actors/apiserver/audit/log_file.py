@@ -17,7 +17,7 @@ import attrs
 from attrs.validators import ge
 
 from kube_actors.actor.loop import run_aside
-from kube_actors.boundary import make_private_directory, private_opener
+from kube_actors.serialization import make_private_directory, private_opener
 
 _STAMP = "%Y-%m-%dT%H-%M-%S"
 _STAMPED = re.compile(r"(\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d)\.(\d{3})", re.ASCII)

@@ -11,7 +11,7 @@ from typing import Any, Literal
 import attrs
 
 from kube_actors.api.manifest import load_configuration, read_configuration
-from kube_actors.boundary import Boundary, Malformed, shown
+from kube_actors.serialization import Boundary, Malformed, shown
 
 Level = Literal["None", "Metadata", "Request", "RequestResponse"]
 Stage = Literal["RequestReceived", "ResponseStarted", "ResponseComplete", "Panic"]

@@ -21,7 +21,7 @@ import orjson
 from kube_actors.actor import ActorError, Blob
 from kube_actors.api import BUILTIN, Kinds, Object, errors
 from kube_actors.apiserver.aggregation import SIMULATED, Remote
-from kube_actors.apiserver.bootstrap.news import News
+from kube_actors.apiserver.bootstrap.change_notification import News
 from kube_actors.apiserver.cache import Change, Entry
 from kube_actors.apiserver.custom import DEFINITIONS
 from kube_actors.apiserver.objects import created, encode_value, object_key

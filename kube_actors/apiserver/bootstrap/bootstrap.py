@@ -8,6 +8,7 @@ import anyio
 
 from kube_actors.actor import ActorError, Blob
 from kube_actors.api import Object, errors
+from kube_actors.apiserver.auth import RBAC_GROUP
 from kube_actors.apiserver.bootstrap.api_services import local_services
 from kube_actors.apiserver.bootstrap.flow_control import missing_flow_control
 from kube_actors.apiserver.bootstrap.objects import NAMESPACES, initial_objects, kubernetes_service
@@ -28,7 +29,6 @@ from kube_actors.apiserver.transaction import (
     change,
     is_too_large,
 )
-from kube_actors.apiserver.who import RBAC_GROUP
 from kube_actors.store.messages import InvalidRequest, Put, Txn
 
 _PER_TXN = 100

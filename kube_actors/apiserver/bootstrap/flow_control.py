@@ -12,9 +12,9 @@ import anyio
 from kube_actors.actor import ActorError, Blob
 from kube_actors.api import Object, errors
 from kube_actors.api.defaults import flow_control_objects
-from kube_actors.apiserver.bootstrap.news import News
+from kube_actors.apiserver.bootstrap.change_notification import News
 from kube_actors.apiserver.bootstrap.policy import Template, template_of
-from kube_actors.apiserver.fairness import GROUP, dangling, revised
+from kube_actors.apiserver.flow_control import GROUP, dangling, revised
 from kube_actors.apiserver.objects import encode_value, updated
 from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.transaction import Plan, Stored, absent, change

@@ -8,8 +8,8 @@ import ipaddress
 
 from kube_actors.api import Object, ip_family, stacked
 from kube_actors.api.storage import LOCAL_PROVISIONER
+from kube_actors.apiserver.auth import FRONT_PROXY, front_proxy_authority
 from kube_actors.apiserver.config import ApiServerConfig
-from kube_actors.apiserver.who import FRONT_PROXY, front_proxy_authority
 
 NAMESPACES = ("default", "kube-system", "kube-public", "kube-node-lease")
 _SERVING = "kubernetes.io/kube-apiserver-serving"

@@ -8,11 +8,11 @@ object, and decodes one only when a selector needs it.
 from kube_actors.apiserver.cache.change import SERVED, STORED, Bookmark, Change, Form
 from kube_actors.apiserver.cache.entry import Entry
 from kube_actors.apiserver.cache.feed import run_feed
-from kube_actors.apiserver.cache.past import as_of, revision_before
+from kube_actors.apiserver.cache.history import as_of, revision_before
 from kube_actors.apiserver.cache.read_index import ReadIndex
 from kube_actors.apiserver.cache.resource import Follower, ResourceCache
-from kube_actors.apiserver.cache.rota import Rota
 from kube_actors.apiserver.cache.selection import Selection, choose
+from kube_actors.apiserver.cache.wakeup_queue import Rota
 from kube_actors.apiserver.cache.watch_cache import WatchCache
 from kube_actors.apiserver.cache.watcher import Refusal, Watcher
 

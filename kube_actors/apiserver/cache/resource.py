@@ -7,12 +7,12 @@ from typing import Protocol
 from sortedcontainers import SortedDict
 
 from kube_actors.api import errors
-from kube_actors.apiserver.cache.audience import Audience, Listener, News
 from kube_actors.apiserver.cache.change import Bookmark, Change, Form
 from kube_actors.apiserver.cache.entry import Entry
 from kube_actors.apiserver.cache.index import Index
 from kube_actors.apiserver.cache.selection import EVERY, Bucket, Selection
 from kube_actors.apiserver.cache.watcher import Watcher
+from kube_actors.apiserver.cache.watcher_group import Audience, Listener, News
 from kube_actors.apiserver.objects import namespace_prefix, object_key, prefix_end
 
 _ENCODED_KEPT = 128

@@ -7,10 +7,10 @@ import anyio
 from sortedcontainers import SortedDict
 
 from kube_actors.api import errors
-from kube_actors.apiserver.cache.audience import Listener
 from kube_actors.apiserver.cache.change import Bookmark
 from kube_actors.apiserver.cache.entry import Entry, shared_entry
 from kube_actors.apiserver.cache.resource import ResourceCache
+from kube_actors.apiserver.cache.watcher_group import Listener
 from kube_actors.apiserver.objects import split_key
 from kube_actors.store.messages import EventType, KeyValue, Watched
 

@@ -11,7 +11,6 @@ import orjson
 
 from kube_actors.actor import Blob
 from kube_actors.api import StatusError
-from kube_actors.apiserver.cache.audience import Audience, News
 from kube_actors.apiserver.cache.change import (
     ADDED,
     ERROR,
@@ -20,6 +19,7 @@ from kube_actors.apiserver.cache.change import (
 )
 from kube_actors.apiserver.cache.entry import Entry
 from kube_actors.apiserver.cache.selection import Selection
+from kube_actors.apiserver.cache.watcher_group import Audience, News
 from kube_actors.client import WatchEvent
 
 _BATCH_MAX = 256

@@ -5,9 +5,9 @@ and ``Cluster.client`` use the actor channel and are never affected. Without rul
 listeners, the cost per request is a check of an empty dict and an empty list.
 """
 
-from kube_actors.apiserver.faults.book import RuleBook, Subject
 from kube_actors.apiserver.faults.events import Step, plan, trace_events, watched
 from kube_actors.apiserver.faults.injector import Injector, cut_short
+from kube_actors.apiserver.faults.rule_set import RuleBook, Subject
 
 __all__ = [
     "Injector",

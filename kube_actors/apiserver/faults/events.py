@@ -9,8 +9,8 @@ import orjson
 from kube_actors.actor import Blob
 from kube_actors.api import BUILTIN, errors
 from kube_actors.apiserver.cache import WatchCache
-from kube_actors.apiserver.faults.book import RuleBook, Standing, Subject
 from kube_actors.apiserver.faults.injector import INJECTED, metadata_in, subject_of
+from kube_actors.apiserver.faults.rule_set import RuleBook, Standing, Subject
 from kube_actors.apiserver.request import Request
 from kube_actors.apiserver.target import parse_target
 from kube_actors.client import INITIAL_EVENTS_END, WatchEvent

@@ -14,8 +14,8 @@ import orjson
 from kube_actors.api import StatusError, decimal_of, errors
 from kube_actors.apiserver import protobuf
 from kube_actors.apiserver.decoding import decode_body, is_heavy_body
-from kube_actors.apiserver.faults.book import RuleBook, Standing, Subject
-from kube_actors.apiserver.faults.possible import is_possible, stale_revision
+from kube_actors.apiserver.faults.applicability import is_possible, stale_revision
+from kube_actors.apiserver.faults.rule_set import RuleBook, Standing, Subject
 from kube_actors.apiserver.faults.skew import skewed
 from kube_actors.apiserver.http import HALF_A_HEAD
 from kube_actors.apiserver.objects import decode_token, encode_token

@@ -6,10 +6,10 @@ from datetime import datetime, timedelta
 
 import attrs
 
+from kube_actors.apiserver.auth import authenticate
 from kube_actors.apiserver.request import Request
 from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.target import Target
-from kube_actors.apiserver.who import authenticate
 
 _STAMP = re.compile(rb'("(?:renew|acquire)Time": ?")([^"]{1,40})')
 

@@ -8,7 +8,7 @@ import orjson
 from attrs import frozen
 
 from kube_actors.api import errors
-from kube_actors.boundary import Boundary
+from kube_actors.serialization import Boundary
 
 _TOKENS: Final = Boundary()
 _TOKEN_VERSION = "meta.k8s.io/v1"

@@ -12,7 +12,7 @@ from urllib.parse import urlsplit
 import attrs
 
 from kube_actors.api.manifest import load_configuration, read_configuration
-from kube_actors.boundary import Boundary, Malformed, shown
+from kube_actors.serialization import Boundary, Malformed, shown
 
 
 @attrs.frozen(kw_only=True)

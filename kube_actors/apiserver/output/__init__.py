@@ -3,8 +3,7 @@
 Everything is JSON until it is sent; ``encode`` converts it to another media type.
 """
 
-from kube_actors.apiserver.output.accepting import PROTOBUF, plain_type
-from kube_actors.apiserver.output.forms import (
+from kube_actors.apiserver.output.formats import (
     Output,
     binary_form,
     encode,
@@ -14,6 +13,7 @@ from kube_actors.apiserver.output.forms import (
     table,
     table_of_one,
 )
+from kube_actors.apiserver.output.negotiation import PROTOBUF, plain_type
 from kube_actors.apiserver.output.warnings import recorded
 
 __all__ = [

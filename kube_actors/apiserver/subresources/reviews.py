@@ -11,11 +11,11 @@ import orjson
 from kube_actors.api import Cause, Kind, Object, errors
 from kube_actors.api.selectors import FieldSelector, parse_field_selector, parse_label_selector
 from kube_actors.api.validation import SET_OPERATORS, access_review
+from kube_actors.apiserver.auth import Attributes
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.decoding import decode_object
 from kube_actors.apiserver.request import AnyAnswer, User
 from kube_actors.apiserver.verbs import changed_as_sent, judged_as_sent
-from kube_actors.apiserver.who import Attributes
 
 _SPECIAL, _ESCAPED = r"([\\,=])", r"\\\1"
 _PARSERS = {"fieldSelector": parse_field_selector, "labelSelector": parse_label_selector}

@@ -10,6 +10,7 @@ from functools import partial
 
 from kube_actors.actor import ActorError, Blob, StreamReader
 from kube_actors.api import Kind, Object, errors
+from kube_actors.apiserver.auth import Attributes
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.request import Talk, TalkAnswer
 from kube_actors.apiserver.server import Server
@@ -20,7 +21,6 @@ from kube_actors.apiserver.subresources.kubelets import (
     refusal,
 )
 from kube_actors.apiserver.verbs import connected
-from kube_actors.apiserver.who import Attributes
 from kube_actors.client import (
     KubeletRefused,
     OpenSession,

@@ -13,11 +13,11 @@ import orjson
 
 from kube_actors.api import Cause, Kind, Object, errors
 from kube_actors.apiserver.admission import restrict_token
+from kube_actors.apiserver.auth import Attributes, audiences, service_account_claims
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.decoding import decode_part
 from kube_actors.apiserver.request import Answer
 from kube_actors.apiserver.verbs import changed_as_sent, judged_as_sent
-from kube_actors.apiserver.who import Attributes, audiences, service_account_claims
 
 _KIND = Kind(
     group="authentication.k8s.io",

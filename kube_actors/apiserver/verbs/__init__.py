@@ -1,19 +1,10 @@
 """Handlers for the API verbs, one file each. They turn an authorized ``Call`` into a response."""
 
-from kube_actors.apiserver.verbs.admitting import changed_as_sent, connected, judged_as_sent
-from kube_actors.apiserver.verbs.applying import apply, configuration
-from kube_actors.apiserver.verbs.changing import (
-    checked_name,
-    decode_patch,
-    patch,
-    plan_change,
-    plan_update,
-    update,
-)
+from kube_actors.apiserver.verbs.admission import changed_as_sent, connected, judged_as_sent
 from kube_actors.apiserver.verbs.components import get_component, list_components
 from kube_actors.apiserver.verbs.creation import check_namespace, create
 from kube_actors.apiserver.verbs.deletion import delete, delete_collection, delete_object
-from kube_actors.apiserver.verbs.managing import writer
+from kube_actors.apiserver.verbs.field_manager import writer
 from kube_actors.apiserver.verbs.options import (
     APPLY,
     PATCH_TYPES,
@@ -22,9 +13,18 @@ from kube_actors.apiserver.verbs.options import (
     options_from,
     timeout_s,
 )
-from kube_actors.apiserver.verbs.reading import get, list_objects
+from kube_actors.apiserver.verbs.reads import get, list_objects
+from kube_actors.apiserver.verbs.server_side_apply import apply, configuration
+from kube_actors.apiserver.verbs.updates import (
+    checked_name,
+    decode_patch,
+    patch,
+    plan_change,
+    plan_update,
+    update,
+)
 from kube_actors.apiserver.verbs.usage import get_usage, list_usage
-from kube_actors.apiserver.verbs.watching import watch
+from kube_actors.apiserver.verbs.watches import watch
 
 __all__ = [
     "APPLY",

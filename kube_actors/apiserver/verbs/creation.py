@@ -11,6 +11,7 @@ from kube_actors.api import Object, errors
 from kube_actors.api.apply import Writer, created
 from kube_actors.api.validation import warnings_on_write
 from kube_actors.apiserver.admission import Admission, admit_create, changeable, lacks_default
+from kube_actors.apiserver.auth import Attributes
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.decoding import decode_object
 from kube_actors.apiserver.objects import generate_name, object_key, rules
@@ -25,9 +26,10 @@ from kube_actors.apiserver.transaction import (
     unchanged,
     without_managed_fields,
 )
-from kube_actors.apiserver.verbs import admitting, allocation, charging, granting, managing
+from kube_actors.apiserver.verbs import admission as admitting
+from kube_actors.apiserver.verbs import allocation, escalation, field_manager
+from kube_actors.apiserver.verbs.admission import resource_quota
 from kube_actors.apiserver.verbs.allocation import Placed
-from kube_actors.apiserver.who import Attributes
 from kube_actors.store.messages import Compare, InvalidRequest, Put, Range, Ranged, Txn, TxnDone
 
 _ATTEMPTS = 8
@@ -63,14 +65,14 @@ async def create_object(call: Call, given: Object, *, applied: bool = False) -> 
     if call.kind.custom is not None and call.kind.custom.terminating:
         detail = "create not allowed while custom resource definition is terminating"
         raise errors.forbidden(call.kind, given["metadata"].get("name", ""), detail)
-    await granting.catch_up(call)
+    await escalation.catch_up(call)
     generated = not given["metadata"].get("name") and bool(given["metadata"].get("generateName"))
     failures = 0
     for _ in range(_ATTEMPTS_CONTENDED):
         obj = changeable(given)
         namespace = _namespace_guards(call)
         if not applied:
-            obj = await call.aside(partial(_tracked, call, obj, managing.writer(call)))
+            obj = await call.aside(partial(_tracked, call, obj, field_manager.writer(call)))
         obj = await _prepared(call, obj)
         placed = await call.confirmed(partial(allocation.on_create, call, obj))
         await admitting.judged(call, "CREATE", obj)
@@ -79,7 +81,7 @@ async def create_object(call: Call, given: Object, *, applied: bool = False) -> 
             call.storage.group, call.storage.plural, call.namespace, obj["metadata"]["name"]
         )
         if call.dry_run:
-            await charging.check(call, obj)
+            await resource_quota.check(call, obj)
             found = await read(call.server, call.storage, call.namespace, obj["metadata"]["name"])
             if found is None:
                 return Stored(value, 0)
@@ -88,12 +90,12 @@ async def create_object(call: Call, given: Object, *, applied: bool = False) -> 
             _check_unstored(given)
             put = partial(_commit, call, key, namespace, placed)
             try:
-                done = await charging.stored_within_quotas(call, obj, partial(put, value))
+                done = await resource_quota.stored_within_quotas(call, obj, partial(put, value))
             except InvalidRequest as error:
                 if applied:
                     raise
                 value = without_managed_fields(value, error)
-                done = await charging.stored_within_quotas(call, obj, partial(put, value))
+                done = await resource_quota.stored_within_quotas(call, obj, partial(put, value))
             if done.succeeded:
                 return Stored(value, done.revision)
             check_pins(call.pins, done)
@@ -101,7 +103,7 @@ async def create_object(call: Call, given: Object, *, applied: bool = False) -> 
         if exists and not generated:
             raise errors.already_exists(call.kind, obj["metadata"]["name"])
         if not exists:
-            await charging.hear_of(call, done.revision)
+            await resource_quota.hear_of(call, done.revision)
         # A cache that lags or a name that is taken is not contention.
         failures += exists or call.server.cache.revision < done.revision
         if failures == _ATTEMPTS:
@@ -156,7 +158,7 @@ async def _prepared(call: Call, obj: Object) -> Object:
     if metadata.get("generateName") and not metadata.get("name"):
         name = generate_name(metadata["generateName"], server.random)
         obj = {**obj, "metadata": {**metadata, "name": name}}
-    granting.check(call, obj)
+    escalation.check(call, obj)
     timestamp = server.clock.timestamp()
     uid = server.uid()
     made = await call.aside(partial(rules.admitted, call.kind, obj, uid=uid, timestamp=timestamp))

@@ -17,10 +17,11 @@ from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.custom import DEFINITIONS
 from kube_actors.apiserver.request import Answer, AnyAnswer, answer_success
 from kube_actors.apiserver.transaction import Plan, Stored, change
-from kube_actors.apiserver.verbs import admitting, allocation, charging
+from kube_actors.apiserver.verbs import admission, allocation
+from kube_actors.apiserver.verbs.admission import resource_quota
 from kube_actors.apiserver.verbs.lists import answer_stored
 from kube_actors.apiserver.verbs.options import DeleteOptions, parse_options
-from kube_actors.apiserver.verbs.reading import listed
+from kube_actors.apiserver.verbs.reads import listed
 
 ORPHAN, FOREGROUND = "orphan", "foregroundDeletion"
 _ORPHANS_BY_DEFAULT = frozenset((("batch", "jobs"), ("", "replicationcontrollers")))
@@ -76,7 +77,7 @@ async def delete_object(
         check_preconditions(call.kind, old, options)
         await allocation.refuse_taking(call, old)
         if not call.target.subresource and not _is_crd_cleanup(call):
-            await admitting.judged(call, "DELETE", None, old)
+            await admission.judged(call, "DELETE", None, old)
         new = marked(call.kind, noted(old), options, call.server.clock.now())
         gone = finished(call.kind, new)
         # Watchers see a pod marked before it goes, however short its grace.
@@ -116,7 +117,7 @@ async def _remove_marked(call: Call, stored: Stored) -> Stored:
 
 def delete_now(call: Call, old: Object, shown: bytes) -> Plan:
     """Return the removal, with all that the object held; ``shown`` is the ``Plan``'s value."""
-    terms = charging.on_delete(call, old)
+    terms = resource_quota.on_delete(call, old)
     held = (*allocation.on_delete(call, old), *terms.writes)
     return Plan(value=shown, delete=True, also=held, guards=terms.guards)
 

@@ -10,7 +10,7 @@ from kube_actors.api import Cause, Kind, errors
 from kube_actors.api.schedules import duration_s
 from kube_actors.apiserver.decoding import decode_definition, media_type, options_of
 from kube_actors.apiserver.request import Request
-from kube_actors.apiserver.verbs.managing import MANAGER_BYTES_MAX
+from kube_actors.apiserver.verbs.field_manager import MANAGER_BYTES_MAX
 
 DEFINITION = "io.k8s.apimachinery.pkg.apis.meta.v1.DeleteOptions"
 APPLY = "application/apply-patch+yaml"

@@ -19,7 +19,7 @@ from kube_actors.apiserver.objects import encode_value, object_key
 from kube_actors.apiserver.request import Answer, AnyAnswer
 from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.verbs.lists import Page, answer_list
-from kube_actors.apiserver.verbs.reading import selection
+from kube_actors.apiserver.verbs.reads import selection
 from kube_actors.client import ContainerUsage, NodeUsage, PodUsage, ReadUsage
 
 PATIENCE_S = 5.0

@@ -3,6 +3,6 @@
 Gives the one function that tells it. What it says was observed; what was not ends it.
 """
 
-from kube_actors.cli.demo.story import run_demo
+from kube_actors.cli.demo.scenario import run_demo
 
 __all__ = ["run_demo"]

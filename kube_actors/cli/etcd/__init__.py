@@ -5,9 +5,9 @@ process only when that is asked for in so many words. Without the extra each of 
 get it.
 """
 
-from kube_actors.cli.etcd.door import listen_of, serve_cluster, serve_master, usage_lines
 from kube_actors.cli.etcd.engine import store_engine
 from kube_actors.cli.etcd.extra import load_etcd
+from kube_actors.cli.etcd.listener import listen_of, serve_cluster, serve_master, usage_lines
 
 __all__ = [
     "listen_of",

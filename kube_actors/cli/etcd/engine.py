@@ -5,8 +5,8 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from kube_actors.boundary import InputError, read_secret
 from kube_actors.cli.etcd.extra import load_etcd
+from kube_actors.serialization import InputError, read_secret
 
 if TYPE_CHECKING:
     from kube_actors.cluster import Engine

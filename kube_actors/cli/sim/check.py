@@ -116,7 +116,7 @@ class _Check(threading.Thread):
         self.error: Exception | None = None
 
     def run(self) -> None:
-        from kube_actors.boundary import InputError
+        from kube_actors.serialization import InputError
         from kube_actors.simulation import linearizability
 
         try:
@@ -131,7 +131,7 @@ class _Check(threading.Thread):
             self.error = error
 
     def _check(self) -> None:
-        from kube_actors.boundary import LOG_BYTES_MAX, InputError, read_bytes
+        from kube_actors.serialization import LOG_BYTES_MAX, InputError, read_bytes
         from kube_actors.simulation import linearizability
 
         events = linearizability.read_history(

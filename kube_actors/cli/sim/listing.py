@@ -6,7 +6,7 @@ import click
 
 from kube_actors import simulation
 from kube_actors.cli.output import echo
-from kube_actors.cli.sim.questions import import_modules, import_option
+from kube_actors.cli.sim.options import import_modules, import_option
 
 
 @click.command("list")

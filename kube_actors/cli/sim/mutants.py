@@ -8,7 +8,7 @@ import click
 
 from kube_actors import simulation
 from kube_actors.cli.output import echo, echo_json
-from kube_actors.cli.sim.questions import FOUND_EXIT
+from kube_actors.cli.sim.options import FOUND_EXIT
 
 
 @click.command()

@@ -9,15 +9,15 @@ import click
 
 from kube_actors import simulation
 from kube_actors.cli.parameters import Limit
-from kube_actors.cli.sim.pages import write_pages
-from kube_actors.cli.sim.progress import Progress
-from kube_actors.cli.sim.questions import (
+from kube_actors.cli.sim.options import (
     FOUND_EXIT,
     INTERRUPTED_EXIT,
     check_writable,
     import_modules,
     import_option,
 )
+from kube_actors.cli.sim.progress import Progress
+from kube_actors.cli.sim.reports import write_pages
 
 
 @click.command()

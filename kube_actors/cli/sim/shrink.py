@@ -10,7 +10,7 @@ from kube_actors import simulation
 from kube_actors.cli.output import echo, echo_report
 from kube_actors.cli.parameters import InputPath, Limit
 from kube_actors.cli.sim.findings import run_seed
-from kube_actors.cli.sim.questions import (
+from kube_actors.cli.sim.options import (
     FOUND_EXIT,
     SEED,
     check_writable,

@@ -23,11 +23,11 @@ from kube_actors.actor import (
 from kube_actors.actor.loop import HostClock, only
 from kube_actors.api import StatusError, errors
 from kube_actors.client.client import Client
-from kube_actors.client.door import Door
 from kube_actors.client.messages import ApiRefused, ApiRequest, ApiResponse, LogChunk, ResponseHead
 from kube_actors.client.remote.access import find_access
 from kube_actors.client.remote.transport import Transport, closing, is_proxied, refusal
 from kube_actors.client.remote.watches import relay_watch
+from kube_actors.client.transport import Door
 
 _ADDRESS = Address("apiserver/remote")
 _LOOK_S = 5.0

@@ -15,12 +15,12 @@ from attrs import evolve
 
 from kube_actors.actor import Blob, Delivery
 from kube_actors.api import StatusError, errors
-from kube_actors.boundary import trusting
-from kube_actors.client.door import status_of
 from kube_actors.client.messages import STORED, ApiRefused, ApiRequest, ApiResponse
 from kube_actors.client.remote.access import Access
-from kube_actors.client.talks import is_passed_on
+from kube_actors.client.streaming import is_passed_on
+from kube_actors.client.transport import status_of
 from kube_actors.kubeconfig import BadKubeconfig, without_password
+from kube_actors.serialization import trusting
 
 RETRIES_MAX = 10
 _CONNECT_S = 5.0

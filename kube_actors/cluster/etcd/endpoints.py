@@ -14,10 +14,10 @@ import anyio
 
 from kube_actors.actor import Actor, ActorError, Address
 from kube_actors.apiserver.http import Limits, serve_connection
-from kube_actors.boundary import make_private_directory, write_private
 from kube_actors.cluster.etcd.address import EtcdListen
 from kube_actors.cluster.keys import ClusterKeys
 from kube_actors.cluster.processes import PkiDirectory
+from kube_actors.serialization import make_private_directory, write_private
 from kube_actors.store import member_address
 from kube_actors.store.messages import ROOT, GetStatus, MemberNotFound, UpdateMember
 

@@ -29,7 +29,7 @@ from kube_actors.cluster.etcd.address import EtcdListen
 from kube_actors.cluster.etcd.endpoints import issue_certificates, serve_members
 from kube_actors.cluster.faults import Machine
 from kube_actors.cluster.keys import cluster_number, keys_for
-from kube_actors.cluster.life import Life
+from kube_actors.cluster.lifecycle import Life
 from kube_actors.cluster.master import run_store_member
 from kube_actors.cluster.readiness import NotReady
 from kube_actors.store import MemberConfig, StoreClient, member_address

@@ -6,8 +6,8 @@ import anyio
 
 from kube_actors.actor import Actor, ActorError
 from kube_actors.client import ApiRequest
-from kube_actors.cluster.front_door import FrontDoor
 from kube_actors.cluster.health.journal import Journal
+from kube_actors.cluster.load_balancer import FrontDoor
 from kube_actors.debug import MemberState, StoreState
 from kube_actors.store import Store
 from kube_actors.store.messages import GetStatus, MemberStatus

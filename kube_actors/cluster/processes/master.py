@@ -19,10 +19,9 @@ from kube_actors.actor.loop import HostClock
 from kube_actors.api import with_port
 from kube_actors.apiserver import ApiServerConfig, StaticToken
 from kube_actors.apiserver.audit import AuditConfig
+from kube_actors.apiserver.auth import kubeconfig, server_context
 from kube_actors.apiserver.http import serve
 from kube_actors.apiserver.oidc import TokenIssuer
-from kube_actors.apiserver.who import kubeconfig, server_context
-from kube_actors.boundary import make_private_directory
 from kube_actors.client import Client
 from kube_actors.cluster.addresses import (
     Wiring,
@@ -41,6 +40,7 @@ from kube_actors.cluster.config import (
     check_election,
     masters_refused,
 )
+from kube_actors.cluster.dashboard import Lookout
 from kube_actors.cluster.directory import (
     DirectoryRefused,
     cluster_directory,
@@ -49,19 +49,19 @@ from kube_actors.cluster.directory import (
     kept_number,
 )
 from kube_actors.cluster.faults import Machine
-from kube_actors.cluster.front_door import FrontDoor, dialled, reached_at
 from kube_actors.cluster.health import Health
 from kube_actors.cluster.keys import ADMIN_GROUP, ADMIN_USER, ClusterKeys, cluster_number
-from kube_actors.cluster.looking import Lookout
+from kube_actors.cluster.load_balancer import FrontDoor, dialled, reached_at
 from kube_actors.cluster.master import MasterPlan, run_master
 from kube_actors.cluster.processes.join import Endpoint, Join
 from kube_actors.cluster.processes.master_list import MasterList
 from kube_actors.cluster.processes.pki_directory import PkiDirectory
-from kube_actors.cluster.processes.refusals import refusals
+from kube_actors.cluster.processes.rejections import refusals
 from kube_actors.cluster.readiness import node_states
 from kube_actors.cluster.store_administration import StoreAdministration
 from kube_actors.debug import REQUESTS, ClusterStatus, MasterState, Nothing
 from kube_actors.scheduler import SchedulerConfiguration
+from kube_actors.serialization import make_private_directory
 from kube_actors.store import FileDisk
 from kube_actors.store.disk import Identity, IdentityFile
 

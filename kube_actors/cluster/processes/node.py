@@ -34,7 +34,7 @@ from kube_actors.cluster.faults import Machine
 from kube_actors.cluster.node import NodePlan, run_node
 from kube_actors.cluster.processes.join import Join
 from kube_actors.cluster.processes.pki_directory import PkiDirectory
-from kube_actors.cluster.processes.refusals import refusals
+from kube_actors.cluster.processes.rejections import refusals
 from kube_actors.node.images import Image
 
 READY_POLL_S = 0.05

@@ -17,7 +17,7 @@ import attrs
 from cryptography import x509
 
 from kube_actors.actor import Tls, mutual_tls
-from kube_actors.apiserver.who import (
+from kube_actors.apiserver.auth import (
     YEAR_S,
     Entropy,
     KeyPair,
@@ -28,10 +28,10 @@ from kube_actors.apiserver.who import (
     issue_process,
     load_key,
 )
-from kube_actors.boundary import make_private_directory, private_opener
 from kube_actors.cluster.formats import format_problem
 from kube_actors.cluster.keys import ADMIN_GROUP, ADMIN_USER, API_HOSTS, ClusterKeys, token_in
 from kube_actors.host import sync_file
+from kube_actors.serialization import make_private_directory, private_opener
 
 logger = logging.getLogger(__name__)
 

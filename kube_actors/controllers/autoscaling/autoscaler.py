@@ -20,6 +20,7 @@ from kube_actors.api import (
 )
 from kube_actors.api.manifest import kept_json
 from kube_actors.api.selectors import parse_label_selector
+from kube_actors.controllers.autoscaling.behavior import Moment, Past, limit, longest_s, stabilize
 from kube_actors.controllers.autoscaling.metrics import (
     NoProposal,
     Proposal,
@@ -28,7 +29,6 @@ from kube_actors.controllers.autoscaling.metrics import (
     propose,
     questions,
 )
-from kube_actors.controllers.autoscaling.pace import Moment, Past, limit, longest_s, stabilize
 from kube_actors.controllers.autoscaling.replicas import NoReading, Tolerance
 from kube_actors.controllers.loop import (
     Announce,

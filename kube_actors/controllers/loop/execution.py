@@ -43,7 +43,7 @@ from kube_actors.controllers.loop.effects import (
     Update,
     Write,
 )
-from kube_actors.controllers.loop.fences import Written
+from kube_actors.controllers.loop.expectations import Written
 from kube_actors.controllers.loop.records import controller_uid
 
 _APPLY = {"merge": merge_patch, "json": json_patch}

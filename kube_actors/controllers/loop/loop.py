@@ -26,9 +26,9 @@ from kube_actors.controllers.loop.controller import Controller, Failure, Key, Ro
 from kube_actors.controllers.loop.custom_kinds import CustomKinds
 from kube_actors.controllers.loop.effects import Question, Reference, Remember
 from kube_actors.controllers.loop.execution import Executor, Outcome, resource_of
-from kube_actors.controllers.loop.fences import Fences
+from kube_actors.controllers.loop.expectations import Fences
 from kube_actors.controllers.loop.informer_view import InformerView
-from kube_actors.controllers.loop.pace import Pace
+from kube_actors.controllers.loop.rate_limiter import Pace
 
 QUESTION_ROUNDS_MAX = 8
 _REQUEUE_AFTER_FAILURE_S_MIN = 1.0

@@ -6,6 +6,7 @@ words. gRPC's health service is here too.
 
 from kube_actors.etcd.services.administration import Administration
 from kube_actors.etcd.services.auth import AuthService
+from kube_actors.etcd.services.authenticator import Visitors
 from kube_actors.etcd.services.cluster import ClusterService
 from kube_actors.etcd.services.concurrency import ConcurrencyService
 from kube_actors.etcd.services.health import HealthService
@@ -15,7 +16,6 @@ from kube_actors.etcd.services.lease import LeaseService
 from kube_actors.etcd.services.maintenance import VERSION, MaintenanceService
 from kube_actors.etcd.services.origin import CLUSTER_ID, Origin
 from kube_actors.etcd.services.passwords import Entropy
-from kube_actors.etcd.services.visitors import Visitors
 from kube_actors.etcd.services.watch import WatchService
 
 __all__ = [

@@ -5,12 +5,12 @@ from functools import partial
 from typing import Any
 
 from kube_actors.etcd.schema import Parser, pb
+from kube_actors.etcd.services.authenticator import Visitors
 from kube_actors.etcd.services.origin import Origin
 from kube_actors.etcd.services.passwords import Entropy, Passwords
-from kube_actors.etcd.services.visitors import Visitors
 from kube_actors.grpc import Code, GrpcError, Methods, Peer, Unary
 from kube_actors.store import StoreClient
-from kube_actors.store.access import UNUSABLE
+from kube_actors.store.auth import UNUSABLE
 from kube_actors.store.messages import (
     AccessRefused,
     AuthDisable,

@@ -22,8 +22,8 @@ from kube_actors.actor import (
 from kube_actors.etcd.failures import to_grpc
 from kube_actors.etcd.key_values import fill_kv
 from kube_actors.etcd.schema import Parser, pb
+from kube_actors.etcd.services.authenticator import Visitors
 from kube_actors.etcd.services.origin import Origin
-from kube_actors.etcd.services.visitors import Visitors
 from kube_actors.grpc import Answers, Code, GrpcError, Methods, Peer, Streaming, Unary
 from kube_actors.store import StoreClient
 from kube_actors.store.messages import (

@@ -5,8 +5,8 @@ from typing import Any
 
 from kube_actors.etcd.failures import LEASE_TTL_TOO_LARGE
 from kube_actors.etcd.schema import Parser, pb
+from kube_actors.etcd.services.authenticator import Visitors
 from kube_actors.etcd.services.origin import Origin
-from kube_actors.etcd.services.visitors import Visitors
 from kube_actors.grpc import Answers, Code, GrpcError, Methods, Peer, Streaming, Unary
 from kube_actors.store.messages import (
     LeaseGrant,

@@ -11,8 +11,8 @@ from typing import Any
 from kube_actors.etcd.failures import BAD_TRANSFEREE, NO_LEADER, NOT_LEADER
 from kube_actors.etcd.schema import Parser, pb
 from kube_actors.etcd.services.administration import Administration
+from kube_actors.etcd.services.authenticator import Visitors
 from kube_actors.etcd.services.origin import Origin
-from kube_actors.etcd.services.visitors import Visitors
 from kube_actors.grpc import Answers, Code, GrpcError, Methods, Peer, Streaming, Unary
 from kube_actors.store.messages import (
     ActivateAlarm,

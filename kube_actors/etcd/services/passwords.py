@@ -8,7 +8,7 @@ import anyio
 from anyio import to_thread
 
 from kube_actors.actor import Overloaded
-from kube_actors.store.access import SALT_BYTES, hash_password, is_password
+from kube_actors.store.auth import SALT_BYTES, hash_password, is_password
 
 Entropy = Callable[[int], bytes]
 """So many bytes that nobody can guess, as ``os.urandom`` gives."""

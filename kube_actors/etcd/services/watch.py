@@ -14,8 +14,8 @@ from kube_actors.actor import ActorError
 from kube_actors.etcd.failures import as_status, refused_access
 from kube_actors.etcd.key_values import fill_event
 from kube_actors.etcd.schema import Parser, pb
+from kube_actors.etcd.services.authenticator import Visitors
 from kube_actors.etcd.services.origin import Origin
-from kube_actors.etcd.services.visitors import Visitors
 from kube_actors.grpc import Answers, GrpcError, Methods, Peer, Streaming
 from kube_actors.store import StoreClient, WatchSessionClient
 from kube_actors.store.messages import (

@@ -27,10 +27,10 @@ from urllib.parse import quote, unquote
 import orjson
 from attrs import frozen
 
-from kube_actors.boundary import make_private_directory, remove_tree
 from kube_actors.node.confinement import read_some
 from kube_actors.node.images.catalogue import Image, full_name
 from kube_actors.node.images.layers import Allowance, BadImage, lay, unpack, within
+from kube_actors.serialization import make_private_directory, remove_tree
 
 with suppress(ImportError):  # Only real pods use images, and they need Linux.
     import fcntl

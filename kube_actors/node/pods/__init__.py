@@ -8,8 +8,8 @@ from kube_actors.node.pods.allocator import Allocator
 from kube_actors.node.pods.context import NodeContext
 from kube_actors.node.pods.entry import PodEntry
 from kube_actors.node.pods.events import Events
-from kube_actors.node.pods.numbers import MEANINGS as POD_MEANINGS
-from kube_actors.node.pods.numbers import PodNumbers
+from kube_actors.node.pods.metrics import MEANINGS as POD_MEANINGS
+from kube_actors.node.pods.metrics import PodNumbers
 from kube_actors.node.pods.queue import PodQueue
 from kube_actors.node.pods.worker import PodWorker
 

@@ -7,7 +7,7 @@ from kube_actors.client import Client
 from kube_actors.node.config import KubeletConfig
 from kube_actors.node.pods.entry import PodEntry
 from kube_actors.node.pods.events import Events
-from kube_actors.node.pods.numbers import PodNumbers
+from kube_actors.node.pods.metrics import PodNumbers
 from kube_actors.node.pods.queue import PodQueue
 from kube_actors.node.runtimes import ContainerRuntime
 

@@ -13,7 +13,6 @@ from typing import Any
 import anyio.to_thread
 
 from kube_actors.api import Object, parse_quantity
-from kube_actors.boundary import remove_tree
 from kube_actors.node.config import KubeletConfig
 from kube_actors.node.confinement import inside_of, parts_below, read_some, segment
 from kube_actors.node.env import MissingReference, Sources, expand, valid_utf8
@@ -34,6 +33,7 @@ from kube_actors.node.volumes import (
     tokens,
     write_volume,
 )
+from kube_actors.serialization import remove_tree
 
 _MEDIA = (None, "", "Memory")
 _ENV_FILE_BYTES_MAX = 256 * 1024

@@ -1,6 +1,6 @@
 """Container runtimes: the ``ContainerRuntime`` protocol and its implementations."""
 
-from kube_actors.node.runtimes.abilities import Distant, Limiting, Stocked
+from kube_actors.node.runtimes.capabilities import Distant, Limiting, Stocked
 from kube_actors.node.runtimes.process import ProcessRuntime
 from kube_actors.node.runtimes.protocol import (
     ContainerConfig,

@@ -11,9 +11,9 @@ from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
 
-from kube_actors.boundary import make_private_directory, remove_tree
 from kube_actors.node.confinement import make_directory, parts_below, write_new
 from kube_actors.node.volumes.sources import File
+from kube_actors.serialization import make_private_directory, remove_tree
 
 _DATA = "..data"
 _GENERATION = re.compile(r"\.\.([0-9]{1,18})", re.ASCII)

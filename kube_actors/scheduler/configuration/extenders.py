@@ -5,9 +5,9 @@ from importlib.util import find_spec
 
 import attrs
 
-from kube_actors.boundary import Malformed
 from kube_actors.scheduler.configuration.process import seconds
 from kube_actors.scheduler.plugins import Extender
+from kube_actors.serialization import Malformed
 
 
 @attrs.frozen

@@ -6,7 +6,6 @@ from typing import Any, Literal
 import attrs
 
 from kube_actors.api.manifest import load_configuration, read_configuration
-from kube_actors.boundary import Boundary, Malformed
 from kube_actors.scheduler.configuration.arguments import Arguments, settings_of
 from kube_actors.scheduler.configuration.extenders import GivenExtender, extender_of
 from kube_actors.scheduler.configuration.points import (
@@ -25,6 +24,7 @@ from kube_actors.scheduler.configuration.process import (
 )
 from kube_actors.scheduler.plugins import DEFAULT_PROFILE, Extender, Profile
 from kube_actors.scheduler.queue import QueueTimes
+from kube_actors.serialization import Boundary, Malformed
 
 _BOUNDARY = Boundary(camel=True)
 

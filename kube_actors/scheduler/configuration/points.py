@@ -6,8 +6,8 @@ kube-scheduler's order: a file may list them but must not disable them.
 
 import attrs
 
-from kube_actors.boundary import Malformed, shown
 from kube_actors.scheduler.plugins import VOLUME_PLUGINS, WEIGHTS
+from kube_actors.serialization import Malformed, shown
 
 PREEMPTION = "DefaultPreemption"
 _RESERVING = ("VolumeBinding", "DynamicResources")

@@ -6,7 +6,7 @@ import attrs
 
 from kube_actors.api import names
 from kube_actors.api.schedules import duration_s
-from kube_actors.boundary import Malformed
+from kube_actors.serialization import Malformed
 
 _TIMES_S = {"leaseDuration": 15.0, "renewDeadline": 10.0, "retryPeriod": 2.0}
 _JITTER = 1.2

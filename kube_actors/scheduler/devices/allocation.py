@@ -76,7 +76,9 @@ class _Search:
     def _ways(
         self, claim: DeviceClaim, name: str, choice: Object, grants: list[_Grant]
     ) -> Iterator[_Grant]:
-        """Yield every set of devices that could satisfy ``choice``, given the earlier ``grants``."""
+        """Yield every set of devices that could satisfy ``choice``, given the earlier
+        ``grants``.
+        """
         suited, own = self._suited(name, choice), [g for g in grants if g.claim is claim]
         count = choice.get("count", len(suited) if self._whole else 0)
         if not 0 < count <= RESULTS_MAX - sum(len(each.devices) for each in own):

@@ -1,11 +1,10 @@
 """kube-scheduler's default filter and score plugins, one per file.
 
-``node`` has the plugins that read a single node, ``volumes`` the volume plugins, ``around`` the
+``node`` has the plugins that read a single node, ``volumes`` the volume plugins, ``inter_pod`` the
 inter-pod plugins, and ``profile`` their configuration. They are pure: they read the snapshot and
 return a filter failure or a score.
 """
 
-from kube_actors.scheduler.plugins.around import AROUND, rules_around, scores_around
 from kube_actors.scheduler.plugins.dynamic_resources import (
     DEVICE_PLUGIN,
     DeviceChoice,
@@ -14,6 +13,7 @@ from kube_actors.scheduler.plugins.dynamic_resources import (
     unclaimed,
 )
 from kube_actors.scheduler.plugins.extender import Extender
+from kube_actors.scheduler.plugins.inter_pod import AROUND, rules_around, scores_around
 from kube_actors.scheduler.plugins.node import UNNAMED, ask, refuse
 from kube_actors.scheduler.plugins.profile import (
     DEFAULT_PROFILE,

@@ -4,8 +4,8 @@ from functools import cache
 
 from kube_actors.api import Object
 from kube_actors.api.selectors import allows
+from kube_actors.scheduler.cache import Misfit, NodeState, Snapshot
 from kube_actors.scheduler.devices import DeviceClaim, Unallocatable, allocate
-from kube_actors.scheduler.picture import Misfit, NodeState, Snapshot
 from kube_actors.scheduler.plugins.rule import EachNode, Rule
 from kube_actors.scheduler.pods import PodInfo
 

@@ -5,7 +5,7 @@ from typing import Protocol
 
 import attrs
 
-from kube_actors.scheduler.picture import Misfit, NodeState
+from kube_actors.scheduler.cache import Misfit, NodeState
 
 
 class Rule(Protocol):

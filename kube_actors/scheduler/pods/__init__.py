@@ -5,16 +5,16 @@ Equal values are usually the same object and compare quickly, so results compute
 reused for equivalent pods.
 """
 
-from kube_actors.scheduler.pods.company import (
+from kube_actors.scheduler.pods.affinity import (
     Company,
     Namespaces,
     PodTerm,
     Scope,
     SpreadConstraint,
 )
-from kube_actors.scheduler.pods.needs import Needs
 from kube_actors.scheduler.pods.pod import PodInfo, project_pod
 from kube_actors.scheduler.pods.quantities import Amounts, amounts
+from kube_actors.scheduler.pods.requirements import Needs
 from kube_actors.scheduler.pods.volumes import NO_VOLUMES, Disk, PodVolumes
 
 __all__ = [

@@ -8,8 +8,8 @@ from collections.abc import Mapping, Sequence, Set
 from typing import Any
 
 from kube_actors.api import Object, allocated_spec, device_claims_of, readonly
-from kube_actors.scheduler.pods.company import Company, company_of
-from kube_actors.scheduler.pods.needs import Needs, needs_of
+from kube_actors.scheduler.pods.affinity import Company, company_of
+from kube_actors.scheduler.pods.requirements import Needs, needs_of
 from kube_actors.scheduler.pods.volumes import NO_VOLUMES, PodVolumes, volumes_of
 
 TERMINAL = ("Succeeded", "Failed")

@@ -4,7 +4,7 @@ import textwrap
 
 from attrs import evolve
 
-from kube_actors.boundary import printable
+from kube_actors.serialization import printable
 from kube_actors.simulation.linearizability.checker import Judgement, Verdict
 from kube_actors.simulation.linearizability.history import Operation
 from kube_actors.simulation.linearizability.models import Model, spoken

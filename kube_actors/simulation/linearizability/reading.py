@@ -14,7 +14,7 @@ from typing import Any, Final, Literal
 
 from attrs import evolve, fields_dict, frozen
 
-from kube_actors.boundary import Boundary, InputError, Malformed, decode_text
+from kube_actors.serialization import Boundary, InputError, Malformed, decode_text
 from kube_actors.simulation.linearizability.edn import (
     DEPTH_MAX,
     DIGITS_MAX,

@@ -7,7 +7,7 @@ from typing import Final
 
 from attrs import frozen
 
-from kube_actors.boundary import Boundary
+from kube_actors.serialization import Boundary
 from kube_actors.simulation.report.html import assemble
 
 __all__ = ["SeedResult", "render", "to_json"]

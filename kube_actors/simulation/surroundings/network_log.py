@@ -11,7 +11,7 @@ import anyio
 
 from kube_actors.actor import Address, MemoryNetwork
 from kube_actors.actor.loop import Timers
-from kube_actors.actor.talk import Envelope
+from kube_actors.actor.messaging import Envelope
 from kube_actors.simulation.recording import Recording
 from kube_actors.simulation.surroundings.roles import RolesHeard
 

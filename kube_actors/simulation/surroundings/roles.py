@@ -8,7 +8,7 @@ a follower. Reading changes nothing in the run.
 from typing import Final
 
 from kube_actors.actor import MalformedMessage
-from kube_actors.actor.talk import KINDS, Envelope, decode
+from kube_actors.actor.messaging import KINDS, Envelope, decode
 from kube_actors.simulation.recording import Recording
 
 ROLES: Final = {

@@ -17,7 +17,6 @@ from kube_actors.store.disk.identity import (
     KeepsIdentity,
     SignsFiles,
 )
-from kube_actors.store.disk.log_files import lock_directory, unlock_directory
 from kube_actors.store.disk.memory_disk import MemoryDisk
 from kube_actors.store.disk.preflight import reject_newer_files
 from kube_actors.store.disk.protocol import (
@@ -36,6 +35,7 @@ from kube_actors.store.disk.protocol import (
     StateSnapshot,
     TimesSyncs,
 )
+from kube_actors.store.disk.wal import lock_directory, unlock_directory
 
 __all__ = [
     "NewerFormat",

@@ -16,9 +16,7 @@ import attrs
 from kube_actors.actor import Histogram
 from kube_actors.actor.loop import run_aside, running_library, shortage
 from kube_actors.raft import Entry, HardState, SnapshotMetadata
-from kube_actors.store.collecting import without_collecting
 from kube_actors.store.disk.identity import Identity, IdentityFile
-from kube_actors.store.disk.log_files import LogFiles, failure
 from kube_actors.store.disk.owners import foreign, owner_of_log
 from kube_actors.store.disk.protocol import (
     CorruptLog,
@@ -30,7 +28,9 @@ from kube_actors.store.disk.protocol import (
 from kube_actors.store.disk.records import Owner, SnapshotMark
 from kube_actors.store.disk.recovery import LogContents, covered_by
 from kube_actors.store.disk.snapshot_files import read_newest_snapshot, write_snapshot
-from kube_actors.store.disk.sync_pace import SyncPace
+from kube_actors.store.disk.sync_policy import SyncPace
+from kube_actors.store.disk.wal import LogFiles, failure
+from kube_actors.store.gc_pause import without_collecting
 
 T = TypeVar("T")
 

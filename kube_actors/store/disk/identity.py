@@ -21,8 +21,8 @@ from typing import Protocol, runtime_checkable
 from attrs import field, frozen
 from attrs.validators import ge
 
-from kube_actors.boundary import Boundary, Malformed, make_private_directory, write_private
 from kube_actors.host import sync_directory
+from kube_actors.serialization import Boundary, Malformed, make_private_directory, write_private
 from kube_actors.store.disk.protocol import CorruptLog
 
 FILE_NAME = "identity.json"

@@ -11,11 +11,11 @@ from pathlib import Path
 
 from kube_actors.store.disk.frames import BadFrame, LogFrame, read_frames
 from kube_actors.store.disk.identity import FILE_NAME, Identity
-from kube_actors.store.disk.log_files import OWNER_WITHIN_BYTES
 from kube_actors.store.disk.protocol import ForeignDisk
 from kube_actors.store.disk.records import BadRecord, Owner, unpack_records
 from kube_actors.store.disk.recovery import SEGMENT_NAME
 from kube_actors.store.disk.snapshot_files import SNAPSHOT_NAME, records_in_head
+from kube_actors.store.disk.wal import OWNER_WITHIN_BYTES
 
 
 def owner_of_log(directory: Path, identity: Identity) -> Owner | None:

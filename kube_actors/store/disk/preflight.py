@@ -9,11 +9,11 @@ from pathlib import Path
 
 from kube_actors.store.disk.formats import unreadable
 from kube_actors.store.disk.frames import BadFrame, LogFrame, read_frames
-from kube_actors.store.disk.log_files import OWNER_WITHIN_BYTES
 from kube_actors.store.disk.protocol import NewerFormat
 from kube_actors.store.disk.records import BadRecord, unpack_records
 from kube_actors.store.disk.recovery import SEGMENT_NAME
 from kube_actors.store.disk.snapshot_files import SNAPSHOT_NAME, records_in_head
+from kube_actors.store.disk.wal import OWNER_WITHIN_BYTES
 from kube_actors.store.state import BadSnapshot, check_state_format
 
 _SNAPSHOT_START_BYTES = 1 << 22

@@ -9,15 +9,15 @@ import re
 import struct
 from pathlib import Path
 
-from kube_actors.boundary import private_opener
 from kube_actors.host import sync_directory, sync_file
 from kube_actors.raft import ConfigState, SnapshotMetadata
+from kube_actors.serialization import private_opener
 from kube_actors.store.disk.formats import unreadable
 from kube_actors.store.disk.frames import BadFrame, TornTail, pack_frame, read_frames
-from kube_actors.store.disk.log_files import write_all
 from kube_actors.store.disk.protocol import StateSnapshot
 from kube_actors.store.disk.records import BadRecord, Owner, Record, pack_records, unpack_records
 from kube_actors.store.disk.recovery import TEMPORARY_SUFFIX
+from kube_actors.store.disk.wal import write_all
 from kube_actors.store.state import BadSnapshot, decode_state, encode_state
 
 SNAPSHOT_NAME = re.compile(r"snapshot-([0-9a-f]{16})\.snap")

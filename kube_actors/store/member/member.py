@@ -42,9 +42,10 @@ from kube_actors.store.group import (
     seek_promotion,
     signed,
 )
-from kube_actors.store.member.applying import Applier, ReadRequest
+from kube_actors.store.member.apply_loop import Applier, ReadRequest
 from kube_actors.store.member.commit_notices import CommitNotices
 from kube_actors.store.member.forwarding import Forward
+from kube_actors.store.member.maintenance import Chore, Upkeep
 from kube_actors.store.member.metrics import MemberNumbers
 from kube_actors.store.member.proposals import Proposals
 from kube_actors.store.member.proposer import Proposer
@@ -53,7 +54,6 @@ from kube_actors.store.member.reads import Reads
 from kube_actors.store.member.requests import Requests
 from kube_actors.store.member.snapshot_transfers import SnapshotTransfers
 from kube_actors.store.member.ticker import Ticker
-from kube_actors.store.member.upkeep import Chore, Upkeep
 from kube_actors.store.member.writer import Writer
 from kube_actors.store.messages import (
     GetStatus,

@@ -7,7 +7,7 @@ numbers ensure that each applies only once.
 
 from kube_actors.raft import ProposalDropped, ReadDropped
 from kube_actors.store.group import AddressBook, Peers, Replica
-from kube_actors.store.member.applying import Applier
+from kube_actors.store.member.apply_loop import Applier
 from kube_actors.store.member.forwarding import Forward, Forwarded
 from kube_actors.store.member.proposals import Proposals
 from kube_actors.store.member.reads import Reads

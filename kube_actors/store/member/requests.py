@@ -6,13 +6,13 @@ once and pending ones fail; a write's error depends on whether it was already se
 """
 
 from kube_actors.actor import ActorError, Delivery, Overloaded, Unreachable
-from kube_actors.store.access import Judge, Tokens
+from kube_actors.store.auth import Judge, Tokens
 from kube_actors.store.group import AddressBook, Peers, Replica
-from kube_actors.store.member.applying import Applier, ReadRequest
+from kube_actors.store.member.apply_loop import Applier, ReadRequest
 from kube_actors.store.member.forwarding import forward_call
+from kube_actors.store.member.maintenance import Upkeep
 from kube_actors.store.member.proposals import Proposals
 from kube_actors.store.member.reads import Reads
-from kube_actors.store.member.upkeep import Upkeep
 from kube_actors.store.messages import (
     ByUser,
     IssueToken,

@@ -21,7 +21,7 @@ from kube_actors.raft import Entry, HardState, Message, Ready
 from kube_actors.store.allocator import give_back
 from kube_actors.store.disk import Disk, DiskError, Recovered, SavesAtOnce, StateSnapshot
 from kube_actors.store.group import Peers, Replica
-from kube_actors.store.member.applying import Applier
+from kube_actors.store.member.apply_loop import Applier
 from kube_actors.store.member.raft_wire import SnapshotData
 
 IN_VAIN_BYTES = 8 << 20

@@ -15,7 +15,7 @@ import attrs
 from attrs import evolve, frozen
 
 from kube_actors.raft import ConfigState, HardState, SnapshotMetadata
-from kube_actors.store.access import without_token_key
+from kube_actors.store.auth import without_token_key
 from kube_actors.store.disk import (
     BadFrame,
     CorruptLog,

@@ -14,6 +14,7 @@ from kube_actors.store.state.encoding import (
     encode_state,
 )
 from kube_actors.store.state.frozen import FrozenKeyspace, FrozenState
+from kube_actors.store.state.incremental import STEP_VERSIONS_MAX, Steps, run_in_turns
 from kube_actors.store.state.keyspace import Keyspace
 from kube_actors.store.state.leases import Leases
 from kube_actors.store.state.ranges import following, joined, read_page, read_range
@@ -26,7 +27,6 @@ from kube_actors.store.state.roster import (
     change_of,
     encode_change,
 )
-from kube_actors.store.state.steps import STEP_VERSIONS_MAX, Steps, run_in_turns
 from kube_actors.store.state.validation import check_grant, check_range, check_txn, check_watch
 
 __all__ = [

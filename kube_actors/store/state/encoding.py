@@ -11,8 +11,8 @@ from typing import Any
 from kube_actors.actor import Blob, Frame, MalformedMessage, decode, encode, message
 from kube_actors.store.messages import Access, Alarm, KeyValue, MemberInfo
 from kube_actors.store.state.frozen import FrozenKeyspace, FrozenLease, FrozenSession, FrozenState
+from kube_actors.store.state.incremental import ITEMS_PER_STEP, Steps, run
 from kube_actors.store.state.roster import FrozenRoster
-from kube_actors.store.state.steps import ITEMS_PER_STEP, Steps, run
 
 _HEAD = struct.Struct("<4sQQQIIII")
 _KEY_VALUE = struct.Struct("<IIQQQq")

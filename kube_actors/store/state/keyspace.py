@@ -16,8 +16,8 @@ from kube_actors.actor import Blob
 from kube_actors.store.messages import Compacted, Event, EventType, FutureRevision, KeyValue
 from kube_actors.store.state.change_log import ChangeLog
 from kube_actors.store.state.frozen import FrozenKeyspace
+from kube_actors.store.state.incremental import ITEMS_PER_STEP, Pace, Steps, run
 from kube_actors.store.state.intervals import Names, is_within
-from kube_actors.store.state.steps import ITEMS_PER_STEP, Pace, Steps, run
 from kube_actors.store.state.versions import hash_versions, shared, superfluous, upto
 
 FIRST_REVISION = 1

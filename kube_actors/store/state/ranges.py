@@ -14,9 +14,9 @@ from typing import Any, cast
 from attrs import evolve
 
 from kube_actors.store.messages import KeyValue, Range, Ranged, SortOrder, SortTarget
+from kube_actors.store.state.incremental import PIECE_MAX, Steps, run
 from kube_actors.store.state.intervals import is_within
 from kube_actors.store.state.keyspace import EMPTY, Keyspace
-from kube_actors.store.state.steps import PIECE_MAX, Steps, run
 
 PAGE_KEYS = 1024
 """Maximum number of keys examined for one page."""

@@ -6,7 +6,7 @@ clock, randomness or the member's ID. A failed command changes nothing, and its 
 
 from kube_actors.actor import ActorError
 from kube_actors.raft import ConfigState, SnapshotMetadata
-from kube_actors.store.access import Accounts, check_command
+from kube_actors.store.auth import Accounts, check_command
 from kube_actors.store.messages import (
     AccessChange,
     ActivateAlarm,
@@ -30,11 +30,11 @@ from kube_actors.store.messages import (
 )
 from kube_actors.store.state.alarms import RaisedAlarms
 from kube_actors.store.state.frozen import FrozenState
+from kube_actors.store.state.incremental import Steps, in_order, run
 from kube_actors.store.state.keyspace import Keyspace
 from kube_actors.store.state.leases import Leases
 from kube_actors.store.state.roster import Roster
 from kube_actors.store.state.sessions import Sessions
-from kube_actors.store.state.steps import Steps, in_order, run
 from kube_actors.store.state.txn import applying_txn
 
 Answer = TxnDone | LeaseState | AtRevision | Members | Alarms | AuthStatus | ActorError

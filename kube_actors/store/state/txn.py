@@ -29,10 +29,10 @@ from kube_actors.store.messages import (
     Txn,
     TxnDone,
 )
+from kube_actors.store.state.incremental import Steps
 from kube_actors.store.state.keyspace import Keyspace
 from kube_actors.store.state.leases import Leases
 from kube_actors.store.state.ranges import reading
-from kube_actors.store.state.steps import Steps
 
 Answer = Ranged | PutDone | DeleteDone | TxnDone
 

@@ -8,7 +8,7 @@ from typing import Any, Protocol
 from anyio.abc import TaskGroup
 from attrs import field, frozen
 
-from kube_actors.apiserver.who import kubeconfig
+from kube_actors.apiserver.auth import kubeconfig
 from kube_actors.cluster import Cluster, write_kubeconfig
 
 OUTPUT_MAX = 4 << 20

@@ -10,7 +10,7 @@ import anyio
 import pytest
 
 from kube_actors.actor.tcp.bare_stream import BareStream, SecureStream
-from kube_actors.apiserver.who import create_authority, issue_server, server_context
+from kube_actors.apiserver.auth import create_authority, issue_server, server_context
 
 
 def flood(library: str, sock: socket.socket) -> bytes:

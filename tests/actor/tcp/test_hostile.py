@@ -14,11 +14,11 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from kube_actors.actor import Address, Blob, Frame, MalformedMessage, Overloaded, TcpConfig, Tls
-from kube_actors.actor.talk import TELL, Envelope
+from kube_actors.actor.messaging import TELL, Envelope
 from kube_actors.actor.tcp.frames import HELD, HELLO, REFUSED, FrameReader, to_bytes
 from kube_actors.actor.tcp.handshake import Hello
 from kube_actors.actor.tcp.schema import schema_digests
-from tests.actor.talk.wire_messages import Leaf, Node
+from tests.actor.messaging.wire_messages import Leaf, Node
 from tests.actor.tcp.worlds import PATIENT, Certificates, End, answer_of, process, until
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]

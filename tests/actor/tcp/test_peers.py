@@ -4,7 +4,7 @@ import attrs
 import pytest
 
 from kube_actors.actor import Address
-from kube_actors.actor.talk import CALL, CANCEL, STREAM, Envelope
+from kube_actors.actor.messaging import CALL, CANCEL, STREAM, Envelope
 from kube_actors.actor.tcp.frames import to_bytes
 from tests.actor.tcp.test_hostile import HASTY, lines, peer
 from tests.actor.tcp.worlds import process

@@ -6,7 +6,7 @@ import pytest
 from kube_actors.actor import MalformedMessage
 from kube_actors.actor.tcp.handshake import PROTOCOL, Hello, Refused, certified_name, check_hello
 from kube_actors.actor.tcp.schema import differences, layout_of, schema_digests
-from tests.actor.talk import wire_messages
+from tests.actor.messaging import wire_messages
 
 OURS = Hello("a", 1, {"x": "1", "y": "2"})
 

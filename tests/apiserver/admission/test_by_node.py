@@ -3,7 +3,7 @@
 import pytest
 
 from kube_actors.api import StatusError
-from tests.node.pods.test_room import resize
+from tests.node.pods.test_capacity import resize
 from tests.node.whole import asking, cluster_of, pod, run
 
 pytestmark = pytest.mark.anyio

@@ -10,7 +10,7 @@ from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.serialization import Encoding
 from cryptography.x509.oid import NameOID
 
-from tests.apiserver.who.test_escalation import JANE, grant, rule
+from tests.apiserver.auth.test_escalation import JANE, grant, rule
 from tests.apiserver.world import MERGE, world
 
 GROUP = "certificates.k8s.io"

@@ -11,8 +11,8 @@ from cryptography.hazmat.primitives.serialization import Encoding
 from cryptography.x509.oid import NameOID
 
 from kube_actors.api import restricted_labels
-from kube_actors.apiserver.who import create_key, encode_key
-from tests.apiserver.who.node.kubelets import LEASES, PODS, SPACE, as_node, pod, refused
+from kube_actors.apiserver.auth import create_key, encode_key
+from tests.apiserver.auth.node.kubelets import LEASES, PODS, SPACE, as_node, pod, refused
 from tests.apiserver.world import MASTERS, MERGE, World, world
 
 pytestmark = pytest.mark.anyio

@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from kube_actors.apiserver.admission.placement.runtime_class import merged_tolerations
-from kube_actors.apiserver.who import create_key, encode_key
+from kube_actors.apiserver.auth import create_key, encode_key
 from tests.apiserver.world import MERGE, World, world
 
 pytestmark = pytest.mark.anyio

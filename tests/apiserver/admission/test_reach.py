@@ -8,7 +8,7 @@ import pytest
 
 from kube_actors.api import BUILTIN
 from tests.apiserver.admission.hooks import MAPS, patching, refusing, rule, saying, site
-from tests.apiserver.who.test_tokens import ACCOUNTS, KEY
+from tests.apiserver.auth.test_tokens import ACCOUNTS, KEY
 from tests.apiserver.world import PODS, pod
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]

@@ -7,7 +7,7 @@ import pytest
 
 from kube_actors.api import BUILTIN, Object, StatusError
 from kube_actors.api.validation import validate_create
-from kube_actors.apiserver.who import create_authority, issue_client
+from kube_actors.apiserver.auth import create_authority, issue_client
 from tests.node.whole import cluster_of
 
 AUTHORITY = create_authority("a", now_s=1.8e9, entropy=Random(1).randbytes)

@@ -12,7 +12,7 @@ import orjson
 import pytest
 
 from kube_actors.apiserver.audit import AuditConfig, MemoryLog, read_policy
-from kube_actors.apiserver.who import create_authority, issue_server
+from kube_actors.apiserver.auth import create_authority, issue_server
 from tests.apiserver.admission.hooks import (
     CONFIGURATIONS,
     MAPS,

@@ -14,16 +14,16 @@ import pytest
 import websocket
 
 from kube_actors.apiserver import create_app
-from kube_actors.apiserver.pages import discovery
-from kube_actors.apiserver.who import (
+from kube_actors.apiserver.auth import (
     create_authority,
     create_key,
     encode_key,
     issue_server,
     server_context,
 )
+from kube_actors.apiserver.non_resource import discovery
 from tests.apiserver.aggregation.flavors import META, ROOT, Flavors
-from tests.apiserver.doors.test_doors import Exchange
+from tests.apiserver.endpoints.test_endpoints import Exchange
 from tests.apiserver.http.loopback import served
 from tests.apiserver.test_kubectl import Site, site
 from tests.apiserver.world import MERGE, Events

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from kube_actors.apiserver.who import create_authority, create_key, encode_key
+from kube_actors.apiserver.auth import create_authority, create_key, encode_key
 from tests.apiserver.world import EPOCH_S, World, world
 
 pytestmark = pytest.mark.anyio

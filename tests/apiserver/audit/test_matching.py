@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from kube_actors.apiserver.audit import Asked, decide, read_policy
-from kube_actors.boundary import parse_json
+from kube_actors.serialization import parse_json
 
 POD = Asked(
     verb="get", path="/p", user="ann", groups=("dev", "all"), resource="pods",

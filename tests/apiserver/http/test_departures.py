@@ -14,8 +14,8 @@ import pytest
 from anyio.abc import SocketAttribute, SocketStream
 from anyio.streams.tls import TLSStream
 
+from kube_actors.apiserver.auth import create_authority, issue_server, server_context
 from kube_actors.apiserver.http import Drain, server
-from kube_actors.apiserver.who import create_authority, issue_server, server_context
 from tests.apiserver.http.loopback import converse, dial, served, until
 from tests.apiserver.http.test_http import App
 

@@ -16,10 +16,10 @@ from h2.connection import H2Connection
 from h2.errors import ErrorCodes
 from h2.settings import SettingCodes
 
+from kube_actors.apiserver.auth import create_authority, issue_server, server_context
+from kube_actors.apiserver.auth.pki import client_context
 from kube_actors.apiserver.http import Endpoint, Limits
 from kube_actors.apiserver.http.multiplexed import serve_connection
-from kube_actors.apiserver.who import create_authority, issue_server, server_context
-from kube_actors.apiserver.who.pki import client_context
 from tests.apiserver.http.loopback import GONE, served
 
 pytestmark = pytest.mark.anyio

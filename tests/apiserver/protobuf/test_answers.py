@@ -9,7 +9,7 @@ from kube_actors.apiserver import create_app, protobuf
 from kube_actors.apiserver.protobuf import openapi
 from kube_actors.apiserver.protobuf.messages import message_class
 from tests.apiserver.custom.kinds import CRONTABS, GROUP, crontab, definition, established, site
-from tests.apiserver.doors.exchange import Exchange
+from tests.apiserver.endpoints.exchange import Exchange
 from tests.apiserver.world import MAPS, config_map, decoded, fill, names, world
 
 pytestmark = pytest.mark.anyio

@@ -10,7 +10,7 @@ import pytest
 
 from kube_actors.api import Object
 from kube_actors.apiserver import create_app
-from tests.apiserver.doors.exchange import Exchange
+from tests.apiserver.endpoints.exchange import Exchange
 from tests.apiserver.recorded.questions import objects
 from tests.apiserver.rules.table import collection
 from tests.apiserver.world import PODS, World, world

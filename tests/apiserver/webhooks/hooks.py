@@ -10,7 +10,7 @@ from typing import Any
 import attrs
 import orjson
 
-from kube_actors.apiserver.who import create_authority, issue_server, server_context
+from kube_actors.apiserver.auth import create_authority, issue_server, server_context
 from tests.apiserver.http.loopback import served
 
 Answering = Callable[[Any], Awaitable[Any]]

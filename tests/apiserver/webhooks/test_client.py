@@ -15,10 +15,10 @@ from anyio.streams.tls import TLSListener, TLSStream
 
 from kube_actors.actor import Clock
 from kube_actors.api.errors import Resource
+from kube_actors.apiserver.auth import create_authority, issue_server, server_context
 from kube_actors.apiserver.cache import WatchCache
 from kube_actors.apiserver.objects import encode_value, object_key
 from kube_actors.apiserver.webhooks import Hook, WebhookClient, WebhookFailed
-from kube_actors.apiserver.who import create_authority, issue_server, server_context
 from kube_actors.store.messages import Event, EventType, KeyValue, Watched
 from tests.apiserver.webhooks.hooks import webhook
 

@@ -13,7 +13,7 @@ from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.serialization import Encoding
 from cryptography.x509.oid import NameOID
 
-from kube_actors.apiserver.who import create_authority, sign_request
+from kube_actors.apiserver.auth import create_authority, sign_request
 from kube_actors.controllers.certificates import certificate_requests
 from tests.controllers.world import START_S, World
 

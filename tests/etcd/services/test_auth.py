@@ -51,7 +51,7 @@ async def token_of(door: Side) -> str:
 async def test_a_token_is_good_at_every_member_while_it_is_used(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr("kube_actors.store.access.tokens.TTL_S", 10)
+    monkeypatch.setattr("kube_actors.store.auth.tokens.TTL_S", 10)
     async with guarded() as (_, doors):
         token = await token_of(doors[1])
         for door in doors:

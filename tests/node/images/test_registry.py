@@ -11,7 +11,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kube_actors.apiserver.who import pki
+from kube_actors.apiserver.auth import pki
 from kube_actors.node.images import BadImage
 from kube_actors.node.images.challenges import parse_challenges
 from tests.node.images.mock_registry import Content, pulled

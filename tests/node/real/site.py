@@ -12,7 +12,7 @@ import pytest
 import yaml
 
 from kube_actors.api import Object, StatusError
-from kube_actors.apiserver.who.pki import client_context
+from kube_actors.apiserver.auth.pki import client_context
 from kube_actors.testing import BlockingCluster
 from tests.polling import until
 

@@ -11,7 +11,7 @@ import pytest
 from kube_actors.api import StatusError
 from kube_actors.node.runtimes import ContainerState
 from kube_actors.node.runtimes.process.container import ProcessContainer
-from kube_actors.node.runtimes.process.place.bundle import oci_program, oci_version
+from kube_actors.node.runtimes.process.sandbox.bundle import oci_program, oci_version
 from tests.node.real.site import IMAGE, Site, box
 from tests.node.real.test_contract import MODES, VOLUME
 

@@ -4,7 +4,7 @@ from functools import cache
 
 import anyio
 
-from kube_actors.node.runtimes.process.place.launching import Launcher
+from kube_actors.node.runtimes.process.sandbox.launching import Launcher
 
 
 @cache

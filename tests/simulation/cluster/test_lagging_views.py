@@ -10,8 +10,8 @@ import pytest
 
 from kube_actors import Cluster, Timings
 from kube_actors.actor import Clock, MemoryNetwork
-from kube_actors.actor.talk import Envelope
-from kube_actors.actor.talk.envelope import CALL, ITEM
+from kube_actors.actor.messaging import Envelope
+from kube_actors.actor.messaging.envelope import CALL, ITEM
 from kube_actors.api import StatusError
 from kube_actors.cluster import NodeSpec
 from kube_actors.node import Script, Stage

@@ -240,7 +240,7 @@ def test_the_checker_and_recordings_stand_alone(part: str) -> None:
     )
     ours = {"kube_actors", "kube_actors.simulation", module}
     # Histories and recordings are data at rest: they are read at a boundary.
-    alone = (module, "kube_actors.boundary", "kube_actors.host")
+    alone = (module, "kube_actors.serialization", "kube_actors.host")
     others = [
         name for name in done.stdout.split() if name not in ours and not name.startswith(alone)
     ]

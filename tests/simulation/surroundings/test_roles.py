@@ -2,7 +2,7 @@
 
 import kube_actors.store.member.raft_wire  # noqa: F401  makes Raft's messages ones that can be sent
 from kube_actors import raft
-from kube_actors.actor.talk import CALL, CANCEL, TELL, Envelope, Frame, encode
+from kube_actors.actor.messaging import CALL, CANCEL, TELL, Envelope, Frame, encode
 from kube_actors.simulation import Recording
 from kube_actors.simulation.surroundings.roles import RolesHeard
 

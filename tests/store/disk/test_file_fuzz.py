@@ -20,8 +20,8 @@ from kube_actors.actor import Blob
 from kube_actors.raft import ConfigState, Entry, HardState, SnapshotMetadata
 from kube_actors.store import CorruptLog, DiskFailed, FileDisk, Put, Txn, decode_saved, encode_saved
 from kube_actors.store.disk import Recovered, StateSnapshot
-from kube_actors.store.disk.log_files import LogFiles
 from kube_actors.store.disk.records import BadRecord, unpack_records
+from kube_actors.store.disk.wal import LogFiles
 from kube_actors.store.messages import ActivateAlarm, AlarmKind, Batch, Command, encode_batch
 from kube_actors.store.state import BadSnapshot, State, decode_state, encode_state
 

@@ -16,10 +16,10 @@ from kube_actors.raft import Entry, EntryType
 from kube_actors.store import CorruptLog
 from kube_actors.store.disk import BadFrame, TornTail, pack_frame, read_frames
 from kube_actors.store.disk.frames import ALIGNMENT, FULL, HIDDEN, LogFrame, pack_log_frame
-from kube_actors.store.disk.log_files import LogFiles
 from kube_actors.store.disk.records import pack_records, unpack_records
 from kube_actors.store.disk.recovery import read_log
 from kube_actors.store.disk.sectors import SECTOR, blank_sectors, hidden_bytes_max, hide, reveal
+from kube_actors.store.disk.wal import LogFiles
 
 LOG = 7
 UNWRITTEN = 4096

@@ -4,7 +4,7 @@ import anyio
 import pytest
 
 from kube_actors.actor import ActorCrashed, Address
-from kube_actors.actor.talk import CALL, FAIL, Envelope, decode, encode
+from kube_actors.actor.messaging import CALL, FAIL, Envelope, decode, encode
 from kube_actors.store import member_address
 from kube_actors.store.group import WatchLeader
 from kube_actors.store.group.leader_watch import HASTE

@@ -15,7 +15,7 @@ from kube_actors.raft import HardState
 from kube_actors.store import FileDisk
 from kube_actors.store.disk import DiskShort
 from kube_actors.store.state import Keyspace
-from tests.store.disk.test_log import entry
+from tests.store.disk.test_wal import entry
 from tests.store.groups import open_group, put, write_until_it_works
 
 

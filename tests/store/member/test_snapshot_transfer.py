@@ -12,7 +12,7 @@ from kube_actors.store.disk import StateSnapshot
 from kube_actors.store.member.snapshot_transfers import EncodedState
 from kube_actors.store.saved import encode_saved
 from kube_actors.store.state import State, decoding, encode_state
-from kube_actors.store.state.steps import run
+from kube_actors.store.state.incremental import run
 from tests.store.groups import Group, open_group, put, write_until_it_works
 
 OPTIONS = {"snapshot_entries": 20, "keep_entries": 5, "snapshot_chunk_bytes": 2000}

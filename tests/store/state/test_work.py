@@ -10,8 +10,8 @@ from kube_actors.actor import Blob
 from kube_actors.store.messages import Command, DeleteRange, KeyValue, Put, Txn
 from kube_actors.store.state import State, decode_state, decoding, encode_state
 from kube_actors.store.state.encoding import BLOCK_BYTES, DECODED_BYTES
+from kube_actors.store.state.incremental import run
 from kube_actors.store.state.keyspace import TRIM_CHANGES, Keyspace
-from kube_actors.store.state.steps import run
 
 HOT = b"hot"
 

@@ -11,7 +11,7 @@ from kube_actors.api.cel.program.environment import (
     Outcome,
     Program,
 )
-from kube_actors.api.cel.program.pieces import Lengthy, in_one_piece
+from kube_actors.api.cel.program.inline_budget import Lengthy, in_one_piece
 
 __all__ = [
     "CALL_COST_MAX",

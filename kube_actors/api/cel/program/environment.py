@@ -11,8 +11,8 @@ from kube_actors.api.cel.errors import CelError, CostExceeded, EvaluationError, 
 from kube_actors.api.cel.functions import STANDARD, Functions
 from kube_actors.api.cel.nodes import dotted_name
 from kube_actors.api.cel.program.compiler import Compiler
+from kube_actors.api.cel.program.inline_budget import PIECE, Lengthy
 from kube_actors.api.cel.program.parts import LIMIT, SPENT, Frame, Run
-from kube_actors.api.cel.program.pieces import PIECE, Lengthy
 from kube_actors.api.cel.syntax import parse
 from kube_actors.api.cel.types import Struct, Type
 from kube_actors.api.cel.values import weight

@@ -5,7 +5,7 @@ from typing import Any
 
 from kube_actors.api import Object, errors
 from kube_actors.api.validation import MIRROR
-from kube_actors.apiserver.admission.node.refused import Refused
+from kube_actors.apiserver.admission.node.errors import Refused
 from kube_actors.apiserver.cache import WatchCache
 from kube_actors.apiserver.objects import references
 

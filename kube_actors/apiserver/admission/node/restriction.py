@@ -4,8 +4,8 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 from kube_actors.api import Kind, Object, errors
-from kube_actors.apiserver.admission.node import own, pods
-from kube_actors.apiserver.admission.node.refused import Refused
+from kube_actors.apiserver.admission.node import own_objects, pods
+from kube_actors.apiserver.admission.node.errors import Refused
 from kube_actors.apiserver.cache import WatchCache
 from kube_actors.apiserver.request import User
 
@@ -13,9 +13,9 @@ _NODES, _PODS, _CLAIMS = ("", "nodes"), ("", "pods"), ("", "persistentvolumeclai
 _WRITES = ("create", "update", "patch", "delete")
 # What bears its node's name, and where it lies.
 _OWN: dict[tuple[str, str], Callable[[str, Object], None]] = {
-    _NODES: own.check_node,
-    ("coordination.k8s.io", "leases"): own.check_lease,
-    ("storage.k8s.io", "csinodes"): own.check_csi_node,
+    _NODES: own_objects.check_node,
+    ("coordination.k8s.io", "leases"): own_objects.check_lease,
+    ("storage.k8s.io", "csinodes"): own_objects.check_csi_node,
 }
 
 
@@ -27,15 +27,15 @@ def restrict_create(user: User, cache: WatchCache, kind: Kind, obj: Object) -> N
         if resource in _OWN:
             _OWN[resource](node, obj)
         if resource == _NODES:
-            own.check_new_node(node, obj)
+            own_objects.check_new_node(node, obj)
         elif resource == _PODS:
             pods.check_new_pod(node, obj, cache)
         elif resource == _CLAIMS:
             raise Refused("may only update PVC status")
         elif resource == ("resource.k8s.io", "resourceslices"):
-            own.check_new_slice(node, obj)
+            own_objects.check_new_slice(node, obj)
         elif resource == ("certificates.k8s.io", "certificatesigningrequests"):
-            own.check_signing_request(user.name, obj)
+            own_objects.check_signing_request(user.name, obj)
 
 
 def restrict_update(user: User, kind: Kind, subresource: str, new: Object, old: Object) -> None:
@@ -46,11 +46,11 @@ def restrict_update(user: User, kind: Kind, subresource: str, new: Object, old: 
         if resource in _OWN:
             _OWN[resource](node, old)
         if resource == _NODES:
-            own.check_changed_node(node, new, old)
+            own_objects.check_changed_node(node, new, old)
         elif resource == _PODS:
             pods.check_changed_pod(node, subresource, new, old)
         elif resource == _CLAIMS:
-            own.check_changed_claim(node, subresource, new, old)
+            own_objects.check_changed_claim(node, subresource, new, old)
 
 
 def restrict_delete(user: User, kind: Kind, old: Object, subresource: str = "") -> None:

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterator
 
 from kube_actors.api import Object, errors
-from kube_actors.apiserver.admission.node.refused import Refused
+from kube_actors.apiserver.admission.node.errors import Refused
 from kube_actors.apiserver.cache import WatchCache
 from kube_actors.apiserver.objects import references
 from kube_actors.apiserver.request import User

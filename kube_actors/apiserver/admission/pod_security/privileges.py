@@ -3,7 +3,7 @@
 from typing import Any
 
 from kube_actors.api import Object
-from kube_actors.apiserver.admission.pod_security.offenders import (
+from kube_actors.apiserver.admission.pod_security.violation_details import (
     Finding,
     containers_of,
     counted,

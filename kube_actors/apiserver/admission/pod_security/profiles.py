@@ -4,7 +4,7 @@ from collections.abc import Callable, Collection
 from typing import Any
 
 from kube_actors.api import Object, quote
-from kube_actors.apiserver.admission.pod_security.offenders import (
+from kube_actors.apiserver.admission.pod_security.violation_details import (
     Finding,
     containers_of,
     counted,

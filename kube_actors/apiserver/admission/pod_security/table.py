@@ -7,8 +7,8 @@ from attrs import frozen
 
 from kube_actors.api import Object
 from kube_actors.apiserver.admission.pod_security import host, privileges, profiles
-from kube_actors.apiserver.admission.pod_security.offenders import Finding
 from kube_actors.apiserver.admission.pod_security.policy import Demand
+from kube_actors.apiserver.admission.pod_security.violation_details import Finding
 
 Check = Callable[[Object, Object], Finding | None]
 

@@ -6,6 +6,7 @@ reinvocation. All of it is pure: the verb handlers make the calls.
 """
 
 from kube_actors.apiserver.admission.webhooks.registered import AdmissionWebhooks, Webhook
+from kube_actors.apiserver.admission.webhooks.reinvocation import Rounds
 from kube_actors.apiserver.admission.webhooks.reviews import (
     JSON_PATCH,
     Review,
@@ -14,7 +15,6 @@ from kube_actors.apiserver.admission.webhooks.reviews import (
     read_answer,
     review,
 )
-from kube_actors.apiserver.admission.webhooks.rounds import Rounds
 
 __all__ = [
     "JSON_PATCH",

@@ -4,6 +4,7 @@ from collections.abc import Iterable
 
 from kube_actors.api import Object
 from kube_actors.api.selectors import aggregated_rules
+from kube_actors.apiserver.auth import RBAC_GROUP
 from kube_actors.apiserver.bootstrap.policy.bindings import (
     CLUSTER_BINDINGS,
     NAMESPACE_BINDINGS,
@@ -17,7 +18,6 @@ from kube_actors.apiserver.bootstrap.policy.cluster_roles import (
 from kube_actors.apiserver.bootstrap.policy.controller_roles import CONTROLLERS
 from kube_actors.apiserver.bootstrap.policy.namespace_roles import KUBE_PUBLIC, KUBE_SYSTEM
 from kube_actors.apiserver.bootstrap.policy.table import read_table
-from kube_actors.apiserver.who import RBAC_GROUP
 
 _AGGREGATE = "rbac.authorization.k8s.io/aggregate-to-"
 # The roles that gather others, each with the one above it that gathers it.

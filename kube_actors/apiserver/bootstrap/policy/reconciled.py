@@ -5,7 +5,7 @@ k8s.io/component-helpers/auth/rbac/reconciliation.
 """
 
 from kube_actors.api import Object
-from kube_actors.apiserver.who import uncovered
+from kube_actors.apiserver.auth import uncovered
 
 _AUTOUPDATE = "rbac.authorization.kubernetes.io/autoupdate"
 

@@ -40,12 +40,12 @@ from kube_actors.controllers.workloads.deployment import rollout
 from kube_actors.controllers.workloads.deployment import status as statuses
 from kube_actors.controllers.workloads.deployment.new_replicaset import make_new, revision_effects
 from kube_actors.controllers.workloads.deployment.replicasets import RevisionRecord, revision_record
+from kube_actors.controllers.workloads.deployment.rollout_state import Situation, survey
 from kube_actors.controllers.workloads.deployment.scaling import (
     resize,
     scale_changed,
     scale_effects,
 )
-from kube_actors.controllers.workloads.deployment.situation import Situation, survey
 
 
 @frozen

@@ -10,8 +10,8 @@ from kube_actors.controllers.loop import Create, Effect, Emit, Patch, Round, ref
 from kube_actors.controllers.objects import find_condition, write_status
 from kube_actors.controllers.workloads.deployment import replicasets, rollout
 from kube_actors.controllers.workloads.deployment import status as statuses
+from kube_actors.controllers.workloads.deployment.rollout_state import Situation
 from kube_actors.controllers.workloads.deployment.scaling import scaled_event
-from kube_actors.controllers.workloads.deployment.situation import Situation
 
 
 def revision_effects(situation: Situation, round_: Round) -> list[Effect]:

@@ -10,7 +10,7 @@ from kube_actors.controllers.loop import Effect, Emit, Patch, reference_to
 from kube_actors.controllers.workloads.deployment import replicasets, rollout
 from kube_actors.controllers.workloads.deployment.replicasets import RevisionRecord
 from kube_actors.controllers.workloads.deployment.rollout import Strategy
-from kube_actors.controllers.workloads.deployment.situation import Situation
+from kube_actors.controllers.workloads.deployment.rollout_state import Situation
 
 
 def scale_changed(situation: Situation) -> bool:

@@ -30,13 +30,13 @@ from kube_actors.controllers.objects import (
     workload_selector,
     write_status,
 )
-from kube_actors.controllers.workloads.job.counting import Count, count
-from kube_actors.controllers.workloads.job.ending import (
+from kube_actors.controllers.workloads.job.completion import (
     Ending,
     deadline_left_s,
     final_condition,
     judge_ending,
 )
+from kube_actors.controllers.workloads.job.counting import Count, count
 from kube_actors.controllers.workloads.job.failure_policy import judge_failure
 from kube_actors.controllers.workloads.job.pods import MOVED_MAX, growth, surplus
 from kube_actors.controllers.workloads.job.records import (

@@ -11,8 +11,8 @@ from attrs import frozen
 
 from kube_actors.controllers.loop import Effect, Emit, Round
 from kube_actors.controllers.objects import find_condition, set_condition
+from kube_actors.controllers.workloads.job.completion import ANNOUNCED, Ending
 from kube_actors.controllers.workloads.job.counting import Count
-from kube_actors.controllers.workloads.job.ending import ANNOUNCED, Ending
 from kube_actors.controllers.workloads.job.records import JobPod, JobState
 
 

@@ -27,7 +27,7 @@ from kube_actors.controllers.loop import (
     own_key,
     split_key,
 )
-from kube_actors.controllers.workloads.job.ending import final_condition
+from kube_actors.controllers.workloads.job.completion import final_condition
 from kube_actors.controllers.workloads.job.records import CONTROLLER, OWNER_LABEL, TRACKING
 
 

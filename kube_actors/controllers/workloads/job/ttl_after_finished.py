@@ -14,7 +14,7 @@ from kube_actors.controllers.loop import (
     whole,
 )
 from kube_actors.controllers.objects import workload
-from kube_actors.controllers.workloads.job.ending import final_condition
+from kube_actors.controllers.workloads.job.completion import final_condition
 
 
 def reconcile(job: Object, round_: Round) -> tuple[Effect, ...]:

@@ -20,7 +20,6 @@ import anyio
 from anyio.abc import TaskGroup
 from attrs import evolve
 
-from kube_actors.boundary import make_private_directory, remove_tree
 from kube_actors.node.images import HeldImage
 from kube_actors.node.runtimes import protocol
 from kube_actors.node.runtimes.cri import configs
@@ -40,6 +39,7 @@ from kube_actors.node.runtimes.protocol import (
 )
 from kube_actors.node.runtimes.security import Limits
 from kube_actors.node.runtimes.session import Session, SessionConfig
+from kube_actors.serialization import make_private_directory, remove_tree
 
 _PULL_S, _AGAIN_S = 3600.0, 5.0
 CHECK_S = 10.0

@@ -13,7 +13,7 @@ from anyio.abc import ByteStream
 from anyio.streams.buffered import BufferedByteReceiveStream
 
 from kube_actors.actor.loop import only
-from kube_actors.client.talks import spdy
+from kube_actors.client.streaming import spdy
 from kube_actors.node.runtimes.protocol import RuntimeRefused
 from kube_actors.node.runtimes.session import Session
 

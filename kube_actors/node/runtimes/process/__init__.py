@@ -6,8 +6,8 @@ descriptor, and dies with the process that owns it, however that dies.
 
 from kube_actors.node.runtimes.process.group import ProcessGroup, behind_shell, group_members
 from kube_actors.node.runtimes.process.log_files import FILE_BYTES_MAX, last_words, read_log
-from kube_actors.node.runtimes.process.place import Volumes, oci_program
 from kube_actors.node.runtimes.process.runtime import ProcessRuntime
+from kube_actors.node.runtimes.process.sandbox import Volumes, oci_program
 from kube_actors.node.runtimes.process.watch import GroupWatch
 
 __all__ = [

@@ -11,7 +11,7 @@ from kube_actors.node.images import Image
 from kube_actors.node.runtimes.process.cgroups import Cgroup
 from kube_actors.node.runtimes.process.group import ProcessGroup, Stdin, family
 from kube_actors.node.runtimes.process.log_files import LogFile, last_words
-from kube_actors.node.runtimes.process.place import BundlePlace, Place
+from kube_actors.node.runtimes.process.sandbox import BundlePlace, Place
 from kube_actors.node.runtimes.process.session import AttachedSession
 from kube_actors.node.runtimes.process.watch import REAP_S_MAX
 from kube_actors.node.runtimes.protocol import (

@@ -4,10 +4,10 @@ from pathlib import Path
 
 import anyio
 
-from kube_actors.boundary import make_private_directory, remove_tree
 from kube_actors.node.runtimes.process.container import ProcessContainer
 from kube_actors.node.runtimes.process.group import kill_marked, start_ticks
-from kube_actors.node.runtimes.process.keeper import kill_group
+from kube_actors.node.runtimes.process.reaper import kill_group
+from kube_actors.serialization import make_private_directory, remove_tree
 
 LOOK_S = 0.25
 

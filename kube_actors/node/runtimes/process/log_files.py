@@ -15,9 +15,9 @@ from typing import Protocol
 import anyio
 from attrs import field, frozen
 
-from kube_actors.boundary import make_private_directory, private_opener
 from kube_actors.node.runtimes.protocol import LogQuery
 from kube_actors.node.timestamps import format_log_timestamp
+from kube_actors.serialization import make_private_directory, private_opener
 
 LINE_BYTES_MAX = 16384
 FILE_BYTES_MAX = 10 * 1024 * 1024

@@ -8,11 +8,10 @@ from pathlib import Path
 
 from attrs import Factory, define, evolve
 
-from kube_actors.boundary import remove_tree
 from kube_actors.node.images import PYTHON, BadImage, Catalogue, Image, ImageStore, StoredImage
 from kube_actors.node.runtimes.process.cgroups import Cgroup
 from kube_actors.node.runtimes.process.container import ProcessContainer
-from kube_actors.node.runtimes.process.place import (
+from kube_actors.node.runtimes.process.sandbox import (
     BundlePlace,
     LinkedPlace,
     MountedPlace,
@@ -29,6 +28,7 @@ from kube_actors.node.runtimes.protocol import (
     SandboxConfig,
     SandboxStatus,
 )
+from kube_actors.serialization import remove_tree
 
 
 @define

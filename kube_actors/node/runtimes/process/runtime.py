@@ -16,7 +16,6 @@ from pathlib import Path
 import anyio
 from attrs import evolve
 
-from kube_actors.boundary import make_private_directory
 from kube_actors.network import NodeNetwork
 from kube_actors.node.images import Catalogue, Image
 from kube_actors.node.runtimes.process.cgroups import find_parents
@@ -25,14 +24,14 @@ from kube_actors.node.runtimes.process.exec import ProcessExec
 from kube_actors.node.runtimes.process.group import kill_marked
 from kube_actors.node.runtimes.process.leftovers import Stragglers, clear_leftovers
 from kube_actors.node.runtimes.process.log_files import read_log
-from kube_actors.node.runtimes.process.place import (
+from kube_actors.node.runtimes.process.pod import ProcessPod
+from kube_actors.node.runtimes.process.pulls import Pulls
+from kube_actors.node.runtimes.process.sandbox import (
     Isolation,
     PodNamespaces,
     oci_program,
     oci_version,
 )
-from kube_actors.node.runtimes.process.pod import ProcessPod
-from kube_actors.node.runtimes.process.pulls import Pulls
 from kube_actors.node.runtimes.process.sessions import attach, beside, talk
 from kube_actors.node.runtimes.process.stats import tree_stats
 from kube_actors.node.runtimes.process.watch import REAP_S_MAX, GroupWatch
@@ -54,6 +53,7 @@ from kube_actors.node.runtimes.protocol import (
 )
 from kube_actors.node.runtimes.security import Limits
 from kube_actors.node.runtimes.session import Session, SessionConfig
+from kube_actors.serialization import make_private_directory
 
 Images = Mapping[str, Image | tuple[str, ...]]
 

@@ -14,7 +14,7 @@ import anyio
 from attrs import frozen
 
 from kube_actors.node.runtimes.process.group import ProcessGroup
-from kube_actors.node.runtimes.process.keeper import Keeper
+from kube_actors.node.runtimes.process.reaper import Keeper
 
 REAP_S_MAX = 5.0
 _INF = float("inf")

@@ -6,6 +6,6 @@ the node changes, so these plugins must read nothing else.
 """
 
 from kube_actors.scheduler.plugins.node.affinity import UNNAMED
-from kube_actors.scheduler.plugins.node.answering import ask, refuse
+from kube_actors.scheduler.plugins.node.runner import ask, refuse
 
 __all__ = ["UNNAMED", "ask", "refuse"]

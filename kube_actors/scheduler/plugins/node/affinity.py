@@ -1,7 +1,7 @@
 """NodeAffinity plugin: filters by node selector and required terms, scores by preferred terms."""
 
 from kube_actors.api.selectors import allows
-from kube_actors.scheduler.picture import Misfit, NodeState
+from kube_actors.scheduler.cache import Misfit, NodeState
 from kube_actors.scheduler.pods import Needs
 
 UNMATCHED = Misfit("NodeAffinity", ("node(s) didn't match Pod's node affinity/selector",))

@@ -1,6 +1,6 @@
 """NodeResourcesBalancedAllocation: CPU and memory of a node should fill up evenly."""
 
-from kube_actors.scheduler.picture import NodeState
+from kube_actors.scheduler.cache import NodeState
 from kube_actors.scheduler.pods import Needs
 
 

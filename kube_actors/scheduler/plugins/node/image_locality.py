@@ -6,7 +6,7 @@ would heap up on the first node that pulled it.
 
 from collections.abc import Mapping
 
-from kube_actors.scheduler.picture import NodeState
+from kube_actors.scheduler.cache import NodeState
 from kube_actors.scheduler.pods import Needs
 
 MEGABYTE = 1024 * 1024

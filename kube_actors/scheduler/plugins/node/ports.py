@@ -1,7 +1,7 @@
 """NodePorts plugin: a host port can be used once per node, address and protocol."""
 
 from kube_actors.api import ports_collide
-from kube_actors.scheduler.picture import Misfit, NodeState
+from kube_actors.scheduler.cache import Misfit, NodeState
 from kube_actors.scheduler.pods import Needs
 
 TAKEN = Misfit(

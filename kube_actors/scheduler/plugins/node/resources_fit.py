@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from itertools import pairwise
 
-from kube_actors.scheduler.picture import Misfit, NodeState
+from kube_actors.scheduler.cache import Misfit, NodeState
 from kube_actors.scheduler.plugins.profile import Scoring, Strategy
 from kube_actors.scheduler.pods import Needs
 

@@ -1,7 +1,7 @@
 """TaintToleration plugin: filters by NoSchedule and NoExecute, scores by PreferNoSchedule."""
 
 from kube_actors.api import repelled
-from kube_actors.scheduler.picture import Misfit, NodeState
+from kube_actors.scheduler.cache import Misfit, NodeState
 from kube_actors.scheduler.pods import Needs
 
 TAINTED = Misfit("TaintToleration", ("node(s) had untolerated taint(s)",))

@@ -1,7 +1,7 @@
 """NodeUnschedulable plugin: a cordoned node accepts only pods that tolerate its taint."""
 
 from kube_actors.api import UNSCHEDULABLE, Taint, repelled
-from kube_actors.scheduler.picture import Misfit, NodeState
+from kube_actors.scheduler.cache import Misfit, NodeState
 from kube_actors.scheduler.pods import Needs
 
 _TAINT = (Taint(UNSCHEDULABLE, "", "NoSchedule"),)

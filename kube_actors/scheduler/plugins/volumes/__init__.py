@@ -5,7 +5,7 @@ filters, and ``choose_volumes`` returns the volume bindings to write before the 
 without claims or disks skip these plugins.
 """
 
-from kube_actors.scheduler.picture import Snapshot
+from kube_actors.scheduler.cache import Snapshot
 from kube_actors.scheduler.plugins.rule import Rule
 from kube_actors.scheduler.plugins.volumes import (
     binding,

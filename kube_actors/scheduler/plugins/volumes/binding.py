@@ -10,7 +10,7 @@ from collections.abc import Iterable
 import attrs
 
 from kube_actors.api.storage import NO_PROVISIONER, Claim, smallest
-from kube_actors.scheduler.picture import Misfit, NodeState, Snapshot, Storage
+from kube_actors.scheduler.cache import Misfit, NodeState, Snapshot, Storage
 from kube_actors.scheduler.plugins.rule import EachNode, Rule
 from kube_actors.scheduler.pods import PodInfo
 

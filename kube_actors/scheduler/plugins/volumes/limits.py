@@ -2,7 +2,7 @@
 
 from collections import Counter
 
-from kube_actors.scheduler.picture import Misfit, NodeState, Snapshot, Storage
+from kube_actors.scheduler.cache import Misfit, NodeState, Snapshot, Storage
 from kube_actors.scheduler.plugins.rule import EachNode, Rule
 from kube_actors.scheduler.pods import PodInfo
 

@@ -1,6 +1,6 @@
 """VolumeRestrictions: some disks and claims are for one pod, or one node, at a time."""
 
-from kube_actors.scheduler.picture import Misfit, NodeState, Snapshot
+from kube_actors.scheduler.cache import Misfit, NodeState, Snapshot
 from kube_actors.scheduler.plugins.rule import EachNode, Rule
 from kube_actors.scheduler.pods import PodInfo
 

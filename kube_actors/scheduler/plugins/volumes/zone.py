@@ -1,6 +1,6 @@
 """VolumeZone: a volume whose labels name zones or regions is mounted by nodes in them only."""
 
-from kube_actors.scheduler.picture import Misfit, NodeState, Snapshot
+from kube_actors.scheduler.cache import Misfit, NodeState, Snapshot
 from kube_actors.scheduler.plugins.rule import EachNode, Rule
 from kube_actors.scheduler.pods import PodInfo
 

@@ -8,7 +8,7 @@ to go does not count as living.
 import orjson
 
 from kube_actors.actor import MalformedMessage
-from kube_actors.actor.talk import CALL, Envelope, decode
+from kube_actors.actor.messaging import CALL, Envelope, decode
 from kube_actors.client import ApiRequest
 from kube_actors.simulation.cluster.history import Change, History
 from kube_actors.simulation.cluster.promises import Breaches

@@ -9,7 +9,7 @@ from typing import Final
 import orjson
 
 from kube_actors.actor import Frame
-from kube_actors.actor.talk import Envelope
+from kube_actors.actor.messaging import Envelope
 from kube_actors.simulation.cluster.promises import Breaches
 
 COMPONENTS: Final = ("controller/", "controllers/", "scheduler/", "kubelet/", "proxy/")

@@ -9,10 +9,10 @@ from kube_actors.actor import Actor
 from kube_actors.simulation.patching import Patch, inside
 from kube_actors.store import MemberConfig
 
-greetings = inside("kube_actors.store.group.greetings")
+greetings = inside("kube_actors.store.group.handshake")
 incarnation = inside("kube_actors.store.group.incarnation")
 rebuild = inside("kube_actors.store.group.rebuild")
-upkeep = inside("kube_actors.store.member.upkeep")
+upkeep = inside("kube_actors.store.member.maintenance")
 
 
 def begins_after_a_while(patch: Patch) -> None:

@@ -9,10 +9,10 @@ from kube_actors.simulation.patching import Patch, inside
 
 alarms = inside("kube_actors.store.state.alarms")
 feeds = inside("kube_actors.store.watch.feeds")
-keeper = inside("kube_actors.store.member.leases.keeper")
+keeper = inside("kube_actors.store.member.leases.lessor")
 deadlines = inside("kube_actors.store.member.leases.deadlines")
 keyspace = inside("kube_actors.store.state.keyspace")
-log_files = inside("kube_actors.store.disk.log_files")
+log_files = inside("kube_actors.store.disk.wal")
 proposals = inside("kube_actors.store.member.proposals")
 requests = inside("kube_actors.store.member.requests")
 sessions = inside("kube_actors.store.state.sessions")

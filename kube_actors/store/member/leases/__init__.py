@@ -4,6 +4,6 @@ A member uses ``LeaseKeeper``; the deadline heap ``Expiry`` is internal to it. T
 are part of the replicated state.
 """
 
-from kube_actors.store.member.leases.keeper import LeaseKeeper
+from kube_actors.store.member.leases.lessor import LeaseKeeper
 
 __all__ = ["LeaseKeeper"]

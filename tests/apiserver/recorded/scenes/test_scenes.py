@@ -6,10 +6,10 @@ import re
 import orjson
 import pytest
 
+from tests.apiserver.auth.test_tokens import KEY
 from tests.apiserver.recorded.scenes.comparing import differences, known_differences
 from tests.apiserver.recorded.scenes.playing import SUBJECTS, outcomes_of, play
 from tests.apiserver.recorded.test_recorded import asker
-from tests.apiserver.who.test_tokens import KEY
 
 
 @pytest.mark.anyio

@@ -1,0 +1,306 @@
+"""One message as its receiver holds it, with the means to answer.
+
+Answers go straight to the asking task, not through its mailbox. A caller that stops waiting, or
+whose deadline passes, is seen here as ``cancelled``; answering it then does nothing. A stream is
+opened with ``open`` and fed through the writer it gives.
+"""
+
+import math
+from typing import Any, Literal, Protocol
+
+import anyio
+
+from kube_actors._compat_hooks import OldAttribute
+from kube_actors.actor.address import Address
+from kube_actors.actor.errors import ActorError, MalformedMessage
+from kube_actors.actor.loop import Parking
+from kube_actors.actor.messaging.envelope import (
+    CALL,
+    EMPTY,
+    END,
+    FAIL,
+    ITEM,
+    KEEPALIVE,
+    REPLY,
+    STREAM,
+    TELL,
+    Envelope,
+)
+from kube_actors.actor.messaging.frame import Frame
+from kube_actors.actor.messaging.sender import Speaker
+from kube_actors.actor.messaging.window import AGAIN_S, AGAIN_S_MAX, Outflow
+from kube_actors.actor.messaging.wire import decode, encode
+
+_EXPECTS: tuple[Literal["nothing", "reply", "stream"], ...] = ("nothing", "reply", "stream")
+
+
+class Receiver(Speaker, Protocol):
+    """What a delivery needs of the port that received it."""
+
+    def forget(self, delivery: "Delivery") -> None:
+        """Take note that a delivery was answered in full, or is not waited for any more."""
+
+
+class Delivery:
+    """A received message and the way back to its sender."""
+
+    __slots__ = (
+        "_cancelled",
+        "_envelope",
+        "_expires_s",
+        "_message",
+        "_parking",
+        "_port",
+        "closed",
+        "writer",
+    )
+
+    def __init__(self, port: Receiver, envelope: Envelope) -> None:
+        self._port = port
+        self._envelope = envelope
+        self._message: Any = None
+        self._cancelled = False
+        self._parking: Parking | None = None
+        self._expires_s = port.time() + envelope.amount if envelope.kind == CALL else math.inf
+        self.closed = envelope.kind == TELL
+        self.writer: StreamWriter | None = None
+
+    @property
+    def source(self) -> Address:
+        """The address of the actor that said it."""
+        return self._envelope.source
+
+    @property
+    def message(self) -> Any:
+        """The decoded message; decoded when taken out of the mailbox."""
+        return self._message
+
+    @property
+    def expects(self) -> Literal["nothing", "reply", "stream"]:
+        """What its sender waits for: it came by ``tell``, ``call`` or ``stream``."""
+        return _EXPECTS[self._envelope.kind]
+
+    @property
+    def key(self) -> tuple[Address, int]:
+        """The conversation it began: the sender's address and number, unique for its life."""
+        return self._envelope.source, self._envelope.number
+
+    def read(self) -> None:
+        """Decode; raises MalformedMessage."""
+        self._message = decode(self._envelope.frame)
+
+    def forget_message(self) -> None:
+        """Let go of what was said: for a stream that stays open long after it was understood."""
+        self._message = None
+        self._envelope = self._envelope._replace(frame=EMPTY)
+
+    def bare(self) -> "Delivery":
+        """Return another of this conversation that holds only the way back."""
+        return Delivery(self._port, self._envelope._replace(frame=EMPTY))
+
+    def reply(self, message: Any) -> None:
+        """Answer a call; no-op when nothing is expected or the caller is gone."""
+        if self._envelope.kind == STREAM:
+            self.fail(MalformedMessage(f"{type(self._message).__name__} is called, not streamed"))
+        elif not self.closed:
+            frame = encode(message)
+            self._close()
+            self.answer(REPLY, frame)
+
+    def fail(self, error: ActorError) -> None:
+        """Raise ``error`` at the caller; no-op when nothing is expected or it is gone."""
+        if self.closed:
+            return
+        if self._envelope.kind == STREAM:
+            self.open().close(error)
+            return
+        frame = encode(error)
+        self._close()
+        self.answer(FAIL, frame)
+
+    @property
+    def cancelled(self) -> bool:
+        """The caller stopped waiting, went away, or its deadline passed."""
+        return self._cancelled or self._port.time() >= self._expires_s
+
+    @property
+    def remaining_s(self) -> float:
+        """The time until the caller's deadline; infinite for a stream."""
+        return self._expires_s - self._port.time()
+
+    async def wait_cancelled(self) -> None:
+        """Wait until ``cancelled``, also when it was answered meanwhile."""
+        if self.cancelled:
+            await anyio.lowlevel.checkpoint()
+            return
+        if self._parking is None:
+            self._parking = self._port.library.parking()
+        with anyio.CancelScope(deadline=self._expires_s):
+            await self._parking.wait()
+
+    def answer(self, kind: int, frame: Frame, amount: float = 0) -> None:
+        """Send an envelope of this conversation back to its sender."""
+        envelope, port = self._envelope, self._port
+        port.send(Envelope(kind, port.address, envelope.source, envelope.number, frame, amount))
+
+    def cancel(self) -> None:
+        """Take note that the other side is gone."""
+        self._cancelled = True
+        self.closed = True
+        if self._parking is not None:
+            self._parking.wake_all()
+        if self.writer is not None:
+            self.writer.gone()
+
+    def open(self) -> "StreamWriter":
+        """Begin to answer a stream.
+
+        When the message did not come by ``stream`` its caller is told so, and the writer is one
+        whose reader is gone.
+        """
+        if self.writer is None:
+            is_stream = self._envelope.kind == STREAM
+            # The amount of a call is its deadline, which may be infinite.
+            credit = int(self._envelope.amount) if is_stream else 0
+            self.writer = StreamWriter(self._port, self, credit)
+            if not is_stream:
+                name = type(self._message).__name__
+                self.fail(MalformedMessage(f"{name} is streamed, not called"))
+                self.writer.gone()
+            elif self.closed:
+                self.writer.gone()
+            else:
+                self._port.stream_opened()
+        return self.writer
+
+    def _close(self) -> None:
+        self.closed = True
+        self._port.forget(self)
+
+
+class StreamWriter:
+    """The sending end of a stream; the reader's credit bounds what is under way and what is kept.
+
+    It says how far it is with every keepalive, and over a link that loses until it is answered;
+    the reader says how far that is, and what lies between is sent again. So is the end.
+    """
+
+    __slots__ = (
+        "_again_s",
+        "_delivery",
+        "_end",
+        "_flow",
+        "_open",
+        "_parking",
+        "_port",
+        "_unsure",
+        "heard_s",
+    )
+
+    sent = OldAttribute()
+
+    def __init__(self, port: Receiver, delivery: Delivery, limit: int) -> None:
+        self._port = port
+        self._delivery = delivery
+        self._flow: Outflow[Frame] = Outflow(limit)
+        self._open = True
+        self._end: Frame | None = None
+        self._unsure = False
+        self._again_s = 0.0
+        self._parking: Parking | None = None
+        self.heard_s = port.time()
+
+    @property
+    def credit(self) -> int:
+        """Items that can be sent now without waiting."""
+        return self._flow.limit - self._flow.sent if self._open else 0
+
+    async def send(self, message: Any) -> None:
+        """Send one item, waiting for credit; BrokenResourceError when the reader is gone."""
+        while self._open and self._flow.sent >= self._flow.limit:
+            if self._parking is None:
+                self._parking = self._port.library.parking()
+            await self._parking.wait()
+        self.send_nowait(message)
+        await self._port.let_others_run()
+
+    def send_nowait(self, message: Any) -> None:
+        """Send one item now; WouldBlock without credit, BrokenResourceError without a reader."""
+        if not self._open:
+            raise anyio.BrokenResourceError
+        flow, port = self._flow, self._port
+        if flow.sent >= flow.limit:
+            raise anyio.WouldBlock
+        frame, size_bytes = encode(message), 0
+        if port.network.lossy or port.paused:
+            size_bytes = sum(map(len, frame.blobs), len(frame.header))
+            self._insist()
+        self._delivery.answer(ITEM, frame, flow.add(frame, size_bytes))
+
+    def close(self, error: ActorError | None = None) -> None:
+        """End the stream after what was sent, or fail it; no-op when it has ended."""
+        if self._open:
+            self._open = False
+            self._end = EMPTY if error is None else encode(error)
+            self._delivery.closed = True
+            self._port.forget(self._delivery)
+            # It stays for as long as its reader likes, and a request may be megabytes.
+            self._delivery = self._delivery.bare()
+            self.keep_alive()
+            self._wake()
+
+    def keep_alive(self) -> None:
+        """Say how far the stream is, or where it has ended."""
+        self._insist()
+        if self._end is not None:
+            self._delivery.answer(END, self._end, self._flow.sent)
+        elif self._open:
+            self._delivery.answer(KEEPALIVE, EMPTY, self._flow.sent)
+
+    def allow(self, limit: int) -> None:
+        """Raise how many items may have been sent in all."""
+        self.heard_s = self._port.time()
+        if self._flow.allow(limit):
+            self._again_s = min(self._again_s, AGAIN_S / 2)
+            self._wake()
+
+    def acknowledged(self, received: int) -> None:
+        """Hear up to which place the reader has all, and send what follows again."""
+        self.heard_s, before = self._port.time(), len(self._flow.kept)
+        missing = self._flow.confirm(received)
+        if len(self._flow.kept) < before:
+            self._again_s = min(self._again_s, AGAIN_S / 2)
+        # Without credit, or at the end, the reader has more to say.
+        self._unsure = bool(missing) or not self.credit
+        for place, frame in missing:
+            self._delivery.answer(ITEM, frame, place)
+
+    def gone(self) -> None:
+        """The reader is gone: wake whoever waits to send."""
+        self._open = self._unsure = False
+        self._end = None
+        self._flow.kept.clear()
+        self._wake()
+
+    def _insist(self) -> None:
+        """Ask soon whether it has come, if the link loses; ``_again_s`` is 0 without a timer."""
+        port = self._port
+        if port.network.loses(port.address, self._delivery.source):
+            self._unsure = True
+            if not self._again_s:
+                self._again_s = AGAIN_S
+                port.timers.after(AGAIN_S, self._ask_again)
+
+    def _ask_again(self) -> None:
+        port = self._port
+        asks = self._unsure and not port.paused and (self._open or self._end is not None)
+        self._unsure = False
+        if asks:
+            self.keep_alive()
+        self._again_s = min(self._again_s * 2, AGAIN_S_MAX) * self._unsure
+        if self._again_s:
+            port.timers.after(self._again_s, self._ask_again)
+
+    def _wake(self) -> None:
+        if self._parking is not None:
+            self._parking.wake_all()

@@ -1,0 +1,116 @@
+"""The conversations that others have begun with one port, and what they say about them later.
+
+A lossy network may repeat the start of one that is over, and lose the start or the end of a stream:
+so the last ones are remembered, and a stream's writer stays until its reader has heard its end.
+"""
+
+from kube_actors.actor.address import Address
+from kube_actors.actor.errors import ActorCrashed
+from kube_actors.actor.messaging.delivery import Delivery, StreamWriter
+from kube_actors.actor.messaging.envelope import (
+    CANCEL,
+    CREDIT,
+    DOUBT,
+    Envelope,
+    unheard_stream,
+    unknown_stream,
+)
+from kube_actors.actor.messaging.sender import Speaker
+from kube_actors.actor.messaging.undeliverable import failure
+
+DONE_MAX = 4096
+"""Conversations that have ended and are remembered; and as many ends that wait to be heard."""
+
+_Key = tuple[Address, int]
+
+
+class Requests:
+    """``open`` are the calls and streams that are not answered in full, received or not."""
+
+    __slots__ = ("_born_s", "_done", "_ending", "_port", "open")
+
+    def __init__(self, port: Speaker) -> None:
+        self._port, self._born_s = port, port.time()
+        self.open: dict[_Key, Delivery] = {}
+        self._ending: dict[_Key, StreamWriter] = {}
+        self._done: dict[_Key, None] = {}
+
+    def admit(self, delivery: Delivery) -> bool:
+        """Take a call or stream on, unless it has come before."""
+        key = delivery.key
+        if key in self.open or key in self._done:
+            return False
+        self.open[key] = delivery
+        return True
+
+    def forget(self, delivery: Delivery) -> None:
+        """End a conversation."""
+        key = delivery.key
+        if self.open.get(key) is delivery:
+            del self.open[key]
+            if self._port.network.lossy:
+                self._done[key] = None
+                if len(self._done) > DONE_MAX:
+                    del self._done[next(iter(self._done))]
+                if delivery.writer and delivery.closed and delivery.expects == "stream":
+                    self._ending[key] = delivery.writer
+                    if len(self._ending) > DONE_MAX:
+                        self._drop(next(iter(self._ending)))
+
+    def hear(self, envelope: Envelope) -> None:
+        """Take what a caller or reader says after the start: CANCEL, CREDIT, ACK or DOUBT."""
+        kind, key = envelope.kind, (envelope.source, envelope.number)
+        delivery = self.open.get(key)
+        writer = self._ending.get(key) if delivery is None else delivery.writer
+        if kind == CANCEL:
+            self._drop(key)
+        elif writer is None:
+            if delivery is None:
+                self._port.send(self._disown(envelope))
+        elif kind == CREDIT:
+            writer.allow(int(envelope.amount))
+        elif kind == DOUBT:
+            writer.keep_alive()
+        else:
+            writer.acknowledged(int(envelope.amount))
+
+    def _disown(self, envelope: Envelope) -> Envelope:
+        if envelope.kind != DOUBT:
+            # Ended, and the end is under way; or held by a former incarnation.
+            return unknown_stream(envelope)
+        # What a former incarnation may have begun must not be begun again.
+        lived_s = self._port.time() - self._born_s + 1e-6
+        if lived_s >= envelope.amount and (envelope.source, envelope.number) not in self._done:
+            return unheard_stream(envelope, lived_s)
+        return failure(envelope, ActorCrashed(str(envelope.target)))
+
+    def _drop(self, key: _Key) -> None:
+        if (delivery := self.open.get(key)) is not None:
+            self.forget(delivery)
+            delivery.cancel()
+        if (writer := self._ending.pop(key, None)) is not None:
+            writer.gone()
+
+    def keep_alive(self, silent_since_s: float) -> bool:
+        """Let readers know that their writers live, give up the silent; say if there were any."""
+        writers = list(self._ending.items())
+        for key, delivery in list(self.open.items()):
+            if delivery.writer is not None:
+                writers.append((key, delivery.writer))
+            elif delivery.cancelled:
+                self.forget(delivery)
+        for key, writer in writers:
+            if writer.heard_s < silent_since_s:
+                self._drop(key)
+            else:
+                writer.keep_alive()
+        return bool(writers)
+
+    def close(self, error: ActorCrashed) -> None:
+        """Fail all that are open."""
+        for delivery in list(self.open.values()):
+            delivery.fail(error)
+            delivery.cancel()
+        self.open.clear()
+        for key in list(self._ending):
+            self._drop(key)

@@ -1,0 +1,221 @@
+"""The reading end of a stream: items in order, each once, with credit given as they are read.
+
+The writer may be ahead by ``credit`` items, so a slow reader holds at most that many and slows
+only its own stream. Items carry their place: what a network repeats or swaps is put right, and
+what it lost is sent again (``window``). Only when nothing has come of the writer for some
+keepalives does the stream break, with ``ActorCrashed``; nothing is ever skipped in silence.
+"""
+
+from functools import partial
+from types import TracebackType
+from typing import Any, Protocol
+
+from kube_actors.actor.address import Address
+from kube_actors.actor.errors import ActorCrashed, ActorEnded, ActorError
+from kube_actors.actor.loop import Parking
+from kube_actors.actor.messaging.envelope import (
+    ACK,
+    CANCEL,
+    CREDIT,
+    DOUBT,
+    EMPTY,
+    END,
+    STREAM,
+    UNKNOWN,
+    Envelope,
+)
+from kube_actors.actor.messaging.frame import Frame
+from kube_actors.actor.messaging.sender import Speaker
+from kube_actors.actor.messaging.window import AGAIN_S, AGAIN_S_MAX, Inflow
+from kube_actors.actor.messaging.wire import decode, encode
+
+
+class Opener(Speaker, Protocol):
+    """What a reader needs of the port that it reads through."""
+
+    def open_stream(self, reader: "StreamReader") -> int:
+        """Hand what comes for a new conversation to ``reader``; returns its number."""
+
+    def close_stream(self, number: int) -> None:
+        """Hand nothing to that conversation's reader any more."""
+
+
+class StreamReader:
+    """An async context manager and iterator over one stream."""
+
+    def __init__(self, port: Opener, target: Address, message: Any, credit: int) -> None:
+        if credit < 1:
+            raise ValueError(f"credit must be at least 1, not {credit}")
+        self._port = port
+        self._frame = encode(message)
+        self._credit = credit
+        self._parking = port.library.parking()
+        self._flow: Inflow[Frame] = Inflow(credit)
+        self._error: ActorError | None = None
+        self._last_word: ActorError | None = None
+        self._unknown = False
+        self._unknown_before = False
+        self.target = target
+        self.number = 0
+        self.heard_s = self._opened_s = port.time()
+
+    async def __aenter__(self) -> "StreamReader":
+        self.number = self._port.open_stream(self)
+        if self._port.closed:
+            self._error = ActorEnded(str(self._port.address))
+        self._send(STREAM, self._credit, self._frame)
+        if self._port.network.lossy:
+            self._doubt_later(AGAIN_S)
+        else:
+            self._frame = EMPTY
+        if self._ended and not self._flow.items and (error := self._error or self._last_word):
+            await self._port.let_others_run(always=True)
+            self._leave()
+            raise error
+        return self
+
+    async def __aexit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        traceback: TracebackType | None,
+    ) -> None:
+        if not self._ended:
+            self._send(CANCEL)
+        self._leave()
+
+    def __aiter__(self) -> "StreamReader":
+        return self
+
+    async def __anext__(self) -> Any:
+        flow = self._flow
+        while not flow.items or self._port.paused:
+            if self._port.paused:
+                await self._parking.wait()
+                continue
+            if self._ended:
+                await self._port.let_others_run(always=True)
+                raise self._error or self._last_word or StopAsyncIteration
+            await self._parking.wait()
+        await self._port.let_others_run()
+        frame = flow.take()
+        if flow.is_due:
+            self._give_credit()
+        return decode(frame)
+
+    @property
+    def _ended(self) -> bool:
+        return self._error is not None or self._flow.is_whole
+
+    def _give_credit(self) -> None:
+        """Say how many items may have been sent in all; repeating it is harmless."""
+        if self._flow.last is None and self._error is None:
+            self._send(CREDIT, self._flow.move())
+
+    def keep_alive(self) -> None:
+        """Renew the credit; give up a stream that the other side twice did not know.
+
+        Once may be the end of the stream, still under way, or a start that was lost.
+        """
+        if self._unknown and self._unknown_before:
+            self.lose()
+        self._unknown_before = self._unknown
+        if self._unknown:
+            self._doubt(AGAIN_S_MAX)
+        self._give_credit()
+
+    def accept(self, place: int, frame: Frame) -> None:
+        """Take an item; ``place`` counts from 1."""
+        if self._error is None and self._flow.accept(place, frame):
+            self._heard()
+
+    def end(self, envelope: Envelope) -> None:
+        """Accept the end of the stream, or its failure."""
+        if envelope.amount == UNKNOWN:
+            self._unknown = True
+            return
+        error = _error_of(envelope) if envelope.frame.header else None
+        # Who has crashed sends nothing again.
+        if error is not None and (envelope.kind != END or isinstance(error, ActorCrashed)):
+            self.break_off(error)
+        elif envelope.kind == END:
+            self._flow.last, self._last_word = int(envelope.amount), error
+            self.accept_keepalive(self._flow.last)
+
+    def break_off(self, error: ActorError) -> None:
+        """Fail the iteration once what has arrived in order was read."""
+        if not self._ended:
+            self._error = error
+            self._parking.wake_all()
+
+    def accept_keepalive(self, place: int) -> None:
+        """Hear how far the writer is, and say how far this end is if that may be news.
+
+        A writer whose items never come is as good as silent.
+        """
+        port, flow = self._port, self._flow
+        if self._error is not None:
+            self._send(CANCEL)
+        elif place > flow.received:
+            self._frame, self._unknown = EMPTY, False
+            self._send(ACK, flow.received)
+        else:
+            self._heard()
+            if not self._ended and port.network.loses(port.address, self.target):
+                self._send(ACK, flow.received)
+                self._give_credit()
+
+    def begin_again(self, lived_s: float) -> None:
+        """Repeat a start that was lost, if who says so has surely lived since before it.
+
+        Only this end can tell: a doubt that was slow on its way makes a successor seem old enough.
+        """
+        is_first = lived_s >= self._port.time() - self._opened_s
+        if is_first and self._frame is not EMPTY and not self._ended:
+            self._send(STREAM, self._credit, self._frame)
+
+    def _heard(self) -> None:
+        self.heard_s, self._frame, self._unknown = self._port.time(), EMPTY, False
+        self._parking.wake_all()
+        if self._flow.is_whole and self._port.network.lossy:
+            # The writer waits to hear that it may forget the stream.
+            self._send(CANCEL)
+
+    def _doubt(self, after_s: float) -> None:
+        """Ask whether the start has come, as long as nothing was heard."""
+        port = self._port
+        if self._frame is not EMPTY and not (self._ended or port.paused or port.closed):
+            self._send(DOUBT, port.time() - self._opened_s)
+            self._doubt_later(min(after_s * 2, AGAIN_S_MAX))
+
+    def _doubt_later(self, after_s: float) -> None:
+        if self._port.network.loses(self._port.address, self.target):
+            self._port.timers.after(after_s, partial(self._doubt, after_s))
+
+    def wait_in(self, parking: Parking) -> None:
+        """Have the one who reads wait there from now on."""
+        self._parking = parking
+
+    def wake(self) -> None:
+        """Let the reading task look again."""
+        self._parking.wake_all()
+
+    def lose(self) -> None:
+        """Give the stream up: its link broke."""
+        if not self._ended:
+            self._send(CANCEL)
+            self.break_off(ActorCrashed(str(self.target)))
+
+    def _send(self, kind: int, amount: float = 0, frame: Frame = EMPTY) -> None:
+        self._port.send(Envelope(kind, self._port.address, self.target, self.number, frame, amount))
+
+    def _leave(self) -> None:
+        self._port.close_stream(self.number)
+        self._flow.items.clear()
+        if not self._ended:
+            self._error = ActorCrashed(str(self.target))
+
+
+def _error_of(envelope: Envelope) -> ActorError:
+    error = decode(envelope.frame)
+    return error if isinstance(error, ActorError) else ActorCrashed(str(envelope.source))

@@ -1,0 +1,16 @@
+"""The mailbox of a component that is asked for nothing but its numbers."""
+
+from kube_actors.actor.errors import MalformedMessage
+from kube_actors.actor.metrics import Metrics, ReadMetrics
+from kube_actors.actor.supervision.actor import Actor
+
+
+async def tell_metrics(actor: Actor, metrics: Metrics) -> None:
+    """Answer ``ReadMetrics`` for ever."""
+    while True:
+        delivery = await actor.receive()
+        if isinstance(delivery.message, ReadMetrics):
+            delivery.reply(metrics.message())
+        else:
+            name = type(delivery.message).__name__
+            delivery.fail(MalformedMessage(f"{actor.address} does not take {name}"))

@@ -1,0 +1,362 @@
+"""Runs actors, and starts them again when they end: supervision as in Erlang/OTP.
+
+A crash loses the child's state, fails whoever waits for it at once, is reported to the log and
+restarts what the strategy names, with backoff; a crash loop raises ``Escalated`` out of the
+block, into the actor that opened it, whose own supervisor then decides. One for want of memory is
+soon given up, however many restarts are allowed: who gives up gives back what all its children
+held, and at last the process ends. Leaving the block, or cancelling it, leaves no task. The fault
+verbs act on one child by its address.
+"""
+
+import logging
+from types import TracebackType
+
+import anyio
+from anyio.abc import TaskGroup
+
+from kube_actors._compat_hooks import OldAttribute, accepts_old_keywords
+from kube_actors.actor.event_log import log_event
+from kube_actors.actor.loop import MEMORY, only, shortage
+from kube_actors.actor.supervision.actor import Actor, Runtime
+from kube_actors.actor.supervision.child import Child, Restart, State, SupervisorStatistics
+from kube_actors.actor.supervision.passivation import Resting
+from kube_actors.actor.supervision.record import ChildRecord
+from kube_actors.actor.supervision.restarts import Backoff, Intensity, Strategy
+
+_log = logging.getLogger(__name__)
+OUT_OF_MEMORY_MAX = 6
+"""Crashes in a row for want of memory after which no further attempt will do better."""
+
+
+class Escalated(Exception):
+    """A supervisor gave up: its children crashed too often, ``missing`` something or not."""
+
+    def __init__(
+        self, supervisor: str, address: str, restarts: int, window_s: float, missing: str = ""
+    ) -> None:
+        super().__init__(supervisor, address, restarts, window_s, missing)
+        self.supervisor = supervisor
+        self.address = address
+        self.restarts = restarts
+        self.window_s = window_s
+        self.missing = missing
+
+    def __str__(self) -> str:
+        if self.missing:
+            return f"{self.supervisor} gave up: there is no {self.missing} for {self.address}"
+        return (
+            f"{self.supervisor} gave up: more than {self.restarts} restarts within "
+            f"{self.window_s:g} s, the last of {self.address}"
+        )
+
+
+class Supervisor:
+    """``async with Supervisor(system, name="master/1") as supervisor: supervisor.start(…)``.
+
+    An actor that opens one gives its ``actor.runtime`` instead of the system. One that rests
+    can have no task group open: it gives itself as ``within``, all its children must rest, and
+    ``Escalated`` is the crash of one of its tasks.
+
+    More than ``intensity`` restarts within ``window_s`` seconds escalate; ``backoff_s`` is the
+    first and the longest pause before a restart.
+    """
+
+    system = OldAttribute()
+
+    @accepts_old_keywords
+    def __init__(
+        self,
+        runtime: Runtime,
+        *,
+        name: str,
+        strategy: Strategy = Strategy.ONE_FOR_ONE,
+        intensity: int = 5,
+        window_s: float = 10.0,
+        backoff_s: tuple[float, float] = (0.05, 5.0),
+        within: Actor | None = None,
+    ) -> None:
+        self.name = name
+        self._runtime = runtime
+        self._strategy = strategy
+        self._intensity_max = intensity
+        self._window_s = window_s
+        self._intensity = Intensity(intensity, window_s)
+        self._backoff = Backoff(*backoff_s)
+        self._records: dict[str, ChildRecord] = {}
+        """By address, in the order of their starts."""
+        self._exits: list[ChildRecord] = []
+        self._governing = False
+        self._closing = False
+        self._restarts = 0
+        self._crashes = 0
+        self._tasks: TaskGroup | Resting | None = None
+        if within is not None and isinstance(within.tasks, Resting):
+            self._tasks = within.tasks
+
+    async def __aenter__(self) -> "Supervisor":
+        if not isinstance(self._tasks, Resting):
+            self._tasks = anyio.create_task_group()
+            await self._tasks.__aenter__()
+        self._runtime.open_supervisors[self] = None
+        return self
+
+    async def __aexit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        traceback: TracebackType | None,
+    ) -> bool | None:
+        assert self._tasks is not None
+        self._closing = True
+        self._runtime.open_supervisors.pop(self, None)
+        try:
+            if error is None:
+                await self._stop_all()
+        except BaseException as stopped:
+            kind, error, traceback = type(stopped), stopped, stopped.__traceback__
+        if not isinstance(self._tasks, Resting):
+            self._tasks.cancel_scope.cancel()
+        try:
+            for record in self._records.values():
+                record.cut_off()
+        except Exception as broken:
+            # The tasks must be waited for all the same, or nothing after them could end.
+            if error is None:
+                kind, error, traceback = type(broken), broken, broken.__traceback__
+        stop = await self._end_resting()
+        if stop and (error is None or isinstance(error, anyio.get_cancelled_exc_class())):
+            kind, error, traceback = type(stop), stop, stop.__traceback__
+        if isinstance(self._tasks, Resting):
+            if error is not None:
+                raise error
+            return False
+        try:
+            return await self._tasks.__aexit__(kind, error, traceback)
+        except BaseExceptionGroup as group:
+            failure = only(group)
+        raise failure
+
+    # What can be asked of it.
+
+    def start(self, child: Child) -> None:
+        """Start a child, last in order; its address can be called when this returns.
+
+        Raises ValueError when the address is taken.
+        """
+        if self._closing or self._tasks is None:
+            raise RuntimeError(f"supervisor {self.name} is not running")
+        if child.address in self._records:
+            raise ValueError(f"the address {child.address} is taken")
+        assert child.rests or not isinstance(self._tasks, Resting)
+        record = ChildRecord(child, self._runtime)
+        self._launch(record)
+        self._records[child.address] = record
+
+    async def stop(self, address: str) -> None:
+        """End a child and forget it; returns when no task of it is left."""
+        record = self._find(address)
+        record.stopping = True
+        record.end(State.ENDED)
+        await record.wait_gone()
+        if self._has(record):
+            del self._records[address]
+
+    def crash(self, address: str) -> None:
+        """Make a child end as if it had raised; it restarts by its policy."""
+        record = self._find(address)
+        if record.alive and record.state in (State.RUNNING, State.PAUSED):
+            record.injected = True
+            record.end(record.state)
+
+    def kill(self, address: str) -> None:
+        """End a child at once, as a killed process; it stays down until ``revive``."""
+        record = self._find(address)
+        record.revive = False
+        record.end(State.KILLED)
+
+    def revive(self, address: str) -> None:
+        """Start a killed child again, with nothing but what it had stored."""
+        record = self._find(address)
+        if record.state is State.KILLED and not self._closing:
+            if record.alive:
+                record.revive = True
+            else:
+                self._launch(record)
+
+    def restart(self, address: str) -> None:
+        """Replace a running child by a new incarnation, which counts as no crash."""
+        if address in self._records and self._records[address].state is State.RUNNING:
+            self.kill(address)
+            self.revive(address)
+
+    def crash_loops(self, count: int) -> dict[str, str]:
+        """Return the last error of each child that has crashed ``count`` times or more.
+
+        Injected crashes, shortages and trouble from outside are left out: they may pass.
+        """
+        records = self._records.values() if self._crashes else ()
+        return {each.child.address: each.crash for each in records if each.own_crashes >= count}
+
+    def pause(self, address: str) -> None:
+        """Hold what a child receives and sends, as a stopped process."""
+        record = self._find(address)
+        if record.state is State.RUNNING and record.port is not None:
+            record.state = State.PAUSED
+            record.port.pause()
+
+    def resume(self, address: str) -> None:
+        """Let a paused child go on with what was held."""
+        record = self._find(address)
+        if record.state is State.PAUSED and record.port is not None:
+            record.state = State.RUNNING
+            record.port.resume()
+
+    def __contains__(self, address: str) -> bool:
+        return address in self._records
+
+    def statistics(self) -> SupervisorStatistics:
+        """Say how the children are."""
+        return SupervisorStatistics(
+            name=self.name,
+            restarts=self._restarts,
+            crashes=self._crashes,
+            children=tuple(record.statistics() for record in self._records.values()),
+        )
+
+    # How it does it.
+
+    def _find(self, address: str) -> ChildRecord:
+        if address not in self._records:
+            raise KeyError(f"supervisor {self.name} has no child {address}")
+        return self._records[address]
+
+    def _has(self, record: ChildRecord) -> bool:
+        """Whether it is a child still: another may have its address by now."""
+        return self._records.get(record.child.address) is record
+
+    def _launch(self, record: ChildRecord) -> None:
+        assert self._tasks is not None
+        record.begin()
+        if record.child.rests:
+            home = self._tasks.home if isinstance(self._tasks, Resting) else self._tasks
+            record.live_resting(home, self._exited)
+        else:
+            self._tasks.start_soon(self._live, record, name=record.child.address)
+
+    async def _live(self, record: ChildRecord) -> None:
+        await record.live()
+        # Not reached when the supervisor itself is being cancelled.
+        self._exited(record)
+
+    def _exited(self, record: ChildRecord) -> None:
+        self._exits.append(record)
+        if not self._governing and not self._closing and self._tasks is not None:
+            self._governing = True
+            self._tasks.start_soon(self._govern, name=f"supervisor {self.name}")
+
+    async def _stop_all(self) -> None:
+        """End the children, the last started first."""
+        for record in reversed(list(self._records.values())):
+            record.stopping = True
+            record.end(State.ENDED)
+            await record.wait_gone()
+
+    async def _end_resting(self) -> BaseException | None:
+        """Cancel those who rest and wait for them, whatever comes; return what came.
+
+        No shield holds off an asyncio loop that ends, and that drops tasks which have not begun:
+        so they are cancelled anew.
+        """
+        came = None
+        while left := [r for r in self._records.values() if isinstance(r.scope, Resting)]:
+            try:
+                for record in left:
+                    record.cancel()
+                with anyio.CancelScope(shield=True):
+                    for record in left:
+                        await record.wait_gone()
+            except (anyio.get_cancelled_exc_class(), KeyboardInterrupt) as stop:
+                came = stop
+            except Exception as broken:
+                return broken
+        return came
+
+    async def _govern(self) -> None:
+        """Take the ends of children one by one; it runs only while there are some."""
+        try:
+            while self._exits:
+                await self._ended(self._exits.pop(0))
+        finally:
+            self._governing = False
+
+    async def _ended(self, record: ChildRecord) -> None:
+        if record.alive or record.stopping or self._closing or not self._has(record):
+            return
+        if record.state is State.KILLED:
+            if record.revive:
+                self._launch(record)
+            return
+        if record.state is State.WAITING:
+            if record.error is not None and not record.reported:
+                self._report(record)
+            return
+        crashed = record.injected or record.error is not None
+        if crashed:
+            self._report(record)
+        again = record.child.restart is Restart.PERMANENT or (
+            crashed and record.child.restart is Restart.TRANSIENT
+        )
+        if not again:
+            record.state = State.ENDED
+            del self._records[record.child.address]
+            return
+        now_s = self._runtime.timers.now()
+        if now_s - record.started_s >= self._window_s:
+            record.crashes_in_a_row = 0
+        record.crashes_in_a_row += 1
+        missing = shortage(record.error)
+        hopeless = missing == MEMORY and record.crashes_in_a_row >= OUT_OF_MEMORY_MAX
+        if self._intensity.exceeded(now_s) or hopeless:
+            address = str(record.child.address)
+            log_event(_log, logging.ERROR, self.name, "crash-loop", actor=address)
+            raise Escalated(
+                self.name, record.child.address, self._intensity_max, self._window_s, missing
+            ) from record.error
+        record.state = State.WAITING
+        await self._restart_with(record)
+
+    async def _restart_with(self, crashed: ChildRecord) -> None:
+        records = list(self._records.values())
+        places = self._strategy.affected(records.index(crashed), len(records))
+        affected = [records[at] for at in places]
+        for record in reversed(affected):
+            if record.state in (State.RUNNING, State.PAUSED):
+                record.end(State.WAITING)
+        for record in reversed(affected):
+            await record.wait_gone()
+        delay_s = self._backoff.delay_s(crashed.crashes_in_a_row)
+        for record in affected:
+            if record.state is State.WAITING and self._has(record):
+                self._restart_after(record, crashed, delay_s)
+
+    def _restart_after(self, record: ChildRecord, crashed: ChildRecord, delay_s: float) -> None:
+        record.forget_restart()
+        if record is not crashed and record.child.restart is Restart.TEMPORARY:
+            record.state = State.ENDED
+            del self._records[record.child.address]
+            return
+
+        def restart() -> None:
+            record.timer = None
+            if record.state is State.WAITING and not record.alive and not self._closing:
+                self._restarts += 1
+                record.restarts += 1
+                address, restarts = str(record.child.address), record.restarts
+                log_event(_log, logging.INFO, address, "actor-restarted", restarts=restarts)
+                self._launch(record)
+
+        record.timer = self._runtime.timers.after(delay_s, restart)
+
+    def _report(self, record: ChildRecord) -> None:
+        self._crashes += 1
+        record.report(self._window_s)

@@ -1,0 +1,232 @@
+"""RBAC authorizer, based on the stored roles and bindings.
+
+Rules are collected per user from the watch cache, and cached until a role or binding changes.
+``system:masters`` may do everything.
+"""
+
+from collections.abc import Callable
+from typing import Any
+
+import attrs
+
+from kube_actors.api import Object, errors, readonly, remembered
+from kube_actors.api.selectors import FieldSelector
+from kube_actors.apiserver.auth.covering import url_matches
+from kube_actors.apiserver.cache import WatchCache
+from kube_actors.apiserver.request import User
+
+GROUP = "rbac.authorization.k8s.io"
+_USERS_MAX = 4096
+_NO_FIELDS = FieldSelector()
+
+
+@readonly
+class Attributes:
+    """A request's authorization attributes.
+
+    ``path`` is set for a non-resource URL, ``fields`` for a collection request with a field
+    selector.
+    """
+
+    verb: str
+    group: str = ""
+    resource: str = ""
+    subresource: str = ""
+    namespace: str = ""
+    name: str = ""
+    path: str = ""
+    fields: FieldSelector = _NO_FIELDS
+
+    @property
+    def qualified(self) -> str:
+        """The resource as rules name it: ``pods``, ``pods/log``."""
+        return f"{self.resource}/{self.subresource}" if self.subresource else self.resource
+
+
+@attrs.frozen
+class Rule:
+    """One PolicyRule; ``namespace`` "" means everywhere."""
+
+    namespace: str
+    verbs: frozenset[str]
+    groups: frozenset[str]
+    resources: frozenset[str]
+    names: frozenset[str]
+    paths: tuple[str, ...]
+    source: Object = attrs.field(eq=False, repr=False)
+
+    def allows(self, asked: Attributes) -> bool:
+        """Say whether one RBAC rule covers what is asked: each of its dimensions must, "*" covers
+        all.
+        """
+        if "*" not in self.verbs and asked.verb not in self.verbs:
+            return False
+        if asked.path:
+            return any(url_matches(pattern, asked.path) for pattern in self.paths)
+        if "*" not in self.groups and asked.group not in self.groups:
+            return False
+        if not self._covers_resource(asked):
+            return False
+        return not self.names or asked.name in self.names
+
+    def _covers_resource(self, asked: Attributes) -> bool:
+        resources = self.resources
+        if "*" in resources or asked.qualified in resources:
+            return True
+        return bool(asked.subresource) and f"*/{asked.subresource}" in resources
+
+
+@attrs.frozen
+class _Bound:
+    """One user's rules with a reason each; which bound roles are ``absent``, and where."""
+
+    rules: tuple[Rule, ...]
+    reasons: tuple[str, ...]
+    absent: tuple[tuple[str, str], ...]
+
+
+class Authorizer:
+    """The RBAC authorizer; it reads the current roles and bindings from ``cache``."""
+
+    def __init__(self, cache: WatchCache) -> None:
+        self._sources = tuple(
+            cache.resource(GROUP, plural)
+            for plural in ("clusterroles", "clusterrolebindings", "roles", "rolebindings")
+        )
+        self._versions: tuple[int, ...] = ()
+        self._known: Callable[[User], _Bound] = self._gather
+        self._compiled: dict[tuple[str, str, str], tuple[Rule, ...]] = {}
+
+    def allows(self, user: User, asked: Attributes) -> bool:
+        """Say whether any role of the user allows it; ``system:masters`` may do everything (RBAC is
+        additive).
+        """
+        if "system:masters" in user.groups:
+            return True
+        for rule in self.rules_of(user):
+            if (not rule.namespace or rule.namespace == asked.namespace) and rule.allows(asked):
+                return True
+        return False
+
+    def check(self, user: User, asked: Attributes) -> None:
+        """Raise ``StatusError`` 403 with Kubernetes' message unless allowed."""
+        if not self.allows(user, asked):
+            raise forbidden(user, asked)
+
+    def reason(self, user: User, asked: Attributes) -> str:
+        """Say which binding allows it, in Kubernetes' words; "" for ``system:masters``."""
+        if "system:masters" in user.groups:
+            return ""
+        bound = self._bound_to(user)
+        for rule, reason in zip(bound.rules, bound.reasons, strict=True):
+            if rule.namespace in ("", asked.namespace) and rule.allows(asked):
+                return reason
+        return ""
+
+    def unresolved(self, user: User, namespace: str) -> str:
+        """Return a message that lists the user's bound roles that do not exist."""
+        absent = self._bound_to(user).absent
+        texts = list(dict.fromkeys(text for where, text in absent if where in ("", namespace)))
+        return f"[{', '.join(texts)}]" if texts[1:] else "".join(texts)
+
+    def rules_of(self, user: User) -> tuple[Rule, ...]:
+        """Return every rule bound to ``user`` or one of its groups."""
+        return self._bound_to(user).rules
+
+    def _bound_to(self, user: User) -> _Bound:
+        versions = tuple(source.version for source in self._sources)
+        if versions != self._versions:
+            self._versions, self._compiled = versions, {}
+            self._known = remembered(_USERS_MAX)(self._gather)
+        return self._known(user)
+
+    def rules_held(self, user: User, namespace: str) -> list[Object]:
+        """Return the PolicyRules that hold for ``user`` in a namespace; "" is the whole cluster."""
+        return [rule.source for rule in self.rules_of(user) if rule.namespace in ("", namespace)]
+
+    def role_rules(self, reference: Object, namespace: str) -> list[Object] | None:
+        """Return the rules of what a binding in ``namespace`` refers to, None if it is absent."""
+        cluster_roles, _, roles, _ = self._sources
+        if reference.get("kind") == "Role":
+            entry = roles.get(namespace, reference["name"])
+        else:
+            entry = cluster_roles.get("", reference["name"])
+        return None if entry is None else list(entry.decode().get("rules") or ())
+
+    def _gather(self, user: User) -> _Bound:
+        _, cluster_bindings, _, bindings = self._sources
+        rules: list[Rule] = []
+        reasons: list[str] = []
+        absent = []
+        for entry in (*cluster_bindings.entries(), *bindings.entries()):
+            binding, namespace = entry.decode(), entry.namespace
+            subjects, role = binding.get("subjects") or (), binding["roleRef"]
+            subject = next((each for each in subjects if _is_subject(user, each, namespace)), None)
+            if subject is None:
+                continue
+            found = self._compiled_role(role, namespace)
+            rules += found
+            reasons += [_reason(binding, subject, namespace)] * len(found)
+            if not found and self.role_rules(role, namespace) is None:
+                text = f'{role["kind"].lower()}.{GROUP} "{role["name"]}" not found'
+                absent.append((namespace, text))
+        return _Bound(tuple(rules), tuple(reasons), tuple(absent))
+
+    def _compiled_role(self, reference: Object, namespace: str) -> tuple[Rule, ...]:
+        """Return a role's rules as all who are bound to it in one namespace share them."""
+        key = (reference.get("kind", ""), reference["name"], namespace)
+        found = self._compiled.get(key)
+        if found is None:
+            rules = self.role_rules(reference, namespace) or ()
+            found = self._compiled[key] = tuple(_compile(rule, namespace) for rule in rules)
+        return found
+
+
+def _reason(binding: Object, subject: Object, namespace: str) -> str:
+    role, kind, name = binding["roleRef"], subject["kind"], subject["name"]
+    bound = binding["metadata"]["name"]
+    if kind == "ServiceAccount":
+        name = f"{name}/{subject.get('namespace') or namespace}"
+    where = f'RoleBinding "{bound}/{namespace}"' if namespace else f'ClusterRoleBinding "{bound}"'
+    return f'RBAC: allowed by {where} of {role["kind"]} "{role["name"]}" to {kind} "{name}"'
+
+
+def _is_subject(user: User, subject: dict[str, Any], namespace: str) -> bool:
+    kind, name = subject.get("kind"), subject.get("name", "")
+    if kind == "User":
+        return bool(name == user.name)
+    if kind == "Group":
+        return name in user.groups
+    if kind == "ServiceAccount":
+        where = subject.get("namespace") or namespace
+        return user.name == f"system:serviceaccount:{where}:{name}"
+    return False
+
+
+def _compile(rule: Object, namespace: str) -> Rule:
+    return Rule(
+        namespace,
+        frozenset(rule.get("verbs") or ()),
+        frozenset(rule.get("apiGroups") or ()),
+        frozenset(rule.get("resources") or ()),
+        frozenset(rule.get("resourceNames") or ()),
+        tuple(rule.get("nonResourceURLs") or ()) if not namespace else (),
+        rule,
+    )
+
+
+def forbidden(user: User, asked: Attributes) -> errors.StatusError:
+    """Return the 403 that kube-apiserver gives for this."""
+    if asked.path:
+        detail = f'User "{user.name}" cannot {asked.verb} path "{asked.path}"'
+        return errors.StatusError(403, "Forbidden", f"forbidden: {detail}", {})
+    detail = (
+        f'User "{user.name}" cannot {asked.verb} resource "{asked.qualified}" '
+        f'in API group "{asked.group}"'
+    )
+    if asked.namespace:
+        detail += f' in the namespace "{asked.namespace}"'
+    else:
+        detail += " at the cluster scope"
+    resource = errors.Resource(asked.group, asked.resource)
+    return errors.forbidden(resource, asked.name, detail)

@@ -1,0 +1,183 @@
+"""The node authorizer's rules per resource. Pure, apart from reading the graph and the cache.
+
+Checks that need the object (whose pod a status belongs to, which labels a node sets) are left to
+admission. Source: the reference page "Using Node Authorization".
+"""
+
+from collections.abc import Callable
+
+from kube_actors.apiserver.auth.authorization import Attributes
+from kube_actors.apiserver.auth.node.graph import NodeGraph
+from kube_actors.apiserver.cache import WatchCache
+
+LEASES = "kube-node-lease"
+_READ = frozenset(("get", "list", "watch"))
+_WRITE = frozenset(("create", "update", "patch"))
+_OWN = _WRITE | {"get", "delete"}
+_CREATE = frozenset(("create",))
+
+# What every node may do alike.
+_ALIKE: dict[tuple[str, str], frozenset[str]] = {
+    ("", "events"): _WRITE,
+    ("", "services"): _READ,
+    ("authentication.k8s.io", "tokenreviews"): _CREATE,
+    ("authorization.k8s.io", "localsubjectaccessreviews"): _CREATE,
+    ("authorization.k8s.io", "subjectaccessreviews"): _CREATE,
+    ("certificates.k8s.io", "certificatesigningrequests"): _READ | _CREATE,
+    ("certificates.k8s.io", "clustertrustbundles"): _READ,
+    ("node.k8s.io", "runtimeclasses"): _READ,
+    ("storage.k8s.io", "csidrivers"): _READ,
+}
+
+
+class NodeRules:
+    """The rules for kubelets. ``refusal`` returns None if allowed, else the reason, possibly ""."""
+
+    def __init__(self, cache: WatchCache) -> None:
+        self.graph = NodeGraph(cache)
+        self._pods = cache.resource("", "pods")
+        self._attachments = cache.resource("storage.k8s.io", "volumeattachments")
+        self._slices = cache.resource("resource.k8s.io", "resourceslices")
+        self._special: dict[tuple[str, str], Callable[[str, Attributes], str | None]] = {
+            ("", "configmaps"): self._watched,
+            ("", "nodes"): self._node,
+            ("", "persistentvolumeclaims"): self._volume_claim,
+            ("", "persistentvolumes"): self._gotten,
+            ("", "pods"): self._pod,
+            ("", "secrets"): self._watched,
+            ("", "serviceaccounts"): self._token,
+            ("coordination.k8s.io", "leases"): self._lease,
+            ("resource.k8s.io", "resourceclaims"): self._gotten,
+            ("resource.k8s.io", "resourceslices"): self._slice,
+            ("storage.k8s.io", "csinodes"): self._csi_node,
+            ("storage.k8s.io", "volumeattachments"): self._attachment,
+        }
+
+    def refusal(self, node: str, asked: Attributes) -> str | None:
+        """Judge one request of the node's kubelet."""
+        if asked.path:
+            return ""
+        special = self._special.get((asked.group, asked.resource))
+        if special is not None:
+            return special(node, asked)
+        return None if asked.verb in _ALIKE.get((asked.group, asked.qualified), ()) else ""
+
+    def _related(self, node: str, asked: Attributes) -> str | None:
+        if not asked.name:
+            return "No Object name found"
+        if self.graph.leads(node, asked.resource, asked.namespace, asked.name):
+            return None
+        return _unrelated(node)
+
+    def _watched(self, node: str, asked: Attributes) -> str | None:
+        """Secrets and config maps: also listed and watched, but one by one."""
+        if asked.verb not in _READ:
+            return "can only read resources of this type"
+        if asked.subresource:
+            return "cannot read subresource"
+        if not asked.namespace:
+            return "can only read namespaced object of this type"
+        return self._related(node, asked)
+
+    def _gotten(self, node: str, asked: Attributes) -> str | None:
+        refused = _only_get(asked)
+        return self._related(node, asked) if refused is None else refused
+
+    def _volume_claim(self, node: str, asked: Attributes) -> str | None:
+        if asked.subresource != "status":
+            return self._gotten(node, asked)
+        if asked.verb not in ("update", "patch"):
+            return "can only get/update/patch this type"
+        return self._related(node, asked)
+
+    def _token(self, node: str, asked: Attributes) -> str | None:
+        if asked.verb == "get" and not asked.subresource:
+            # Its annotations are for providers of credentials to pull images with (KEP-4412).
+            return self._related(node, asked)
+        if asked.verb != "create" or not asked.name:
+            return "can only create tokens for individual service accounts"
+        if asked.subresource != "token":
+            return "can only create token subresource of serviceaccount"
+        return self._related(node, asked)
+
+    def _node(self, node: str, asked: Attributes) -> str | None:
+        if asked.subresource == "status" and asked.verb in ("update", "patch"):
+            return None
+        if asked.subresource:
+            return ""
+        if asked.verb in _READ:
+            # By name and not by the graph: a kubelet looks for its Node before it creates it.
+            if asked.name == node:
+                return None
+            what = f"'{asked.name}'" if asked.name else "all nodes"
+            return f"node '{node}' cannot read {what}, only its own Node object"
+        return None if asked.verb in _WRITE else ""
+
+    def _pod(self, node: str, asked: Attributes) -> str | None:
+        allowed = {
+            "": ("create", "delete"),
+            "eviction": ("create",),
+            "status": ("update", "patch"),
+        }
+        if asked.verb in allowed.get(asked.subresource, ()):
+            return None
+        if asked.subresource or asked.verb not in _READ:
+            return ""
+        if asked.verb != "get" and asked.fields.required("spec.nodeName") == node:
+            return None
+        if not asked.name:
+            return "can only list/watch pods with spec.nodeName field selector"
+        pod = self._pods.get(asked.namespace, asked.name)
+        return None if pod is not None and pod.node == node else _unrelated(node)
+
+    def _lease(self, node: str, asked: Attributes) -> str | None:
+        if asked.verb not in _OWN:
+            return "can only get, create, update, patch, or delete a node lease"
+        if asked.namespace != LEASES:
+            return f'can only access leases in the "{LEASES}" system namespace'
+        # Of a creation the name is not known yet: admission looks at it.
+        if asked.verb != "create" and asked.name != node:
+            return "can only access node lease with the same name as the requesting node"
+        return None
+
+    def _csi_node(self, node: str, asked: Attributes) -> str | None:
+        if asked.verb not in _OWN:
+            return "can only get, create, update, patch, or delete a CSINode"
+        if asked.subresource:
+            return "cannot authorize CSINode subresources"
+        if asked.verb != "create" and asked.name != node:
+            return "can only access CSINode with the same name as the requesting node"
+        return None
+
+    def _attachment(self, node: str, asked: Attributes) -> str | None:
+        refused = _only_get(asked)
+        if refused is not None:
+            return refused
+        entry = self._attachments.get("", asked.name)
+        owner = entry.decode()["spec"].get("nodeName") if entry is not None else None
+        return None if owner == node else _unrelated(node)
+
+    def _slice(self, node: str, asked: Attributes) -> str | None:
+        if asked.subresource:
+            return "cannot authorize ResourceSlice subresources"
+        if asked.verb == "create":
+            return None
+        if asked.verb in ("get", "update", "patch", "delete"):
+            entry = self._slices.get("", asked.name)
+            owner = entry.decode()["spec"].get("nodeName") if entry is not None else None
+            return None if owner == node else _unrelated(node)
+        if asked.verb not in ("list", "watch", "deletecollection"):
+            return ""
+        if asked.fields.required("spec.nodeName") == node:
+            return None
+        return "can only list/watch/deletecollection resourceslices with nodeName field selector"
+
+
+def _only_get(asked: Attributes) -> str | None:
+    if asked.verb != "get":
+        return "can only get individual resources of this type"
+    return "cannot get subresource" if asked.subresource else None
+
+
+def _unrelated(node: str) -> str:
+    return f"no relationship found between node '{node}' and this object"

@@ -1,9 +1,0 @@
-"""The apiserver's transports: HTTP as an ASGI application, and the actor channel.
-
-Both convert their input to a ``Request`` and pass it to the same pipeline.
-"""
-
-from kube_actors.apiserver.doors.asgi import create_app
-from kube_actors.apiserver.doors.channel import Door
-
-__all__ = ["Door", "create_app"]

@@ -1,0 +1,330 @@
+"""The HTTP transport as an ASGI application, mountable in any ASGI server or framework.
+
+It only translates HTTP to the pipeline's ``Request`` and the response back. The body is read when
+the pipeline asks for it, after authentication and authorization. Watches and logs are streamed with
+back-pressure and end when the client disconnects.
+"""
+
+import ipaddress
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from functools import lru_cache, partial
+from typing import Any
+
+import anyio
+
+from kube_actors.actor.loop import running_library
+from kube_actors.api import errors
+from kube_actors.apiserver.cache import Rota
+from kube_actors.apiserver.endpoints.compression import compressed, takes_gzip
+from kube_actors.apiserver.endpoints.disconnect import Departure
+from kube_actors.apiserver.endpoints.frames import LastPieces, watch_pieces
+from kube_actors.apiserver.endpoints.impersonation import impersonated
+from kube_actors.apiserver.endpoints.in_flight import Traffic, Visit
+from kube_actors.apiserver.endpoints.json_layout import laid_out
+from kube_actors.apiserver.endpoints.messages import as_messages, offered_token, without_token
+from kube_actors.apiserver.endpoints.relaying import relay
+from kube_actors.apiserver.endpoints.streaming import hold
+from kube_actors.apiserver.faults import (
+    Injector,
+    RuleBook,
+    Step,
+    cut_short,
+    plan,
+    trace_events,
+    watched,
+)
+from kube_actors.apiserver.http import as_request
+from kube_actors.apiserver.pipeline import handle
+from kube_actors.apiserver.request import (
+    PIECES_PER_STEP,
+    Answer,
+    AnyAnswer,
+    Credentials,
+    PiecesAnswer,
+    ProxyAnswer,
+    Query,
+    Request,
+    StreamAnswer,
+    TalkAnswer,
+    User,
+    WatchAnswer,
+    answer_error,
+)
+from kube_actors.apiserver.server import Server
+from kube_actors.client import WatchEvent
+
+Message = dict[str, Any]
+Scope = dict[str, Any]
+Receive = Callable[[], Awaitable[Message]]
+Send = Callable[[Message], Awaitable[None]]
+AsgiApp = Callable[[Scope, Receive, Send], Awaitable[None]]
+
+_PROXIES_MAX = 64
+"""Only the nearest forwarded addresses are parsed: a client can send 14,000, at 7 µs each."""
+
+
+def create_app(server: Server, *, faults: RuleBook | None = None) -> AsgiApp:
+    """Return the API of ``server`` as an ASGI app, with the fault injection rules of ``faults``."""
+    rules = RuleBook(anyio.current_time) if faults is None else faults
+    traffic, rota, pieces = Traffic(server), Rota(), LastPieces()
+
+    async def app(scope: Scope, receive: Receive, send: Send) -> None:
+        if scope["type"] == "lifespan":
+            await _lifespan(receive, send)
+            return
+        if scope["type"] == "websocket":
+            scope = {**scope, "method": "GET"}
+            receive, send = as_request(receive, send)
+        elif scope["type"] != "http":
+            raise ValueError(f"unsupported ASGI scope {scope['type']!r}")
+        headers = _first(scope["headers"])
+        visit = Visit(traffic, scope["method"], headers, receive)
+        try:
+            request = _read(scope, headers)
+            if rules.standing or rules.listeners:
+                injector = Injector(rules, server, visit.bring)
+                answer = await handle(server, request, injector.bring)
+                send = injector.answered(request, answer, as_messages(scope, answer, send))
+            else:
+                answer = await handle(server, request, visit.bring)
+                send = as_messages(scope, answer, send)
+            visit.answered(unfinished=isinstance(answer, PiecesAnswer))
+            answer = laid_out(answer, request)
+            if takes_gzip(headers.get(b"accept-encoding", b"")):
+                answer = compressed(answer)
+            if isinstance(answer, TalkAnswer):
+                await hold(answer, scope, receive, send)
+            elif isinstance(answer, WatchAnswer):
+                gone = Departure(scope, receive)
+                await _send_watch(answer, request, visit, gone, send, rules, server, pieces, rota)
+            elif isinstance(answer, ProxyAnswer):
+                await relay(answer, scope["type"], receive, send)
+            elif isinstance(answer, StreamAnswer):
+                await _send_stream(answer, visit, Departure(scope, receive), send)
+            else:
+                await _give(answer, visit, send)
+        except errors.StatusError as error:
+            await _send(send, answer_error(error), visit)
+        finally:
+            visit.leave()
+
+    return app
+
+
+async def _lifespan(receive: Receive, send: Send) -> None:
+    while True:
+        message = await receive()
+        await send({"type": message["type"] + ".complete"})
+        if message["type"] == "lifespan.shutdown":
+            return
+
+
+def _first(pairs: Iterable[tuple[bytes, bytes]]) -> dict[bytes, bytes]:
+    """Return the headers by name; of a repeated one the first counts, as for Go's servers."""
+    headers: dict[bytes, bytes] = {}
+    for name, value in pairs:
+        headers.setdefault(name, value)
+    return headers
+
+
+def _read(scope: Scope, headers: Mapping[bytes, bytes]) -> Request:
+    """Return the request without its body; raises ``StatusError`` 400."""
+    path = scope["path"]
+    root = scope.get("root_path", "")
+    if root and path.startswith(root):
+        path = path[len(root) :] or "/"
+    return Request(
+        method=scope["method"],
+        path=path,
+        query=Query.parse(scope["query_string"].decode("latin-1")),
+        credentials=_credentials(scope, headers),
+        content_type=headers.get(b"content-type", b"application/json").decode("latin-1"),
+        accept=headers.get(b"accept", b"application/json").decode("latin-1"),
+        user_agent=headers.get(b"user-agent", b"").decode("latin-1"),
+        source_ips=_source_ips(scope, headers),
+        audit_id=headers.get(b"audit-id", b"").decode("latin-1"),
+        headers=scope["headers"] if scope["type"] == "http" else without_token(scope),
+    )
+
+
+def _source_ips(scope: Scope, headers: Mapping[bytes, bytes]) -> tuple[str, ...]:
+    """Return the client's address behind those that proxies name; the last alone is certain."""
+    client = scope.get("client")
+    said = b"%b,%b" % (headers.get(b"x-forwarded-for", b""), headers.get(b"x-real-ip", b""))
+    read = _addresses if len(said) < 256 else _addresses.__wrapped__
+    return read(said, client[0] if client else "")
+
+
+@lru_cache(maxsize=256)
+def _addresses(said: bytes, peer: str) -> tuple[str, ...]:
+    named = said.decode("latin-1").rsplit(",", _PROXIES_MAX)[-_PROXIES_MAX:]
+    found = dict.fromkeys([*map(str.strip, named), peer])
+    return tuple(each for each in found if 0 < len(each) < 64 and _is_address(each))
+
+
+def _is_address(text: str) -> bool:
+    try:
+        ipaddress.ip_address(text)
+    except ValueError:
+        return False
+    return True
+
+
+def _credentials(scope: Scope, headers: Mapping[bytes, bytes]) -> Credentials:
+    user = None
+    certificate = (scope.get("extensions") or {}).get("kube_actors.client_certificate")
+    if certificate and certificate["common_name"]:
+        user = User(certificate["common_name"], certificate["organizations"])
+    kind, _, token = headers.get(b"authorization", b"").decode("latin-1").partition(" ")
+    bearer = token.strip() if kind.lower() == "bearer" else offered_token(scope)
+    return Credentials(user, bearer if user is None else None, impersonated(scope["headers"]))
+
+
+def _headers(answer: AnyAnswer, visit: Visit) -> list[tuple[bytes, bytes]]:
+    headers = [(b"content-type", answer.content_type.encode("latin-1")), *visit.headers]
+    headers.extend(_warnings(() if isinstance(answer, StreamAnswer) else answer.warnings))
+    headers.extend((n.encode("latin-1"), v.encode("latin-1")) for n, v in answer.headers)
+    return headers
+
+
+def _warnings(texts: tuple[str, ...]) -> list[tuple[bytes, bytes]]:
+    # RFC 7234 section 5.5, with the agent "-" as kube-apiserver does.
+    return [
+        (b"warning", b'299 - "%b"' % _quoted(text).encode("utf-8", "replace")) for text in texts
+    ]
+
+
+def _quoted(text: str) -> str:
+    printable = "".join(char if char.isprintable() else " " for char in text)
+    return printable.replace("\\", "\\\\").replace('"', '\\"')
+
+
+async def _give(answer: Answer | PiecesAnswer, visit: Visit, send: Send) -> None:
+    """Send a finite response; raises ``StatusError`` 429 before its first byte."""
+    if isinstance(answer, Answer):
+        visit.hold(len(answer.body))
+        await _send(send, answer, visit)
+    else:
+        visit.hold(answer.held_bytes)
+        await _start(send, answer, visit)
+        for number, piece in enumerate(answer.pieces, 1):
+            body = await answer.rewrite(piece) if answer.rewrite else piece
+            await send({"type": "http.response.body", "body": body, "more_body": True})
+            if number % PIECES_PER_STEP == 0:
+                # A quick reader makes nobody wait.
+                await anyio.lowlevel.checkpoint()
+        await send({"type": "http.response.body", "body": b""})
+
+
+async def _send(send: Send, answer: Answer, visit: Visit) -> None:
+    headers = _headers(answer, visit)
+    headers.append((b"content-length", b"%d" % len(answer.body)))
+    await send({"type": "http.response.start", "status": answer.status, "headers": headers})
+    await send({"type": "http.response.body", "body": answer.body})
+
+
+async def _start(
+    send: Send, answer: PiecesAnswer | WatchAnswer | StreamAnswer, visit: Visit
+) -> None:
+    headers = _headers(answer, visit)
+    if b"cache-control" not in dict(headers):
+        headers.append((b"cache-control", b"no-cache, private"))
+    await send({"type": "http.response.start", "status": 200, "headers": headers})
+
+
+async def _send_watch(
+    answer: WatchAnswer,
+    request: Request,
+    visit: Visit,
+    gone: Departure,
+    send: Send,
+    rules: RuleBook,
+    server: Server,
+    pieces: LastPieces,
+    rota: Rota,
+) -> None:
+    watcher, whole, sleeper = answer.watcher, True, running_library().parking()
+    watcher.wake = partial(rota.wake, sleeper)
+    try:
+        # The head leaves at once: a client waits for it before it believes that it watches.
+        await _start(send, answer, visit)
+        await send({"type": "http.response.body", "body": b"", "more_body": True})
+        async with gone as cancel_scope:
+            # One scope for both ends of a watch: there are thousands of them.
+            cancel_scope.deadline = anyio.current_time() + answer.timeout_s
+            while (events := await watcher.next_batch()) or not watcher.closed:
+                if not events:
+                    await rota.sleep(sleeper)
+                    continue
+                whole = ended = False
+                if rules.standing or rules.listeners:
+                    subject = watched(request, visit.who)
+                    steps = plan(rules, subject, events)
+                    trace = partial(trace_events, rules, server.cache, subject)
+                    ended = await _take_steps(steps, answer.content_type, send, trace)
+                else:
+                    await _send_pieces(pieces.of(events, answer.content_type), send)
+                # An idle watch would keep them.
+                del events
+                whole = True
+                if ended:
+                    break
+        if whole:
+            await send({"type": "http.response.body", "body": b""})
+    except* OSError:
+        # The client left while something was being sent to it.
+        pass
+    finally:
+        answer.end()
+    if not whole:
+        raise ConnectionAbortedError("the watch ended in the middle of its events")
+
+
+async def _send_pieces(pieces: Iterable[bytes], send: Send) -> None:
+    for body in pieces:
+        await send({"type": "http.response.body", "body": body, "more_body": True})
+
+
+async def _take_steps(
+    steps: Iterable[Step],
+    content_type: str,
+    send: Send,
+    trace: Callable[[Sequence[WatchEvent]], None],
+) -> bool:
+    """Send watch events with injected faults; return whether the watch has ended.
+
+    Raises ``ConnectionAbortedError`` if a fault cuts the connection.
+    """
+    for step in steps:
+        if step.held is not None:
+            await step.held.hold()
+        sent = partial(cut_short, send) if step.cut else send
+        await _send_pieces(watch_pieces(step.events, content_type), sent)
+        trace(step.events)
+        if step.ends:
+            return True
+    return False
+
+
+async def _send_stream(answer: StreamAnswer, visit: Visit, gone: Departure, send: Send) -> None:
+    started = cut = False
+    try:
+        async with gone:
+            async with answer.chunks as chunks:
+                async for chunk in chunks:
+                    if not started:
+                        started = True
+                        await _start(send, answer, visit)
+                    await send({"type": "http.response.body", "body": chunk, "more_body": True})
+            if not started:
+                await _start(send, answer, visit)
+            await send({"type": "http.response.body", "body": b""})
+    except* errors.StatusError as group:
+        error, cut = group.exceptions[0], started
+        assert isinstance(error, errors.StatusError)
+        if not started:
+            await _send(send, answer_error(error), visit)
+    except* OSError:
+        pass
+    if cut:
+        raise ConnectionAbortedError("the stream's source broke off")

@@ -1,0 +1,259 @@
+"""The actor channel transport: ``ApiRequest`` in, ``ApiResponse`` or watch event batches out."""
+
+from collections import Counter
+from collections.abc import Awaitable, Callable
+from functools import lru_cache, partial
+
+import anyio
+import attrs
+
+from kube_actors.actor import Actor, Blob, Delivery, MalformedMessage, StreamWriter, Workers
+from kube_actors.api import errors
+from kube_actors.apiserver.endpoints.streaming import ChannelTalks
+from kube_actors.apiserver.endpoints.watches import ChannelWatches
+from kube_actors.apiserver.pipeline import handle
+from kube_actors.apiserver.request import (
+    ANONYMOUS,
+    Answer,
+    Credentials,
+    PiecesAnswer,
+    ProxyAnswer,
+    Query,
+    Request,
+    StreamAnswer,
+    TalkAnswer,
+    User,
+    WatchAnswer,
+    answer_error,
+)
+from kube_actors.apiserver.server import Server
+from kube_actors.client import (
+    ApiRefused,
+    ApiRequest,
+    ApiResponse,
+    LogChunk,
+    ResponseHead,
+    SessionInput,
+    SessionSize,
+)
+
+NODE_USER_PREFIX = "system:node:"
+PROXY_USER = "system:kube-proxy"
+AUTHENTICATED = "system:authenticated"
+NODE_GROUPS = frozenset({"system:nodes", AUTHENTICATED})
+
+# They are the managers of the fields that these actors write.
+_PROGRAMS = {
+    "controller": "kube-controller-manager",
+    "controllers": "kube-controller-manager",
+    "kubelet": "kubelet",
+    "proxy": "kube-proxy",
+    "scheduler": "kube-scheduler",
+}
+_SWEEP_S = 5.0
+_BUSY = errors.too_many_requests("the apiserver has too many requests in flight")
+_ONE_PORT = errors.bad_request("a stream on a channel goes to one port of a pod")
+_NOT_A_CALL = errors.bad_request("a watch, a command or a proxy is opened as a stream, not called")
+_Answered = Answer | StreamAnswer | WatchAnswer | TalkAnswer | ProxyAnswer
+
+
+class Door:
+    """Serves one apiserver's actor messages, each in its own task.
+
+    ``run_sweep`` finds streams whose reader has left, which is cheaper than an extra task for each.
+    Until then such a stream counts against its node's ``node_streams_max``.
+    """
+
+    def __init__(self, actor: Actor, server: Server) -> None:
+        self._actor = actor
+        self._callers = Workers(actor, self._answer)
+        self._server = server
+        self._in_flight = 0
+        self._streams: dict[int, tuple[Delivery, anyio.CancelScope]] = {}
+        self._opened = 0
+        self._streams_of: Counter[str] = Counter()
+        self._calls_of: Counter[str] = Counter()
+        self._talks = ChannelTalks()
+        self._watches = ChannelWatches(actor)
+        actor.spawn(self._watches.run, name="watches")
+
+    def dispatch(self, delivery: Delivery) -> None:
+        """Answer ``delivery`` in a task of the actor, or refuse it at once when too many are."""
+        if not isinstance(delivery.message, ApiRequest) or delivery.expects == "nothing":
+            if isinstance(delivery.message, SessionInput | SessionSize):
+                self._actor.spawn(self._talks.take, delivery)
+            else:
+                # What is not answered is kept for as long as its sender likes.
+                delivery.fail(MalformedMessage(f"{type(delivery.message).__name__} is no request"))
+        elif delivery.expects == "stream" or self._takes_call(self._node_of(delivery)):
+            self._callers.give(delivery)
+        else:
+            refusal = answer_error(_BUSY)
+            delivery.reply(ApiResponse(refusal.status, Blob(refusal.body)))
+
+    def _node_of(self, delivery: Delivery) -> str:
+        node_of = self._server.config.node_of
+        return node_of(delivery.source) if node_of is not None else ""
+
+    def _takes_call(self, node: str) -> bool:
+        """Admit and count a call if there is capacity; no node gets more than it leaves free."""
+        if self._in_flight + self._calls_of.get(node, 0) >= self._server.config.in_flight_max:
+            return False
+        self._in_flight += 1
+        if node:
+            self._calls_of[node] += 1
+        return True
+
+    async def run_sweep(self) -> None:
+        """Periodically close streams whose reader has left."""
+        while True:
+            await anyio.sleep(_SWEEP_S)
+            self._watches.sweep()
+            for delivery, scope in list(self._streams.values()):
+                if delivery.cancelled:
+                    scope.cancel()
+
+    def _answer(self, delivery: Delivery) -> Awaitable[None]:
+        streamed = delivery.expects == "stream"
+        return self._answer_stream(delivery) if streamed else self._answer_call(delivery)
+
+    async def _answer_call(self, delivery: Delivery) -> None:
+        try:
+            answer = await self._handle(delivery)
+            if isinstance(answer, WatchAnswer):
+                answer.end()
+            if isinstance(answer, WatchAnswer | TalkAnswer | ProxyAnswer):
+                answer = answer_error(_NOT_A_CALL)
+            if isinstance(answer, StreamAnswer):
+                answer = await _whole(answer)
+            delivery.reply(ApiResponse(answer.status, Blob(answer.body), answer.warnings))
+        finally:
+            self._in_flight -= 1
+            if node := self._node_of(delivery):
+                _count_down(self._calls_of, node)
+
+    async def _handle(self, delivery: Delivery) -> _Answered:
+        message, node = delivery.message, self._node_of(delivery)
+        if node and not _is_of_node(message, node):
+            detail = f"{delivery.source} acts for the node {node}, not as {message.user!r}"
+            return answer_error(errors.forbidden(None, "", detail))
+        answer = await handle(self._server, to_request(message, delivery.source))
+        if isinstance(answer, TalkAnswer) and answer.dial and len(answer.ports) != 1:
+            return answer_error(_ONE_PORT)
+        # A message is whole.
+        return await answer.whole() if isinstance(answer, PiecesAnswer) else answer
+
+    async def _answer_stream(self, delivery: Delivery) -> None:
+        config, node = self._server.config, self._node_of(delivery)
+        if not node:
+            await self._stream(await self._handle(delivery), delivery)
+        elif self._streams_of[node] >= config.node_streams_max:
+            text = f"the node {node} has {config.node_streams_max} streams open, which is its limit"
+            await self._stream(answer_error(errors.too_many_requests(text)), delivery)
+        else:
+            self._streams_of[node] += 1
+            answer = await self._handle(delivery)
+            if isinstance(answer, WatchAnswer):
+                ended = partial(self._release, node, answer.ended)
+                self._watches.open(attrs.evolve(answer, ended=ended), delivery)
+            else:
+                await self._stream(answer, delivery)
+                self._release(node)
+
+    def _release(self, node: str, then: Callable[[], None] | None = None) -> None:
+        _count_down(self._streams_of, node)
+        if then is not None:
+            then()
+
+    async def _stream(self, answer: _Answered, delivery: Delivery) -> None:
+        if isinstance(answer, Answer):
+            delivery.fail(ApiRefused(answer.status, Blob(answer.body)))
+            return
+        if isinstance(answer, WatchAnswer):
+            self._watches.open(answer, delivery)
+            return
+        self._opened += 1
+        ticket, writer = self._opened, delivery.open()
+        try:
+            with anyio.CancelScope() as scope:
+                self._streams[ticket] = (delivery, scope)
+                if isinstance(answer, TalkAnswer):
+                    await self._talks.hold(answer, delivery, ticket)
+                elif isinstance(answer, ProxyAnswer):
+                    await _relay(answer, writer)
+                else:
+                    await _copy(answer, writer)
+            writer.close()
+        except errors.StatusError as error:
+            refusal = answer_error(error)
+            writer.close(ApiRefused(refusal.status, Blob(refusal.body)))
+        except anyio.BrokenResourceError:
+            pass
+        finally:
+            del self._streams[ticket]
+
+
+async def _copy(answer: StreamAnswer, writer: StreamWriter) -> None:
+    async with answer.chunks as chunks:
+        async for chunk in chunks:
+            await writer.send(LogChunk(Blob(chunk)))
+
+
+async def _relay(answer: ProxyAnswer, writer: StreamWriter) -> None:
+    async with answer.relayed as there:
+        if there.status == 101:
+            raise errors.bad_request("a connection is upgraded only over HTTP")
+        headers = tuple((n.decode("latin-1"), v.decode("latin-1")) for n, v in there.headers)
+        await writer.send(ResponseHead(there.status, headers))
+        while there.pieces is not None:
+            try:
+                piece = await anext(there.pieces)
+            except StopAsyncIteration:
+                return
+            except (anyio.EndOfStream, anyio.BrokenResourceError):
+                raise errors.service_unavailable("the answer broke off in the middle") from None
+            await writer.send(LogChunk(Blob(piece)))
+
+
+async def _whole(answer: StreamAnswer) -> Answer:
+    try:
+        async with answer.chunks as chunks:
+            return Answer(200, b"".join([chunk async for chunk in chunks]), answer.content_type)
+    except errors.StatusError as error:
+        return answer_error(error)
+
+
+def _is_of_node(message: ApiRequest, node: str) -> bool:
+    """Say whether a node's process may make a request as the user that it names."""
+    if message.user == f"{NODE_USER_PREFIX}{node}":
+        return set(message.groups) <= NODE_GROUPS
+    return message.user in ("", PROXY_USER) and set(message.groups) <= {AUTHENTICATED}
+
+
+def to_request(message: ApiRequest, source: str = "") -> Request:
+    """Convert a message to a pipeline ``Request``; the channel vouches for the user.
+
+    ``source`` is the calling actor, whose user agent is the matching Kubernetes component.
+    """
+    return Request(
+        method=message.method,
+        path=message.path,
+        query=Query(message.query),
+        credentials=_vouched(message.user, message.groups),
+        content_type=message.content_type,
+        accept=message.accept,
+        body=message.body,
+        user_agent=_PROGRAMS.get(source.partition("/")[0], "kube-actors"),
+        headers=[(n.lower().encode(), v.encode()) for n, v in message.headers],
+    )
+
+
+@lru_cache(maxsize=256)
+def _vouched(user: str, groups: tuple[str, ...]) -> Credentials:
+    return Credentials(User(user, groups) if user else ANONYMOUS)
+
+
+def _count_down(counts: Counter[str], node: str) -> None:
+    counts[node] -= 1
+    if counts[node] <= 0:
+        del counts[node]

@@ -1,0 +1,150 @@
+"""In-flight limits of one HTTP listener: request bytes, concurrency and response bytes.
+
+A body is read and counted only after authentication and authorization. Once it is complete, the
+request queues for seats. A long-running request, such as a watch, holds no seat but is counted
+against its own limit. The excess gets a 429 that asks the client to retry.
+"""
+
+from collections.abc import Awaitable, Callable, Mapping
+from typing import Any
+
+from kube_actors.api import errors
+from kube_actors.api.defaults import EXEMPT
+from kube_actors.apiserver.endpoints.fair_shares import Shares
+from kube_actors.apiserver.endpoints.loop_budget import Pace
+from kube_actors.apiserver.endpoints.priority_and_fairness import Reception
+from kube_actors.apiserver.flow_control import Turn
+from kube_actors.apiserver.request import ANONYMOUS, Request, User
+from kube_actors.apiserver.server import Server
+from kube_actors.apiserver.target import Target
+
+Receive = Callable[[], Awaitable[dict[str, Any]]]
+
+_FULL = "the server holds too many bytes of requests, please try again later"
+_LASTING = "the server has too many watches and other long requests open, please try again later"
+_STALLED = "the server holds too many bytes of answers, please try again later"
+
+
+class Traffic:
+    """The in-flight limiters shared by all requests of one listener."""
+
+    def __init__(self, server: Server) -> None:
+        self.config = config = server.config
+        self.reception = Reception(server)
+        self.pace = Pace()
+        self.bodies = Shares(config.bodies_bytes_max)
+        self.answers = Shares(config.answers_bytes_max)
+        self.lasting = Shares(config.long_running_max)
+
+
+class Visit:
+    """One request's reservations in ``Traffic``; ``leave`` releases them all."""
+
+    __slots__ = (
+        "_answer",
+        "_body",
+        "_flow",
+        "_lasts",
+        "_length",
+        "_method",
+        "_receive",
+        "_traffic",
+        "_turn",
+        "headers",
+        "who",
+    )
+
+    def __init__(
+        self, traffic: Traffic, method: str, headers: Mapping[bytes, bytes], receive: Receive
+    ) -> None:
+        self._traffic = traffic
+        self._method = method
+        # Not the headers: a watch keeps its visit for long.
+        self._length = headers.get(b"content-length", b"")
+        self._receive = receive
+        self.who = ""
+        self._turn: Turn | None = None
+        self._flow = ""
+        self._body = 0
+        self._answer = 0
+        self._lasts = False
+        # What every answer to it says.
+        self.headers: tuple[tuple[bytes, bytes], ...] = ()
+
+    async def bring(self, request: Request, user: User, target: Target) -> Request:
+        """Read the body and wait for seats; raises ``StatusError`` 400, 413 or 429."""
+        traffic = self._traffic
+        self.who = user.name
+        flow = traffic.reception.flow(user, target)
+        self.headers = flow.headers
+        if target.is_long_running:
+            self._lasts = traffic.lasting.take(self.who, owed=flow.level == EXEMPT)
+            if not self._lasts:
+                raise errors.too_many_requests(_LASTING)
+        if self._method not in ("GET", "HEAD"):
+            limit = traffic.config.body_bytes_max
+            if user.name == ANONYMOUS.name:
+                limit = min(limit, traffic.config.anonymous_body_bytes_max)
+            request.body = await self._read(limit)
+            # Its level may be gone by now.
+            flow = traffic.reception.flow(user, target)
+        self._turn = await traffic.reception.enter(flow, target)
+        await traffic.pace.begin(flow.key, exempt=flow.level == EXEMPT)
+        self._flow = flow.key
+        return request
+
+    async def _read(self, limit: int) -> bytes:
+        """Return the whole body; raises ``StatusError`` 400, 413 or 429."""
+        if self._length.isdigit() and int(self._length) > limit:
+            raise errors.too_large(f"limit is {limit}")
+        bodies, chunks = self._traffic.bodies, []
+        while True:
+            message = await self._receive()
+            if message["type"] == "http.disconnect":
+                raise errors.bad_request("the body ended before it was whole")
+            chunk = message.get("body", b"")
+            size = len(chunk)
+            if self._body + size > limit:
+                raise errors.too_large(f"limit is {limit}")
+            if not bodies.take(self.who, size):
+                raise errors.too_many_requests(_FULL)
+            self._body += size
+            chunks.append(chunk)
+            if not message.get("more_body", False):
+                return chunks[0] if len(chunks) == 1 else b"".join(chunks)
+
+    def answered(self, *, unfinished: bool = False) -> None:
+        """Release the body's bytes and the seats, once the response is built.
+
+        An ``unfinished`` response is built while it is sent, and counts for its flow's pacing until
+        then.
+        """
+        if self._turn is not None:
+            self._traffic.reception.leave(self._turn)
+            self._turn = None
+        if self._flow and not unfinished:
+            self._traffic.pace.end(self._flow)
+            self._flow = ""
+        if self._body:
+            self._traffic.bodies.give_back(self.who, self._body)
+            self._body = 0
+
+    def hold(self, size: int) -> None:
+        """Reserve a response's bytes until ``leave``; raises ``StatusError`` 429.
+
+        The response to a write is never rejected, because the write has happened.
+        """
+        owed = self._method not in ("GET", "HEAD")
+        if not self._traffic.answers.take(self.who, size, owed=owed):
+            raise errors.too_many_requests(_STALLED)
+        self._answer = size
+
+    def leave(self) -> None:
+        """Give back whatever is still held."""
+        self.answered()
+        if self._lasts:
+            self._traffic.lasting.give_back(self.who)
+            self._lasts = False
+        if self._answer:
+            self._traffic.answers.give_back(self.who, self._answer)
+            self._answer = 0

@@ -1,0 +1,112 @@
+"""API Priority and Fairness filter: queues HTTP requests by FlowSchema and priority level.
+
+The configuration is reloaded when it changes. A request takes its seats once its body is complete
+and releases them when its response is built. So a slow client delays no one, and a watch holds no
+seat after it starts.
+"""
+
+import anyio
+import orjson
+
+from kube_actors.actor.loop import loop_time
+from kube_actors.api import Object, errors
+from kube_actors.apiserver.flow_control import GROUP, Configured, Flow, Seats, Turn, configured
+from kube_actors.apiserver.request import User
+from kube_actors.apiserver.server import Server
+from kube_actors.apiserver.target import Target
+
+WAIT_S = 15.0
+"""The queue wait limit: a quarter of the 60 s request timeout, as in kube-apiserver."""
+_OBJECTS_PER_SEAT = 100
+_BUSY = "the server has too many requests in flight, please try again later"
+
+
+class Reception:
+    """Classifies and queues HTTP requests (API Priority and Fairness). One per listener."""
+
+    def __init__(self, server: Server) -> None:
+        self._server = server
+        self._levels = server.cache.resource(GROUP, "prioritylevelconfigurations")
+        self._schemas = server.cache.resource(GROUP, "flowschemas")
+        self._seats = Seats(loop_time)
+        self._versions = (-1, -1)
+        self._configured: Configured | None = None
+        self._dispatched: dict[tuple[str, str], int] = {}
+        server.metrics.before["seats"] = self._collect
+
+    def flow(self, user: User, target: Target) -> Flow:
+        """Classify a request into its flow."""
+        versions = (self._levels.version, self._schemas.version)
+        if self._configured is None or versions != self._versions:
+            self._configured, self._versions = self._configure(), versions
+        return self._configured.flow(user, target)
+
+    def _configure(self) -> Configured:
+        found = configured(
+            [_decoded(entry.value) for entry in self._levels.entries()],
+            [_decoded(entry.value) for entry in self._schemas.entries()],
+            self._server.config.seats,
+        )
+        self._seats.configure(found.limits)
+        for name, limits in found.limits.items():
+            labels = (("priority_level", name),)
+            metric = "apiserver_flowcontrol_nominal_limit_seats"
+            self._server.metrics.gauge(metric, limits.nominal, labels)
+        return found
+
+    async def enter(self, flow: Flow, target: Target) -> Turn:
+        """Wait for seats, which ``leave`` releases; raises ``StatusError`` 429."""
+        turn = self._seats.enter(flow, self._width(target))
+        if turn is None:
+            raise self._refused(flow, "queue-full")
+        if not turn.seated:
+            called = anyio.Event()
+            turn.called = called.set
+            try:
+                with anyio.move_on_after(WAIT_S):
+                    await called.wait()
+            except BaseException:
+                self.leave(turn)
+                raise
+            if not turn.seated:
+                self.leave(turn)
+                raise self._refused(flow, "time-out")
+        told = (flow.schema, flow.level)
+        self._dispatched[told] = self._dispatched.get(told, 0) + 1
+        return turn
+
+    def _collect(self) -> None:
+        """Update the flow control metrics."""
+        metrics = self._server.metrics
+        for (schema, level), total in self._dispatched.items():
+            labels = (("flow_schema", schema), ("priority_level", level))
+            metrics.counted("apiserver_flowcontrol_dispatched_requests_total", total, labels)
+        for name in self._seats.levels:
+            seated, waiting = self._seats.held(name)
+            of_level = (("priority_level", name),)
+            metrics.gauge("apiserver_flowcontrol_current_executing_seats", seated, of_level)
+            metrics.gauge("apiserver_flowcontrol_current_inqueue_requests", waiting, of_level)
+
+    def leave(self, turn: Turn) -> None:
+        """Give back the seats of a request."""
+        self._seats.leave(turn)
+
+    def _width(self, target: Target) -> int:
+        """Say how many seats a request takes: a list one for each hundred objects there are."""
+        if target.verb != "list" or target.kind is None:
+            return 1
+        return max(1, -(-len(self._server.cached(target.kind)) // _OBJECTS_PER_SEAT))
+
+    def _refused(self, flow: Flow, reason: str) -> errors.StatusError:
+        labels = (
+            ("flow_schema", flow.schema),
+            ("priority_level", flow.level),
+            ("reason", reason),
+        )
+        self._server.metrics.count("apiserver_flowcontrol_rejected_requests_total", labels)
+        return errors.too_many_requests(_BUSY)
+
+
+def _decoded(value: bytes) -> Object:
+    found: Object = orjson.loads(value)
+    return found

@@ -1,0 +1,75 @@
+"""Stream a proxied response from a pod, Service or node, with its status and headers."""
+
+from collections.abc import AsyncIterator, Awaitable, Callable
+from functools import partial
+from typing import Any
+
+import anyio
+
+from kube_actors.actor.loop import only
+from kube_actors.api import errors
+from kube_actors.apiserver.endpoints.tunnel import tunnel
+from kube_actors.apiserver.request import ProxyAnswer, Relayed
+
+Message = dict[str, Any]
+Receive = Callable[[], Awaitable[Message]]
+Send = Callable[[Message], Awaitable[None]]
+
+
+async def relay(answer: ProxyAnswer, kind: str, receive: Receive, send: Send) -> None:
+    """Relay the response until either side ends it; raises ``StatusError`` before its first byte.
+
+    If the backend's response is truncated, the client's connection is aborted too. ``kind`` is the
+    ASGI scope type.
+    """
+    whole = True
+    try:
+        async with anyio.create_task_group() as tasks:
+            heed = partial(tasks.start_soon, _cancel_when_gone, receive, tasks.cancel_scope)
+            # A pod may never answer. What the client of a WebSocket says is for the tunnel.
+            if kind != "websocket":
+                heed()
+            async with answer.relayed as there:
+                if there.status != 101:
+                    if kind == "websocket":
+                        heed()
+                    whole = await _pass_on(there, answer, send)
+                elif kind == "websocket":
+                    await tunnel(there, receive, send)
+                else:
+                    raise errors.service_unavailable("only a WebSocket is upgraded through a proxy")
+            tasks.cancel_scope.cancel()
+    except ExceptionGroup as group:
+        # An OSError: the client left while something was being sent to it.
+        if (others := group.split(OSError)[1]) is not None:
+            raise only(others) from None
+    if not whole:
+        raise ConnectionAbortedError("the answer broke off in the middle")
+
+
+async def _pass_on(there: Relayed, answer: ProxyAnswer, send: Send) -> bool:
+    own = [(name.encode(), value.encode()) for name, value in answer.headers]
+    headers = [*there.headers, *own]
+    await send({"type": "http.response.start", "status": there.status, "headers": headers})
+    return await _copy(there.pieces, send)
+
+
+async def _copy(pieces: AsyncIterator[bytes] | None, send: Send) -> bool:
+    """Send the body, and say whether it was whole."""
+    # The head leaves at once: there may be long silence before the first event.
+    await send({"type": "http.response.body", "body": b"", "more_body": pieces is not None})
+    if pieces is None:
+        return True
+    try:
+        async for piece in pieces:
+            await send({"type": "http.response.body", "body": piece, "more_body": True})
+    except (anyio.EndOfStream, anyio.BrokenResourceError):
+        return False
+    await send({"type": "http.response.body", "body": b""})
+    return True
+
+
+async def _cancel_when_gone(receive: Receive, scope: anyio.CancelScope) -> None:
+    while (await receive())["type"] != "http.disconnect":
+        pass
+    scope.cancel()

@@ -1,0 +1,111 @@
+"""The remotecommand protocol for exec and attach, versions 1, 4 and 5.
+
+Source: client-go's ``tools/remotecommand``, and KEP 4006.
+"""
+
+from collections.abc import Awaitable, Callable, Mapping
+from contextlib import aclosing
+
+import anyio
+import orjson
+from anyio.abc import TaskGroup
+
+from kube_actors.api import Object, errors
+from kube_actors.apiserver.endpoints.streaming.connection import Lane, Line
+from kube_actors.apiserver.endpoints.streaming.multiplexing import (
+    OPENING_S,
+    Channels,
+    Stream,
+    Streams,
+)
+from kube_actors.apiserver.request import Talk, TalkAnswer
+
+_CHANNELS = ("stdin", "stdout", "stderr", "error", "resize")
+_SIZE_BYTES_MAX = 256
+
+
+async def by_channels(
+    line: Line, tasks: TaskGroup, _: TalkAnswer, talk: Talk, *, in_words: bool = False
+) -> None:
+    """Run a session over a WebSocket; version 1 (``in_words``) reports only failures, as text."""
+    channels = Channels(line, len(_CHANNELS), _CHANNELS.index("stdout"))
+    lanes = dict(zip(_CHANNELS, channels.lanes, strict=True))
+    tasks.start_soon(channels.listen)
+    # Clients take the first message, whatever it is, for the sign that all is connected.
+    await lanes["stdout"].say(b"")
+    status = await converse(talk, lanes)
+    if said := status.get("message", "").encode() if in_words else orjson.dumps(status):
+        # Some clients leave on the status, and break their next connection if Close comes later.
+        await line.say(*lanes["error"].frames(said), closing=True)
+
+
+async def by_streams(line: Line, tasks: TaskGroup, answer: TalkAnswer, talk: Talk) -> None:
+    """Run a session over SPDY, once the client has opened all requested streams."""
+    streams, complete = Streams(line), anyio.Event()
+    wanted = {"error", *answer.streams}
+    if "tty" in wanted:
+        wanted = wanted - {"tty", "stderr"} | {"resize"}
+    lanes: dict[str, Stream] = {}
+
+    def accepted(stream: Stream) -> None:
+        if stream.role not in wanted or lanes.setdefault(stream.role, stream) is not stream:
+            stream.deafen()
+        if lanes.keys() == wanted:
+            complete.set()
+
+    tasks.start_soon(streams.listen, accepted)
+    with anyio.move_on_after(OPENING_S):
+        await complete.wait()
+    if complete.is_set():
+        status = orjson.dumps(await converse(talk, lanes))
+        await streams.end(*lanes.values(), after=lanes["error"].frames(status))
+
+
+async def converse(talk: Talk, lanes: Mapping[str, Lane]) -> Object:
+    """Copy data between the streams and the process; return its final ``Status``."""
+
+    async def say(stream: str, data: bytes) -> None:
+        if stream in lanes:
+            await lanes[stream].say(data)
+
+    async with anyio.create_task_group() as tasks:
+        for name, lane in lanes.items():
+            if name in ("stdin", "resize"):
+                tasks.start_soon(_type if name == "stdin" else _resize, talk, lane)
+            elif lane is not lanes.get("stdin"):
+                lane.deafen()
+        status = await told(talk, say)
+        tasks.cancel_scope.cancel()
+    return status
+
+
+async def told(talk: Talk, say: Callable[[str, bytes], Awaitable[None]]) -> Object:
+    """Pass on all output, and return the ``Status`` of the end."""
+    try:
+        async with aclosing(talk.output()) as output:
+            async for stream, data in output:
+                await say(stream, data)
+    except errors.StatusError as error:
+        return error.status()
+    return talk.result
+
+
+async def _type(talk: Talk, lane: Lane) -> None:
+    async for data in lane:
+        await talk.write(data)
+    await talk.end_input()
+
+
+async def _resize(talk: Talk, lane: Lane) -> None:
+    """Read ``{"Width": 80, "Height": 24}``, however it is cut; nonsense changes nothing."""
+    rest = b""
+    async for data in lane:
+        said, _, rest = (rest + data)[-_SIZE_BYTES_MAX:].rpartition(b"}")
+        try:
+            # Go reads names in any case, and the JavaScript client relies on it.
+            size = orjson.loads(said[said.rfind(b"{") :].lower() + b"}")
+            found = size["width"], size["height"]
+        except (ValueError, KeyError, TypeError):
+            continue
+        if all(isinstance(each, int) and 0 <= each < 1 << 16 for each in found):
+            await talk.resize(*found)

@@ -1,0 +1,23 @@
+"""API Priority and Fairness (flow control): decides which request runs next under overload.
+
+A FlowSchema assigns a request to a priority level and a flow; a PriorityLevelConfiguration sets the
+level's seats and queue lengths. Everything here is pure and decides at once; the HTTP transport
+does the waiting. Source: KEP-1040.
+"""
+
+from kube_actors.apiserver.flow_control.configuration import GROUP, Configured, configured
+from kube_actors.apiserver.flow_control.maintenance import dangling, revised
+from kube_actors.apiserver.flow_control.queues import Turn
+from kube_actors.apiserver.flow_control.schemas import Flow
+from kube_actors.apiserver.flow_control.seats import Seats
+
+__all__ = [
+    "GROUP",
+    "Configured",
+    "Flow",
+    "Seats",
+    "Turn",
+    "configured",
+    "dangling",
+    "revised",
+]

@@ -1,0 +1,151 @@
+"""Concurrency limits (seats) of priority levels, with lending and borrowing. Pure.
+
+Every level has a nominal share of all seats. Part of it is reserved; the rest is lent while unused,
+one request at a time, and a lender is served before any borrower. (Kubernetes instead adjusts the
+limits every ten seconds, by recent demand.)
+"""
+
+from collections.abc import Callable, Mapping
+
+import attrs
+
+from kube_actors.apiserver.flow_control.queues import Queues, Turn
+from kube_actors.apiserver.flow_control.schemas import Flow
+
+
+@attrs.frozen
+class Limits:
+    """One level's seat limits: ``nominal``, reserved (``least``) and with borrowing (``most``).
+
+    One request takes at most ``widest`` seats. ``length`` is the limit of each queue, 0 for no
+    queuing. An exempt level has no limit; the seats that it holds are not lent.
+    """
+
+    nominal: int
+    least: int
+    most: int
+    widest: int = 1
+    length: int = 0
+    exempt: bool = False
+
+
+class _Level:
+    __slots__ = ("limits", "queues", "used")
+
+    def __init__(self, limits: Limits) -> None:
+        self.limits = limits
+        self.queues = Queues()
+        self.used = 0
+
+    @property
+    def is_owed(self) -> bool:
+        """Whether somebody waits for a seat that is this level's own."""
+        return bool(self.queues) and self.used < self.limits.nominal
+
+
+class Seats:
+    """The seat dispatcher for all levels. ``clock`` (seconds) is read only for queued requests."""
+
+    def __init__(self, clock: Callable[[], float]) -> None:
+        self._clock = clock
+        self._levels: dict[str, _Level] = {}
+        self._total = 0
+        self._used = 0
+        # Of the seats that nobody uses, those that are kept for the level they belong to.
+        self._kept = 0
+        self._waiting = 0
+
+    def configure(self, limits: Mapping[str, Limits]) -> None:
+        """Change the levels. One that is gone lives on until its last request is served."""
+        self._total = sum(each.nominal for each in limits.values())
+        leaving = Limits(0, 0, self._total)
+        for name, level in list(self._levels.items()):
+            level.limits = limits.get(name, leaving)
+            if name not in limits and not level.used and not level.queues:
+                del self._levels[name]
+        for name, each in limits.items():
+            if name not in self._levels:
+                self._levels[name] = _Level(each)
+        self._kept = sum(_kept(level) for level in self._levels.values())
+        self._call()
+
+    @property
+    def levels(self) -> tuple[str, ...]:
+        """The names of all levels."""
+        return tuple(self._levels)
+
+    def held(self, level: str) -> tuple[int, int]:
+        """Return how many seats of a level are taken, and how many requests wait."""
+        found = self._levels[level]
+        return found.used, found.queues.waiting
+
+    def enter(self, flow: Flow, width: int = 1) -> Turn | None:
+        """Seat or queue a request; return None if it is rejected.
+
+        For a queued request the caller sets ``called`` at once. Every turn ends with ``leave``.
+        """
+        level = self._levels[flow.level]
+        limits = level.limits
+        turn = Turn(level, min(width, limits.widest))
+        if limits.exempt or (not level.queues and self._fits(level, turn.width)):
+            self._take(level, turn.width)
+            turn.seated = True
+            return turn
+        if not limits.length or not level.queues.join(turn, flow.hand, limits.length):
+            return None
+        self._waiting += 1
+        return turn
+
+    def leave(self, turn: Turn) -> None:
+        """End a turn, seated or not, and dispatch waiting requests that now fit."""
+        level: _Level = turn.level
+        if not turn.seated:
+            level.queues.give_up(turn)
+            self._waiting -= 1
+        else:
+            self._take(level, -turn.width)
+            if turn.queue is not None:
+                level.queues.end(turn, self._clock())
+        self._call()
+
+    def _take(self, level: _Level, width: int) -> None:
+        before = _kept(level)
+        level.used += width
+        self._used += width
+        self._kept += _kept(level) - before
+
+    def _fits(self, level: _Level, width: int) -> bool:
+        limits, used = level.limits, level.used + width
+        if used <= limits.least:
+            return True
+        others = self._kept - _kept(level)
+        if used > limits.most or self._used + width + others > self._total:
+            return False
+        return used <= limits.nominal or not any(
+            other.is_owed for other in self._levels.values() if other is not level
+        )
+
+    def _call(self) -> None:
+        """Dispatch waiting requests, least loaded level first."""
+        while self._waiting:
+            waiting = [level for level in self._levels.values() if level.queues]
+            for level in sorted(waiting, key=_load):
+                turn = level.queues.next()
+                if self._fits(level, turn.width):
+                    break
+            else:
+                return
+            level.queues.begin(turn, self._clock())
+            self._waiting -= 1
+            self._take(level, turn.width)
+            turn.seated = True
+            assert turn.called is not None, "who waits says how he is called"
+            turn.called()
+
+
+def _kept(level: _Level) -> int:
+    return max(0, level.limits.least - level.used)
+
+
+def _load(level: _Level) -> float:
+    return level.used / level.limits.nominal if level.limits.nominal else float("inf")

@@ -1,0 +1,27 @@
+"""Admission pipeline: runs plugins, policies and webhooks on a write.
+
+``changed`` is the mutating phase, before validation; ``judged`` is the validating phase, before an
+object is stored or deleted. The ``as_sent`` variants handle subresource bodies, and ``connected``
+handles CONNECT options. A denial raises the same ``StatusError`` as kube-apiserver; policy and
+webhook steps are skipped if there are none. ``plan_renewal`` is the fast path for Lease renewals.
+"""
+
+from kube_actors.apiserver.verbs.admission import resource_quota
+from kube_actors.apiserver.verbs.admission.pipeline import (
+    changed,
+    changed_as_sent,
+    connected,
+    judged,
+    judged_as_sent,
+)
+from kube_actors.apiserver.verbs.admission.renewal import plan_renewal
+
+__all__ = [
+    "changed",
+    "changed_as_sent",
+    "connected",
+    "judged",
+    "judged_as_sent",
+    "plan_renewal",
+    "resource_quota",
+]

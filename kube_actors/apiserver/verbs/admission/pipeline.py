@@ -1,0 +1,157 @@
+"""The order of admission: built-in plugins, then policies, then webhooks.
+
+As in kube-apiserver, an object that policies or webhooks changed goes through a second pass, which
+reinvokes only those that ask for it.
+"""
+
+from collections.abc import Callable
+from functools import partial
+
+import attrs
+
+from kube_actors.api import Kind, Object
+from kube_actors.api.apply import rechecked
+from kube_actors.apiserver.admission import (
+    CONNECT,
+    AdmissionRequest,
+    changeable,
+    judge_limits,
+    resize,
+)
+from kube_actors.apiserver.admission.webhooks import Rounds
+from kube_actors.apiserver.call import Call
+from kube_actors.apiserver.metrics import Admitting
+from kube_actors.apiserver.verbs.admission import pod_security, policies, webhooks
+
+_UNMANAGED = (
+    ".metadata.managedFields was in an invalid state after admission; this could be caused by an "
+    "outdated mutating admission controller; please fix your requests: "
+)
+
+
+async def changed(
+    call: Call,
+    operation: str,
+    admit: Callable[[Object], None],
+    obj: Object,
+    old: Object | None = None,
+) -> Object:
+    """Run mutating admission on a copy of ``obj``; ``admit`` applies built-in plugins in place.
+
+    Raises ``StatusError`` on denial.
+    """
+    with Admitting(call.server.metrics, "admit", operation):
+        obj = await call.confirmed(partial(_admitted, admit, obj))
+        # What is shown of an object was changed before: ``changed_as_sent``.
+        made = obj if call.shown is not None else await _mutated(call, operation, admit, obj, old)
+    if made is obj:
+        return obj
+    made, fault = await call.aside(partial(rechecked, made, obj))
+    if fault:
+        call.warnings.append(_UNMANAGED + fault)
+    return made
+
+
+def _admitted(admit: Callable[[Object], object], obj: Object) -> Object:
+    obj = changeable(obj)
+    admit(obj)
+    return obj
+
+
+async def changed_as_sent(
+    call: Call, kind: Kind, body: Object, old: Object | None = None
+) -> Object:
+    """Run mutating policies and webhooks on a subresource's body, an object of ``kind``.
+
+    The operation is CREATE, as for an Eviction, or with ``old`` UPDATE, as for a Scale. Raises
+    ``StatusError`` on denial.
+    """
+    sent = {"apiVersion": kind.api_version, "kind": kind.kind, "metadata": {}, **body}
+    call = attrs.evolve(call, shown=_as_it_is, taken=kind)
+    return await _mutated(call, "UPDATE" if old else "CREATE", _as_it_is, sent, old)
+
+
+async def connected(call: Call, kind: Kind, options: Object) -> Object:
+    """Run admission on the options of a CONNECT request, of ``kind``, and return them.
+
+    Raises ``StatusError`` on denial.
+    """
+    call = attrs.evolve(call, shown=_as_it_is, taken=kind)
+    sent = {"apiVersion": kind.api_version, "kind": kind.kind, **options}
+    made = await _mutated(call, CONNECT, _as_it_is, sent, None)
+    await judged(call, CONNECT, made)
+    return made
+
+
+def _as_it_is(obj: Object) -> Object:
+    return obj
+
+
+async def _mutated(
+    call: Call, operation: str, admit: Callable[[Object], object], obj: Object, old: Object | None
+) -> Object:
+    server = call.server
+    if not (
+        server.policies.mutating.current(server.cache)
+        or server.admission_webhooks.mutating.current(server.cache)
+    ):
+        return obj
+    request = policies.admission_request(call, operation, obj, old)
+    invoked: policies.Invoked = set()
+    rounds = Rounds()
+    timed = partial(Admitting, server.metrics, "admit", operation)
+
+    async def go_round(asked: AdmissionRequest, *, again: bool) -> AdmissionRequest:
+        with timed("MutatingAdmissionPolicy"):
+            asked = await policies.mutated(call, asked, invoked, again=again)
+        if again:
+            rounds.begin_second(asked.obj)
+        with timed("MutatingAdmissionWebhook"):
+            return await webhooks.mutated(call, asked, rounds)
+
+    made = await go_round(request, again=False)
+    if made.obj is not None and made.obj is not obj:
+        rounds.end(made.obj)
+        again = await call.confirmed(partial(_admitted, admit, made.obj))
+        made = await go_round(attrs.evolve(made, obj=again), again=True)
+    assert made.obj is not None
+    return made.obj
+
+
+async def judged(call: Call, operation: str, obj: Object | None, old: Object | None = None) -> None:
+    """Run validating admission: limits, Pod Security, policies, then webhooks.
+
+    Raises ``StatusError`` on denial.
+    """
+    if obj is None:
+        # Those that change objects are asked about a deletion as well.
+        request = policies.admission_request(call, operation, None, old)
+        with Admitting(call.server.metrics, "admit", operation):
+            await webhooks.mutated(call, request, Rounds())
+    with Admitting(call.server.metrics, "validate", operation):
+        await _judged(call, operation, obj, old)
+
+
+async def _judged(call: Call, operation: str, obj: Object | None, old: Object | None) -> None:
+    server = call.server
+    if obj is not None and call.shown is None:
+        where = server.cache, call.namespace, call.kind, call.target.subresource
+        await call.confirmed(partial(judge_limits, *where, obj, old))
+        await pod_security.judged(call, obj, old)
+        if call.target.subresource == "resize" and old is not None:
+            await call.confirmed(partial(resize.judge, server.cache, obj, old))
+        if old is not None and "resourceVersion" not in obj["metadata"]:
+            # An update without a condition has taken that of what it replaces by now.
+            version = old["metadata"]["resourceVersion"]
+            obj = {**obj, "metadata": {**obj["metadata"], "resourceVersion": version}}
+    if server.policies.validating.current(server.cache):
+        with Admitting(server.metrics, "validate", operation, "ValidatingAdmissionPolicy"):
+            await policies.judged(call, operation, obj, old)
+    if server.admission_webhooks.validating.current(server.cache):
+        with Admitting(server.metrics, "validate", operation, "ValidatingAdmissionWebhook"):
+            await webhooks.judged(call, operation, obj, old)
+
+
+async def judged_as_sent(call: Call, sent: Object) -> None:
+    """Run validating admission on the result of ``changed_as_sent``; raises ``StatusError``."""
+    await judged(attrs.evolve(call, shown=_as_it_is), "CREATE", sent)

@@ -1,0 +1,35 @@
+"""Privilege escalation checks on writes of roles, bindings and trust bundles."""
+
+from functools import partial
+
+from kube_actors.api import Object
+from kube_actors.apiserver.admission import restrict_attesting
+from kube_actors.apiserver.auth import Attributes, Grant, check_grant, may_escalate
+from kube_actors.apiserver.call import Call
+
+
+async def catch_up(call: Call) -> None:
+    """Let the cache hold every role that was acknowledged before this write of another one.
+
+    A role that was made through another master a moment ago may be the one that is bound now.
+    Raises the store's error when that cannot be known: then nothing is written either.
+    """
+    if may_escalate(call.kind, call.user):
+        stale = await call.server.read_index.wait()
+        if stale is not None:
+            raise stale
+
+
+def check(call: Call, new: Object, old: Object | None = None) -> None:
+    """Raise ``StatusError`` 403 or 404 unless the caller may write ``new`` over ``old``."""
+    if may_escalate(call.kind, call.user):
+        grant = Grant(call.kind, call.namespace, call.name, new, old)
+        check_grant(call.server.authorizer, call.user, grant)
+    elif (call.kind.group, call.kind.plural) == ("certificates.k8s.io", "clustertrustbundles"):
+        restrict_attesting(partial(may_use_signer, call), call.kind, new, old)
+
+
+def may_use_signer(call: Call, verb: str, signer: str) -> bool:
+    """Say whether the caller may ``approve``, ``sign`` or ``attest`` under this name."""
+    asked = Attributes(verb, "certificates.k8s.io", "signers", name=signer)
+    return call.server.authorizer.allows(call.user, asked)

@@ -1,0 +1,134 @@
+"""Server-side apply: merges a configuration into an object, creating it if it is missing."""
+
+from functools import partial
+from typing import Any
+
+import attrs
+
+from kube_actors.api import Kind, Object, errors
+from kube_actors.api.apply import Convert, Writer, applied, is_same
+from kube_actors.api.manifest import Decoded, MalformedManifest, decode_yaml
+from kube_actors.apiserver.apply_cache import digest
+from kube_actors.apiserver.call import Call
+from kube_actors.apiserver.decoding import field_validation, structured
+from kube_actors.apiserver.objects import check_versions, rules
+from kube_actors.apiserver.request import Answer
+from kube_actors.apiserver.transaction import Plan, Stored, change
+from kube_actors.apiserver.verbs import escalation
+from kube_actors.apiserver.verbs.creation import create_instead
+from kube_actors.apiserver.verbs.field_manager import told, writer
+from kube_actors.apiserver.verbs.updates import checked_name, plan_change
+
+_ATTEMPTS = 8
+
+
+async def apply(call: Call) -> Answer:
+    """Answer 200 with the object, 201 if it is new; raises ``StatusError``."""
+    by, intents = writer(call), call.server.intents
+    terms = (call.request.path, call.request.query.text(), by.manager)
+    intent = digest(call.request.body, *terms)
+    read = partial(call.aside, partial(configuration, call, call.kind))
+    wanted = None if intents.knows(intent) else await read()
+    await escalation.catch_up(call)
+
+    async def decide(stored: Stored) -> Plan | None:
+        nonlocal wanted
+        known = intents.is_met(intent, stored.revision, call.pins)
+        if not known and wanted is None:
+            wanted = await read()
+
+        def merged(convert: Convert) -> tuple[Object, Object]:
+            old = call.served(stored)
+            if known:
+                return old, old
+            assert wanted is not None
+            new = _applied(call, old, wanted, by, convert)
+            return old, old if is_same(call.kind, old, new) and not call.warnings else new
+
+        await call.prepare(stored.value)
+        old, new = await told(call, merged, stored.value)
+        if new is old:
+            intents.meet(intent, stored.revision, call.pins)
+        check_versions(call.kind, new, old, patched=True)
+        plan = await plan_change(call, new, old, stored.value)
+        return plan and attrs.evolve(plan, applied=True)
+
+    for _ in range(_ATTEMPTS):
+        try:
+            stored = await change(
+                call.server, call.storage, call.namespace, call.name, decide, dry_run=call.dry_run
+            )
+            return call.answer(stored)
+        except errors.StatusError as error:
+            if error.code != 404 or call.target.subresource:
+                raise
+        try:
+            return call.answer(await _create(call, wanted or await read()), 201)
+        except errors.StatusError as error:
+            # Somebody made it between our look and our write: then there is something to change.
+            if error.reason != "AlreadyExists":
+                raise
+    raise errors.conflict(call.kind, call.name)
+
+
+async def _create(call: Call, wanted: Object) -> Stored:
+    new = await told(call, partial(_applied, call, None, wanted, writer(call)))
+    if uid := new["metadata"].get("uid"):
+        detail = (
+            f"uid mismatch: the provided object specified uid {uid}, and no existing object was "
+            "found"
+        )
+        raise errors.conflict(call.kind, call.name, detail)
+    return await create_instead(call, new, applied=True)
+
+
+def configuration(call: Call, kind: Kind) -> Object:
+    """Return what the body applies to an object of ``kind``.
+
+    Raises ``StatusError`` 400, or 413 if it is vast.
+    """
+    validation = field_validation(call.request)
+    try:
+        decoded: Decoded = decode_yaml(call.request.body)
+    except MalformedManifest as error:
+        raise errors.bad_request(f"error decoding patch: {error}") from None
+    wanted = decoded.value
+    if not isinstance(wanted, dict):
+        raise errors.bad_request("error decoding patch: a configuration is an object")
+    if decoded.duplicates and validation != "Ignore":
+        twice = ", ".join(f'key "{path}" already set in map' for path in decoded.duplicates)
+        if validation == "Strict":
+            raise errors.bad_request(f"error strict decoding patch: {twice}")
+        call.warnings.append(twice)
+    given = (wanted.get("apiVersion"), wanted.get("kind"))
+    if given != (kind.api_version, kind.kind):
+        group, _, version = str(given[0] or "").rpartition("/")
+        raise errors.bad_request(f"invalid object type: {group}/{version}, Kind={given[1] or ''}")
+    return wanted
+
+
+def _applied(
+    call: Call, old: Object | None, wanted: Object, by: Writer, convert: Convert
+) -> Object:
+    """Return the whole object that the configuration leads to, decoded and with its defaults."""
+    force = bool(call.request.query.flag("force"))
+    merged = applied(call.kind, old, wanted, by, convert, force=force)
+    new = structured(merged, call.kind, "Ignore", call.warnings)
+    if call.kind.definition is not None and new is not merged:
+        new = {**_with_nulls(new, merged), "metadata": new["metadata"]}
+    checked_name(call, new)
+    return rules.defaulted(call.kind, new, call.target.subresource)
+
+
+def _with_nulls(decoded: Any, merged: Any) -> Any:
+    """Put back the nulls that decoding has dropped, for validation to refuse.
+
+    Upstream does not decode a custom object that was applied: a chart with ``key:`` and no value
+    fails there, and so it must here.
+    """
+    if isinstance(decoded, list) and isinstance(merged, list) and len(decoded) == len(merged):
+        return list(map(_with_nulls, decoded, merged))
+    if not isinstance(decoded, dict) or not isinstance(merged, dict):
+        return decoded
+    nulls = {key: None for key, each in merged.items() if each is None}
+    return nulls | {key: _with_nulls(each, merged.get(key)) for key, each in decoded.items()}

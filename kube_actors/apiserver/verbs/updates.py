@@ -1,0 +1,212 @@
+"""The update and patch verbs: admit, validate, and write if the stored state is unchanged."""
+
+from collections.abc import Callable
+from functools import partial
+from typing import Any
+
+from kube_actors.api import Cause, Object, errors
+from kube_actors.api.apply import Convert, Writer, is_same, updated
+from kube_actors.api.manifest import MalformedManifest, decode_json_body, nested_deeper
+from kube_actors.api.patches import json_patch, merge_patch, strategic_merge_patch
+from kube_actors.api.validation import warnings_on_write
+from kube_actors.apiserver.admission import (
+    Admission,
+    admit_update,
+    restrict_signing,
+    restrict_update,
+)
+from kube_actors.apiserver.call import Call
+from kube_actors.apiserver.decoding import decode_object, field_validation, media_type, structured
+from kube_actors.apiserver.objects import (
+    check_uid,
+    check_version,
+    check_versions,
+    may_create_on_update,
+    rules,
+)
+from kube_actors.apiserver.request import Answer
+from kube_actors.apiserver.transaction import Plan, Stored, change
+from kube_actors.apiserver.verbs import admission as admitting
+from kube_actors.apiserver.verbs import allocation, escalation, field_manager
+from kube_actors.apiserver.verbs.admission import resource_quota
+from kube_actors.apiserver.verbs.creation import check_namespace, create_instead
+from kube_actors.apiserver.verbs.deletion import delete_now, finished
+from kube_actors.apiserver.verbs.options import PATCH_TYPES
+
+
+async def update(call: Call) -> Answer:
+    """Answer 200 with the new object; raises ``StatusError``."""
+    given = await call.aside(partial(decode_object, call.request, call.kind, call.warnings))
+    checked_name(call, given)
+    await escalation.catch_up(call)
+
+    async def decide(stored: Stored) -> Plan | None:
+        await call.prepare(stored.value)
+        old = await call.aside(partial(call.served, stored), stored.value)
+        check_versions(call.kind, given, old)
+        renewal = admitting.plan_renewal(call, field_manager.writer(call), given, old, stored.value)
+        return renewal or await plan_update(call, given, old, stored.value)
+
+    try:
+        stored = await change(
+            call.server, call.storage, call.namespace, call.name, decide, dry_run=call.dry_run
+        )
+    except errors.StatusError as error:
+        upserts = may_create_on_update(call.kind) and not call.target.subresource
+        if error.code != 404 or not upserts:
+            raise
+        check_uid(call.kind, call.name, given, "")
+        return call.answer(await create_instead(call, given), 201)
+    return call.answer(stored)
+
+
+def checked_name(call: Call, obj: Object) -> None:
+    """Settle the object's name and namespace; raises ``StatusError`` 400 for others."""
+    check_namespace(call, obj)
+    name = obj["metadata"].get("name")
+    if not name:
+        raise errors.bad_request(
+            f"the name of the object ({call.name} based on URL) was undeterminable: "
+            "name must be provided"
+        )
+    if name != call.name:
+        raise errors.bad_request(
+            f"the name of the object ({name}) does not match the name on the URL ({call.name})"
+        )
+
+
+async def plan_update(call: Call, given: Object, old: Object, stored: bytes) -> Plan | None:
+    """Return what to store for an update of ``old`` to ``given``; raises ``StatusError``.
+
+    ``stored`` is ``old`` as it is stored.
+    """
+    tracked = partial(_tracked, call, given, old, field_manager.writer(call))
+    return await plan_change(call, await field_manager.told(call, tracked, stored), old, stored)
+
+
+def _tracked(call: Call, given: Object, old: Object, writer: Writer, convert: Convert) -> Object:
+    """Return what is given with its defaults, and who holds what then."""
+    given = rules.defaulted(call.kind, given, call.target.subresource)
+    return updated(call.kind, old, given, writer, convert)
+
+
+async def plan_change(call: Call, given: Object, old: Object, stored: bytes) -> Plan | None:
+    """Return the write for ``given``, which already has its defaults and ``managedFields``.
+
+    None if nothing changes. Raises ``StatusError``.
+    """
+    subresource = call.target.subresource
+    restrict_update(call.user, call.kind, subresource, given, old)
+    server = call.server
+    admission = Admission(
+        server.cache,
+        server.config,
+        call.user,
+        call.kind,
+        call.namespace,
+        server.random,
+        subresource,
+        old,
+    )
+    admit = partial(admit_update, admission)
+    new = await admitting.changed(call, "UPDATE", admit, given, old)
+    checked_name(call, new)
+    version = new["metadata"].get("resourceVersion")
+    if version != given["metadata"].get("resourceVersion"):
+        check_version(call.kind, version, old, needed=False)
+    escalation.check(call, new, old)
+    valid = partial(rules.updated, call.kind, new, old, subresource, call.warnings)
+    new = await call.aside(valid, stored)
+    restrict_signing(partial(escalation.may_use_signer, call), call.kind, subresource, new, old)
+    if not subresource:
+        call.warnings.extend(
+            await call.aside(partial(warnings_on_write, call.kind, new, old), stored)
+        )
+    placed = await call.confirmed(partial(allocation.on_update, call, new, old))
+    await admitting.judged(call, "UPDATE", new, old)
+    if finished(call.kind, new):
+        return delete_now(call, old, await call.value(new, stored))
+    if not placed.writes and call.is_current(stored) and is_same(call.kind, old, new):
+        return None
+    charge = await call.confirmed(partial(resource_quota.on_update, call, new, old))
+    return Plan(
+        value=await call.value(new, stored),
+        also=(*placed.writes, *charge.writes),
+        guards=(*placed.guards, *charge.guards),
+        pins=call.pins,
+    )
+
+
+async def patch(call: Call) -> Answer:
+    """Answer 200 with the patched object; raises ``StatusError``."""
+    apply = await call.aside(partial(patcher, call))
+    await escalation.catch_up(call)
+
+    async def decide(stored: Stored) -> Plan | None:
+        def patched() -> tuple[Object, Object]:
+            old = call.served(stored)
+            return old, _checked(call, apply(old), old)
+
+        await call.prepare(stored.value)
+        old, given = await call.aside(patched, stored.value)
+        check_versions(call.kind, given, old, patched=True)
+        return await plan_update(call, given, old, stored.value)
+
+    stored = await change(
+        call.server, call.storage, call.namespace, call.name, decide, dry_run=call.dry_run
+    )
+    call.warnings[:] = dict.fromkeys(call.warnings)
+    return call.answer(stored)
+
+
+def patcher(call: Call) -> Callable[[Object], Object]:
+    """Return the function that applies the request's patch; raises ``StatusError`` 400."""
+    kind, body = media_type(call.request.content_type), call.request.body
+    if kind == PATCH_TYPES[0]:
+        operations = decode_patch(body)
+        return lambda old: _shallow(json_patch(old, operations))
+    fields = decode_patch(body)
+    if kind == PATCH_TYPES[1]:
+        if not isinstance(fields, dict):
+            raise errors.bad_request("error decoding patch: a merge patch is an object")
+        return lambda old: merge_patch(old, fields)
+    return lambda old: strategic_merge_patch(old, fields, call.kind)
+
+
+def _shallow(patched: Any) -> Any:
+    """Return what operations made; raises ``StatusError`` 400 if they nested it too deeply.
+
+    Only they can: by the other patches nothing comes to lie deeper than it did, or than in them.
+    """
+    if nested_deeper(patched):
+        raise errors.bad_request("the patched object is nested too deeply")
+    return patched
+
+
+def decode_patch(body: bytes) -> Any:
+    """Parse the body of a JSON or merge patch. Raises StatusError 400, or 413 if it is vast."""
+    try:
+        return decode_json_body(body, find_duplicates=False).value
+    except MalformedManifest as error:
+        raise errors.bad_request(f"error decoding patch: {error}") from None
+
+
+def _checked(call: Call, patched: Object, old: Object) -> Object:
+    if not isinstance(patched, dict):
+        raise _unfit("the patch result is not an object")
+    if (patched.get("apiVersion"), patched.get("kind")) != (old["apiVersion"], old["kind"]):
+        raise _unfit("a patch may not change apiVersion or kind")
+    validation = field_validation(call.request)
+    try:
+        given = structured(patched, call.kind, validation, call.warnings)
+    except errors.StatusError as error:
+        if error.code != 400:
+            raise
+        raise _unfit(error.message.split(f"handled as a {call.kind.kind}: ", 1)[-1]) from None
+    checked_name(call, given)
+    return given
+
+
+def _unfit(why: str) -> errors.StatusError:
+    """Refuse a patch that gives no object of the kind; upstream shows that, were it a Secret."""
+    return errors.invalid(errors.Resource("", "", ""), "", [Cause.invalid("patch", "", why)])

@@ -1,0 +1,53 @@
+"""watch: from the present state or from a revision, over the watch cache."""
+
+from kube_actors.api import errors
+from kube_actors.apiserver.cache import Bookmark, Refusal, Watcher
+from kube_actors.apiserver.call import Call
+from kube_actors.apiserver.freshness import catch_up, parse_revision
+from kube_actors.apiserver.request import WatchAnswer
+from kube_actors.apiserver.verbs.list_options import wants_initial_events
+from kube_actors.apiserver.verbs.reads import selection
+
+
+async def watch(call: Call) -> WatchAnswer:
+    """Open a watch; raises ``StatusError`` 400, 422 or 504, and 410 for a view.
+
+    Others learn by the first event that their revision is too old, as from kube-apiserver.
+    """
+    query = call.request.query
+    chosen = selection(call)
+    version, initial = query.get("resourceVersion"), wants_initial_events(query)
+    timeout_s = max(query.integer("timeoutSeconds") or 0, 0)
+    server = call.server
+    resource = server.cached(call.kind)
+    since = None if initial or version in ("", "0") else parse_revision(version)
+    if since is None or since >= resource.ring_start:
+        call.warnings.extend(await catch_up(server, version))
+    state, revision = call.readable()
+    if since is None and (not initial or state is not resource):
+        since = revision
+    call.confirm_kind()
+    bookmarks, end = bool(query.flag("allowWatchBookmarks")), None
+    if initial and bookmarks:
+        end = Bookmark(call.kind.api_version, call.kind.kind, revision, True)
+    form = call.stream_form()
+    watcher: Watcher | Refusal
+    try:
+        watcher = resource.watch(
+            chosen,
+            form,
+            since=since,
+            bookmarks=bookmarks,
+            initial_end=end,
+            then=state if initial else None,
+        )
+    except errors.StatusError as error:
+        if call.output.style == "stored":
+            raise
+        watcher = Refusal(error)
+    return WatchAnswer(
+        watcher,
+        float(timeout_s or server.config.watch_timeout_s),
+        call.output.stream_type,
+        tuple(call.warnings),
+    )

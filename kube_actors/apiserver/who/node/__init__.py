@@ -1,9 +1,0 @@
-"""Node authorizer: a kubelet may access only what the pods on its node need.
-
-``NodeAuthorizer`` applies the node rules first, then RBAC. It decides by names alone; checks that
-need the object are left to admission (``apiserver/admission/node``).
-"""
-
-from kube_actors.apiserver.who.node.authorizer import NodeAuthorizer
-
-__all__ = ["NodeAuthorizer"]

@@ -1,0 +1,20 @@
+"""``kube-actors top``: the live page for a terminal. It takes ``kube-actors[tui]``."""
+
+from importlib.util import find_spec
+
+import click
+
+from kube_actors.cli.default_directory import Kubeconfig, kubeconfig_option
+
+
+@click.command()
+@kubeconfig_option
+def top(kubeconfig: Kubeconfig) -> None:
+    """Follow masters, nodes and pods of a running `up`, go back in time, and break things."""
+    if find_spec("textual") is None:
+        raise click.ClickException("top needs the extra kube-actors[tui]; or try status --watch")
+    from kube_actors.cli.remote import ask
+    from kube_actors.cli.top.screen import Top
+
+    ask(kubeconfig, "status")
+    Top(kubeconfig).run()

@@ -1,0 +1,166 @@
+"""What ``top`` shows: one table of masters and objects, and beside it the chosen one's past."""
+
+import asyncio
+import difflib
+from itertools import pairwise
+from typing import Any, ClassVar
+
+import click
+import yaml
+from rich.text import Text
+from textual.app import App, ComposeResult
+from textual.binding import BindingType
+from textual.containers import VerticalScroll
+from textual.widgets import DataTable, Footer, Static
+
+from kube_actors.cli.default_directory import Kubeconfig
+from kube_actors.cli.remote import ask
+from kube_actors.cli.status import render_status
+from kube_actors.debug import ClusterStatus
+from kube_actors.serialization import printable
+
+Rows = dict[str, dict[str, Any]]
+_LOOK_S, _ROWS_MAX, _EVENTS_MAX, _STRIDE = 1.0, 500, 6, 10
+_COLUMNS = ("kind", "name", "state", "node", "why")
+
+
+class Top(App[None]):
+    """Of the cluster that a kubeconfig of ``up`` leads to."""
+
+    ENABLE_COMMAND_PALETTE = False
+    CSS = "DataTable { height: 2fr } VerticalScroll { height: 1fr; border-top: solid $primary }"
+    BINDINGS: ClassVar[list[BindingType]] = [
+        ("k", "chaos('kill')", "kill"),
+        ("p", "chaos('partition')", "cut off"),
+        ("h", "chaos('heal')", "heal all"),
+        ("b", f"travel({-_STRIDE})", "back"),
+        ("f", f"travel({_STRIDE})", "forward"),
+        ("n", "travel(0)", "now"),
+        ("q", "quit", "quit"),
+    ]
+
+    def __init__(self, kubeconfig: Kubeconfig) -> None:
+        super().__init__()
+        self._kubeconfig = kubeconfig
+        self._rows: Rows = {}
+        self._shown: list[str] = []
+        self._revision = self._past = 0
+        self._asked = asyncio.Event()
+        self._table: DataTable[Text] = DataTable(cursor_type="row")
+        self._head, self._details = Static(markup=False), Static(markup=False)
+
+    def compose(self) -> ComposeResult:
+        """Lay it out from top to bottom."""
+        yield from (self._head, self._table, VerticalScroll(self._details), Footer())
+
+    def on_mount(self) -> None:
+        """Begin to look."""
+        self._table.add_columns(*map(str.upper, _COLUMNS))
+        self.run_worker(self._keep_looking())
+
+    def on_key(self) -> None:
+        """Look at once: another row may be chosen."""
+        self._asked.set()
+
+    async def action_chaos(self, verb: str) -> None:
+        """Break the chosen master or node, or heal all."""
+        target = self._chosen.replace("/registry/core/nodes/-", "node")
+        try:
+            await self._ask("chaos", verb=verb, targets=[] if verb == "heal" else [target])
+        except click.ClickException as error:
+            self.notify(printable(error.message), severity="error", markup=False)
+
+    def action_travel(self, revisions: int) -> None:
+        """Show objects as they were; 0 returns to the present."""
+        self._past = revisions and max((self._past or self._revision) + revisions, 1)
+
+    @property
+    def _chosen(self) -> str:
+        return "".join(self._shown[self._table.cursor_row :][:1])
+
+    async def _ask(self, what: str, **body: Any) -> dict[str, Any]:
+        return await asyncio.to_thread(ask, self._kubeconfig, what, body)
+
+    async def _keep_looking(self) -> None:
+        while True:
+            self._asked.clear()
+            try:
+                status = ClusterStatus.read(await self._ask("status"))
+                await self._fetch()
+                self._draw(status)
+                self._details.update("\n".join(map(printable, await self._told(self._chosen))))
+            except click.ClickException as error:
+                self._revision = 0
+                self._head.update(printable(error.message))
+            timer = asyncio.get_running_loop().call_later(_LOOK_S, self._asked.set)
+            await self._asked.wait()
+            timer.cancel()
+
+    async def _fetch(self) -> None:
+        if self._past and self._past == self._revision:
+            return
+        since = 0 if self._past else self._revision
+        rows, answer = (
+            self._rows if since else {},
+            await self._ask("rows", since=since, revision=self._past),
+        )
+        while answer["after"]:
+            rows |= answer["rows"]
+            answer = await self._ask("rows", revision=answer["revision"], after=answer["after"])
+        self._rows = {key: row for key, row in (rows | answer["rows"]).items() if row}
+        self._revision = answer["revision"]
+
+    def _draw(self, status: ClusterStatus) -> None:
+        lines = render_status(status)
+        moment = f"revision {self._revision}{' (the past)' * bool(self._past)}"
+        self._head.update(printable(" · ".join((*lines[: lines.index("")], moment))))
+        objects = (each for each in self._rows.items() if each[1]["kind"] != "Event")
+        first = sorted(
+            objects, key=lambda each: (each[1]["kind"] == "Pod", each[1]["well"], each[0])
+        )
+        shown, chosen = _masters(status) | dict(first[:_ROWS_MAX]), self._chosen
+        self._table.clear()
+        for row in shown.values():
+            style = "" if row["well"] else "yellow"
+            self._table.add_row(*(Text(printable(row.get(name, "")), style) for name in _COLUMNS))
+        self._shown = list(shown)
+        self._table.move_cursor(row=self._shown.index(chosen) if chosen in shown else 0)
+
+    async def _told(self, key: str) -> list[str]:
+        row = self._rows.get(key)
+        events = [
+            e
+            for e in self._rows.values()
+            if e["kind"] == "Event" and (row or e)["name"] == e["name"]
+        ]
+        events.sort(key=lambda each: -each["revision"])
+        lines = [f"{each['state']} {each['name']}: {each['why']}" for each in events[:_EVENTS_MAX]]
+        if row and "changes" not in row:
+            answer = await self._ask("history", key=key, revision=self._revision)
+            row["changes"] = [
+                line for pair in pairwise(answer["versions"]) for line in _change(*pair)
+            ]
+        return [*lines, *(row["changes"] if row else ())]
+
+
+def _change(after: dict[str, Any], before: dict[str, Any]) -> list[str]:
+    texts = [yaml.safe_dump(each).splitlines() for each in (before, after)]
+    lines = list(difflib.unified_diff(texts[0], texts[1], n=0))[2:]
+    changed = (line for line in lines if line[0] != "@" and "resourceVersion:" not in line)
+    return [f"revision {after['metadata']['resourceVersion']}", *changed]
+
+
+def _masters(status: ClusterStatus) -> Rows:
+    store = status.store
+    commit = max(member.commit or 0 for member in store.members.values())
+    return {
+        f"master/{number}": {
+            "kind": "Master",
+            "name": f"master/{number}",
+            "well": member.answers and not member.read_only,
+            "state": ("leader" if int(number) == store.leader else "follower") * member.answers
+            or "silent",
+            "why": f"term {member.term}, lag {commit - (member.commit or 0)}" * member.answers,
+        }
+        for number, member in store.members.items()
+    }

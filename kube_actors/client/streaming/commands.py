@@ -1,0 +1,122 @@
+"""Run a command in a pod to completion: ordinary commands, and ``tar`` to copy files."""
+
+import tempfile
+from collections.abc import Awaitable, Callable, Sequence
+from contextlib import AbstractAsyncContextManager, closing, suppress
+from pathlib import Path, PurePosixPath
+from subprocess import CalledProcessError, CompletedProcess
+
+import anyio
+from anyio.to_thread import run_sync
+
+from kube_actors.actor.loop import only
+from kube_actors.client.streaming.archives import PIECE_BYTES, packed, unpack
+from kube_actors.client.streaming.shielding import seen_through
+from kube_actors.client.streaming.stream import PodStream
+
+Begin = Callable[[Sequence[str], bool], AbstractAsyncContextManager[PodStream]]
+"""Begins a command, with stdin or without."""
+
+_COMPLAINT_BYTES_MAX = 4096
+
+
+async def completed(begin: Begin, command: Sequence[str], stdin: bytes) -> CompletedProcess[bytes]:
+    """Run a command and capture its stdout and stderr."""
+    said: dict[str, list[bytes]] = {"stdout": [], "stderr": []}
+
+    async def hear(source: str, data: bytes) -> None:
+        said[source].append(data)
+
+    async with begin(command, bool(stdin)) as stream:
+        code = await _to_its_end(stream, lambda: stream.send(stdin), hear)
+    return CompletedProcess(command, code, *map(b"".join, said.values()))
+
+
+async def copy_in(begin: Begin, source: Path, target: str) -> None:
+    """See ``PodTalks.copy_to``."""
+    directory, name = _split(target + source.name if target.endswith("/") else target)
+    with closing(packed(source, name)) as pieces:
+        first = await seen_through(lambda: run_sync(next, pieces, b""))
+
+        async def feed(stream: PodStream) -> None:
+            piece = first
+            while piece:
+                await stream.send(piece)
+                piece = await run_sync(next, pieces, b"")
+
+        await _tar(begin, ["-xomf", "-", "-C", directory], feed=feed)
+
+
+async def copy_out(begin: Begin, source: str, target: Path) -> None:
+    """See ``PodTalks.copy_from``."""
+    directory, name = _split(source)
+    beside = target if await anyio.Path(target).is_dir() else target.parent
+    gathered = bytearray()
+    # Kept whole until tar has ended well: a copy that breaks off leaves nothing behind.
+    with await run_sync(lambda: tempfile.TemporaryFile(dir=beside)) as archive:
+
+        async def keep(data: bytes) -> None:
+            gathered.extend(data)
+            if len(gathered) >= PIECE_BYTES or not data:
+                await run_sync(archive.write, gathered)
+                gathered.clear()
+
+        await _tar(begin, ["-chf", "-", "-C", directory, f"./{name}"], keep=keep)
+        await keep(b"")
+        await seen_through(lambda: run_sync(unpack, archive, name, target))
+
+
+def _split(path: str) -> tuple[str, str]:
+    whole = PurePosixPath(path)
+    if whole.name in ("", ".."):
+        raise ValueError(f"a path in a pod ends with a name, as in '/data/a'; {path!r} does not")
+    return str(whole.parent), whole.name
+
+
+async def _tar(
+    begin: Begin,
+    words: list[str],
+    *,
+    feed: Callable[[PodStream], Awaitable[None]] | None = None,
+    keep: Callable[[bytes], Awaitable[None]] | None = None,
+) -> None:
+    command, complaint = ["tar", *words], bytearray()
+
+    async def hear(source: str, data: bytes) -> None:
+        if source == "stdout" and keep is not None:
+            await keep(data)
+        else:
+            complaint.extend(data[: _COMPLAINT_BYTES_MAX - len(complaint)])
+
+    async with begin(command, feed is not None) as stream:
+        code = await _to_its_end(stream, lambda: feed(stream) if feed else stream.send(b""), hear)
+    if code:
+        failure = CalledProcessError(code, command, stderr=bytes(complaint))
+        failure.add_note(complaint.decode(errors="replace").strip())
+        raise failure
+
+
+async def _to_its_end(
+    stream: PodStream,
+    feed: Callable[[], Awaitable[None]],
+    hear: Callable[[str, bytes], Awaitable[None]],
+) -> int:
+    """Run until the command exits and return its exit code; it need not read all its input."""
+
+    async def fed() -> None:
+        with suppress(anyio.BrokenResourceError):
+            await feed()
+            await stream.send_eof()
+
+    try:
+        async with anyio.create_task_group() as tasks:
+            tasks.start_soon(fed)
+            with suppress(anyio.EndOfStream):
+                while True:
+                    data = await stream.receive(PIECE_BYTES)
+                    await hear(stream.source, data)
+            tasks.cancel_scope.cancel()
+    except ExceptionGroup as group:
+        raise only(group) from None
+    assert stream.exit_code is not None
+    return stream.exit_code

@@ -1,0 +1,110 @@
+"""A program or a port in a pod as a byte stream, through an API server and the pod's kubelet."""
+
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from functools import partial
+from typing import Any
+
+import anyio
+import orjson
+from anyio.abc import ByteStream
+
+from kube_actors.actor import Blob, StreamReader
+from kube_actors.api import errors, from_status
+from kube_actors.client.messages import ApiRefused, ApiRequest, ApiResponse
+from kube_actors.client.streaming.sessions import SessionInput, SessionOutput, SessionSize, say
+from kube_actors.client.transport import Door, status_of
+
+_PIECE_BYTES = 1 << 18
+
+
+class PodStream(ByteStream):
+    """A byte stream to a process or port in a pod.
+
+    Attributes:
+        source: Where the last received bytes came from: "stdout" or "stderr".
+        exit_code: The command's exit code, once it has ended.
+    """
+
+    def __init__(self, items: StreamReader, door: Door, number: int) -> None:
+        self._items, self._number = items, number
+        self._open = partial(door.actor.stream, items.target)
+        self._over = False
+        self._rest = b""
+        self.source = ""
+        self.exit_code: int | None = None
+
+    async def receive(self, max_bytes: int = 65536) -> bytes:
+        """Return the next bytes of output.
+
+        Raises ``EndOfStream`` at the end, ``StatusError`` if it could not start or its node is
+        lost.
+        """
+        while not self._rest:
+            item = await anext(self._items, None)
+            if isinstance(item, SessionOutput):
+                self.source, self._rest = item.stream, bytes(item.data)
+            elif item is None:
+                raise anyio.EndOfStream
+            else:
+                self.exit_code = _exit_code(orjson.loads(item.body))
+        data, self._rest = self._rest[:max_bytes], self._rest[max_bytes:]
+        return data
+
+    async def send(self, item: bytes) -> None:
+        """Send input and wait until it is consumed; raises ``BrokenResourceError`` after
+        the end.
+        """
+        for begin in range(0, len(item), _PIECE_BYTES):
+            piece = Blob(item[begin : begin + _PIECE_BYTES])
+            if not await self._say(SessionInput(self._number, piece)):
+                raise anyio.BrokenResourceError
+
+    async def send_eof(self) -> None:
+        """Close the input."""
+        await self._say(SessionInput(self._number, Blob(b""), last=True))
+
+    async def resize(self, columns: int, rows: int) -> None:
+        """Resize the terminal, if there is one; raises ValueError for an impossible size."""
+        if not (0 <= columns < 1 << 16 and 0 <= rows < 1 << 16):
+            raise ValueError(f"a terminal has up to 65535 columns and rows, not {columns} x {rows}")
+        await self._say(SessionSize(self._number, columns, rows))
+
+    async def aclose(self) -> None:
+        """End the input; all else ends with the block that opened it."""
+        await self.send_eof()
+
+    async def _say(self, said: SessionInput | SessionSize) -> bool:
+        self._over = self._over or not await say(self._open, said, self._items)
+        return not self._over
+
+
+def _exit_code(status: dict[str, Any]) -> int:
+    if status.get("reason") == "NonZeroExitCode":
+        return int(status["details"]["causes"][0]["message"])
+    if status["status"] != "Success":
+        raise (
+            from_status(status, status["code"])
+            if "code" in status
+            else errors.internal(status["message"])
+        )
+    return 0
+
+
+@asynccontextmanager
+async def opened(door: Door, request: ApiRequest) -> AsyncIterator[StreamReader]:
+    """Open a stream on one server, without retries. Raises ``StatusError``, ``ActorError``."""
+    # Find a live server with a read, which is safe to retry and needs no permission.
+    await door.request(ApiRequest("GET", "/version"))
+    try:
+        async with door.actor.stream(door.apiserver, door.signed(request)) as items:
+            yield items
+    except ApiRefused as refusal:
+        raise status_of(ApiResponse(refusal.status, refusal.body)) from None
+
+
+@asynccontextmanager
+async def open_stream(door: Door, request: ApiRequest) -> AsyncIterator[PodStream]:
+    """Open an exec, attach or port-forward session; raises like ``opened``."""
+    async with opened(door, request) as items:
+        yield PodStream(items, door, (await anext(items)).number)

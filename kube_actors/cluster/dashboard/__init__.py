@@ -1,0 +1,9 @@
+"""Dashboard backend: a running cluster's objects, their history and recent API requests.
+
+Viewers poll for changes. There is no per-viewer state, and no cost while nobody is viewing.
+"""
+
+from kube_actors.cluster.dashboard.app import Page
+from kube_actors.cluster.dashboard.inspector import Lookout
+
+__all__ = ["Lookout", "Page"]

@@ -1,0 +1,41 @@
+"""Debug API handlers for the dashboard, ``top``, ``trace`` and ``chaos api``."""
+
+from typing import Any
+
+from kube_actors.actor import Actor, Address
+from kube_actors.cluster.dashboard.recorder import Recorder
+from kube_actors.cluster.dashboard.rows import history, rows
+from kube_actors.cluster.load_balancer import FrontDoor
+from kube_actors.debug import REQUESTS, ApiChaos
+from kube_actors.store import Store, StoreClient
+
+
+class Lookout:
+    """Handler of the inspection requests; ``engine`` is an external store, if there is one."""
+
+    QUESTIONS = ("chaos/api", "history", "rows", "trace", "traffic")
+
+    def __init__(self, actor: Actor, door: FrontDoor, engine: Store | None) -> None:
+        self._actor, self._door, self._engine = actor, door, engine
+        self._recorder = Recorder(door.faults)
+
+    async def answer(self, what: str, asked: object) -> dict[str, Any]:
+        """Handle one of the paths in ``QUESTIONS``. Raises ValueError, ActorError."""
+        if what == "trace":
+            return self._recorder.answer(asked)
+        if what == "chaos/api":
+            return self._change_rules(REQUESTS.read(ApiChaos, asked))
+        if what == "traffic":
+            return {"requests": self._door.forwarded}
+        # Any other member may be cut off, and would show the past for ever.
+        best = Address(f"store/{next(iter(self._door.masters()), 1)}")
+        store = self._engine or StoreClient(self._actor, [best])
+        return await (rows if what == "rows" else history)(store, asked)
+
+    def _change_rules(self, said: ApiChaos) -> dict[str, Any]:
+        book = self._door.faults
+        if said.heal_all:
+            book.heal_all()
+        book.heal(said.heal)
+        book.add(*said.add)
+        return dict(REQUESTS.write(book.describe()))

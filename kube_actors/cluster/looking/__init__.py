@@ -1,9 +1,0 @@
-"""Dashboard backend: a running cluster's objects, their history and recent API requests.
-
-Viewers poll for changes. There is no per-viewer state, and no cost while nobody is viewing.
-"""
-
-from kube_actors.cluster.looking.lookout import Lookout
-from kube_actors.cluster.looking.page import Page
-
-__all__ = ["Lookout", "Page"]

@@ -1,0 +1,87 @@
+"""Response types of the debug API for store administration and fault injection."""
+
+from collections.abc import Mapping
+from typing import Any, Final
+
+from attrs import frozen
+
+from kube_actors.serialization import Boundary
+from kube_actors.store import Alarm, MemberInfo, MemberStatus
+
+_ANSWERS: Final = Boundary(camel=True)
+_MESSAGES: Final = Boundary()
+"""Serializes the store's own messages, whose field names are not converted to camel case."""
+
+
+@frozen
+class Members:
+    """The members of the Raft group."""
+
+    members: tuple[MemberInfo, ...]
+
+
+@frozen
+class Alarms:
+    """The active alarms."""
+
+    alarms: tuple[Alarm, ...]
+
+
+@frozen
+class MemberSizes:
+    """The storage sizes of one store member, in bytes."""
+
+    member: int
+    leader: int
+    size_bytes: int
+    in_use_bytes: int
+    log_bytes: int
+
+    @classmethod
+    def of(cls, status: MemberStatus) -> "MemberSizes":
+        """Extract the sizes from a member's status."""
+        return cls(
+            status.member,
+            status.leader,
+            status.size_bytes,
+            status.size_in_use_bytes,
+            status.log_bytes,
+        )
+
+
+@frozen
+class Defragmented:
+    """One member's sizes before and after."""
+
+    before: MemberSizes
+    after: MemberSizes
+
+
+@frozen
+class DefragmentedStore:
+    """The defragmentation result of each member, by master number."""
+
+    members: Mapping[str, Defragmented]
+
+
+@frozen
+class Rebuilt:
+    """Result of a rebuild: ``member`` is the previous member number of ``master``."""
+
+    master: int
+    member: int
+
+
+@frozen
+class ChaosDone:
+    """A verb and the targets it was carried out on."""
+
+    done: str
+    targets: tuple[str, ...]
+
+
+def plain(answer: Any) -> dict[str, Any]:
+    """Convert a response to plain JSON data."""
+    boundary = _MESSAGES if isinstance(answer, Members | Alarms) else _ANSWERS
+    written: dict[str, Any] = boundary.write(answer)
+    return written

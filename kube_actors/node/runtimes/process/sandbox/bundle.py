@@ -1,0 +1,212 @@
+"""A container from an image, by runc or crun: a bundle of the OCI Runtime Specification 1.0.
+
+The runtime stays in the foreground and stands in for the program, so all else is as for a process.
+It runs inside our namespaces for the container: nothing of it outlives them, however it dies.
+"""
+
+import hashlib
+import os
+import shutil
+import subprocess
+import threading
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from functools import cache
+from pathlib import Path
+from typing import Any
+
+import orjson
+
+from kube_actors.node.env import valid_utf8
+from kube_actors.node.images import StoredImage
+from kube_actors.node.runtimes.process.group import ProcessGroup, Stdin
+from kube_actors.node.runtimes.process.sandbox.namespaces import PodNamespaces
+from kube_actors.node.runtimes.process.sandbox.volumes import Volumes, clean
+from kube_actors.node.runtimes.protocol import ContainerConfig, Mount, RuntimeRefused
+from kube_actors.node.runtimes.security import CAPABILITIES, MASKED_PATHS, READ_ONLY_PATHS, User
+from kube_actors.serialization import remove_tree
+
+_WITHOUT_CGROUPS = {"runc": "--rootless=true", "crun": "--cgroup-manager=disabled"}
+_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+_RUN = ("--log", "log", "--log-format", "json", "run", "--no-new-keyring")
+# A container that its kubelet stopped waiting for counts as running while it is still being made.
+_ONCE_MADE = ("sh", "-c", 'until [ -e pid ]; do sleep 0.01; done; exec "$@"', "sh")
+_USUAL = (
+    ("/dev", "tmpfs", "tmpfs", "nosuid,mode=755,size=65536k"),
+    ("/dev/pts", "devpts", "devpts", "nosuid,noexec,newinstance,ptmxmode=0666,mode=0620"),
+    ("/sys", "bind", "/sys", "rbind"),
+)
+
+
+def oci_program(handler: str) -> str | None:
+    """Find what a handler stands for on this machine: ``runc``, ``crun``, or ``oci`` for either."""
+    path = f"{os.environ.get('PATH', os.defpath)}:{_PATH}"
+    found = (shutil.which(name, path=path) for name in _WITHOUT_CGROUPS if handler in (name, "oci"))
+    return next(filter(None, found), None)
+
+
+@cache
+def oci_version(handler: str) -> str:
+    """Ask a handler's program for its version; "" if there is none, or it does not say."""
+    if program := oci_program(handler):
+        with suppress(OSError, IndexError, subprocess.SubprocessError):
+            # Even for this crun makes the directory of its state, unless that is there.
+            asked = [program, "--root", "/", "--version"]
+            return subprocess.check_output(asked, text=True, timeout=5).split()[2]
+    return ""
+
+
+def _propagation(mounts: Sequence[Mount]) -> str:
+    return "rshared" if any(each.propagation == "Bidirectional" for each in mounts) else "rslave"
+
+
+class BundlePlace:
+    """``directory`` is its own, ``program`` the runtime's. Raises RuntimeRefused, OSError."""
+
+    env: Mapping[str, str] = {"PATH": _PATH}
+
+    def __init__(
+        self,
+        pod: PodNamespaces,
+        directory: Path,
+        config: ContainerConfig,
+        image: StoredImage,
+        program: str,
+    ) -> None:
+        self._pod, self._directory, self._config, self._image = pod, directory, config, image
+        self._command = [program, "--root", "state", _WITHOUT_CGROUPS[Path(program).name]]
+        uid, gid, groups = image.user(config.security.user, config.security.group)
+        self._rootless = "users" not in pod.launcher.can
+        if self._rootless and (uid, gid) != (0, 0):
+            text = (
+                "without root an image runs as its own root only: say runAsUser 0 and runAsGroup 0"
+            )
+            raise RuntimeRefused("CreateContainerConfigError", text)
+        self.user = User.of(uid, gid, () if self._rootless else (*groups, *config.security.groups))
+        self._volumes = Volumes(config, directory / "message", (pod.shared_memory,))
+        self.termination_message = self._volumes.termination_message
+
+    def start(
+        self, argv: Sequence[str], env: Mapping[str, str], stdin: Stdin = Stdin.NOTHING
+    ) -> ProcessGroup:
+        """Write the bundle and start the runtime, behind its gate."""
+        spec = self._spec() | {"process": self._process(argv, env, stdin)}
+        (self._directory / "config.json").write_bytes(orjson.dumps(spec))
+        order = self._order(*_RUN, "--pid-file", "pid", "container")
+        order |= {
+            "bundle": str(self._directory),
+            "image": str(self._image.root),
+            "mounts": self._volumes.order,
+        }
+        order |= {"appear_as": (0, 0)} if self._rootless else {}
+        group = self._pod.start(self._config, order, stdin)
+        group.stands_in = True
+        return group
+
+    def start_beside(
+        self,
+        argv: Sequence[str],
+        env: Mapping[str, str],
+        running: ProcessGroup,
+        stdin: Stdin = Stdin.NOTHING,
+    ) -> ProcessGroup:
+        """Have the runtime run another program in there, as it ran the first."""
+        process = orjson.dumps(self._process(argv, env, stdin))
+        # By its content: a probe is the same for ever.
+        name = f"{hashlib.sha256(process).hexdigest()}.json"
+        (staged := self._directory / f"{threading.get_ident()}.new").write_bytes(process)
+        staged.replace(self._directory / name)
+        terminal = ("--tty",) * (stdin is Stdin.TERMINAL)
+        # With a log of its own runc says what went wrong without time and level.
+        order = self._order("--log", os.devnull, "exec", *terminal, "--process", name, "container")
+        order["argv"][:0] = _ONCE_MADE
+        order["detached"] = not terminal
+        joined = (*self._pod.beside(running), (running.pidfd, ("user",) * self._rootless))
+        group = self._pod.launcher.start(order, stdin, joined)
+        group.stands_in, group.kills_when_asked = True, not terminal
+        return group
+
+    def is_made(self) -> bool:
+        """Check whether the runtime has started the program."""
+        return (self._directory / "pid").exists()
+
+    def has_ended(self, runtime: ProcessGroup) -> bool:
+        """Check whether the program has been there and is gone, by the runtime's own ``/proc``."""
+        with suppress(OSError, ValueError):
+            pid = int((self._directory / "pid").read_text())
+            processes = Path(f"/proc/{runtime.pid}/root/proc")
+            return processes / str(pid) not in processes.iterdir()
+        return False
+
+    def failure(self) -> str:
+        """Say, once the runtime has ended, why it could not start the program; "" if it could."""
+        with suppress(OSError, LookupError, ValueError):
+            if not self.is_made():
+                last = (self._directory / "log").read_text(errors="replace").splitlines()[-1]
+                return str(orjson.loads(last)["msg"])
+        return ""
+
+    def remove(self) -> None:
+        """Take the bundle off the disk, with all that the container wrote."""
+        remove_tree(self._directory)
+
+    def _order(self, *arguments: str) -> dict[str, Any]:
+        argv = [*self._command, *arguments]
+        return {"argv": argv, "env": {"PATH": _PATH}, "directory": str(self._directory)}
+
+    def _process(self, argv: Sequence[str], env: Mapping[str, str], stdin: Stdin) -> dict[str, Any]:
+        asked, user = self._config.security, self.user
+        ours = int(Path("/proc/self/status").read_text().partition("CapBnd:")[2].split()[0], 16)
+        held = [
+            f"CAP_{name}" for name in asked.capabilities if ours >> CAPABILITIES.index(name) & 1
+        ]
+        return {
+            # JSON cannot hold other bytes; containerd, too, hands runc U+FFFD for each.
+            "args": [valid_utf8(each) for each in argv],
+            "env": [valid_utf8(f"{name}={value}") for name, value in env.items()],
+            "cwd": clean(self._config.working_dir or self._image.program.working_dir),
+            "terminal": stdin is Stdin.TERMINAL,
+            "user": {
+                "uid": user.uid,
+                "gid": user.gid,
+                "additionalGids": [] if self._rootless else user.groups,
+            },
+            "capabilities": dict.fromkeys(("bounding", "effective", "permitted"), held),
+            "noNewPrivileges": asked.no_new_privileges,
+        }
+
+    def _spec(self) -> dict[str, Any]:
+        asked = self._config.security
+        volumes = (
+            (
+                path,
+                "bind",
+                f"{self._directory}/mounts/{number}",
+                f"rbind,{_propagation([each])}" + ",ro" * each.read_only,
+            )
+            for number, (path, each) in enumerate(self._volumes.mounts.items())
+        )
+        alone = self._pod.is_alone(self._config)
+        own = ("mount", "uts", *("pid",) * alone)
+        processes = (
+            ("/proc", "proc", "proc", "nosuid") if alone else ("/proc", "bind", "/proc", "rbind")
+        )
+        linux: dict[str, Any] = {
+            "namespaces": [{"type": name} for name in own],
+            "rootfsPropagation": _propagation(self._config.mounts),
+        }
+        if not asked.privileged:
+            linux |= {"maskedPaths": MASKED_PATHS, "readonlyPaths": READ_ONLY_PATHS}
+        if asked.denied_calls:
+            denied = {"names": asked.denied_calls, "action": "SCMP_ACT_ERRNO"}
+            linux["seccomp"] = {"defaultAction": "SCMP_ACT_ALLOW", "syscalls": [denied]}
+        return {
+            "ociVersion": "1.0.2",
+            "root": {"path": "rootfs", "readonly": asked.read_only_root},
+            "hostname": self._pod.hostname,
+            "mounts": [
+                {"destination": path, "type": kind, "source": source, "options": options.split(",")}
+                for path, kind, source, options in (processes, *_USUAL, *volumes)
+            ],
+            "linux": linux,
+        }

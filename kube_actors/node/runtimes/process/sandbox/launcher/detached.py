@@ -1,0 +1,48 @@
+"""Shim process for a command that runc or crun executes detached in a container.
+
+In the foreground runc would not end before all that the command began has closed its output.
+"""
+
+import os
+import signal
+from typing import NoReturn
+
+from kube_actors.node.runtimes.process.sandbox.launcher.kernel import call_itself, check, libc
+
+# From linux/prctl.h.
+_PR_SET_CHILD_SUBREAPER = 36
+
+
+def run_detached(program: str, argv: list[str], env: dict[str, str]) -> NoReturn:
+    """End as the command does; ``argv`` ends with the container's name.
+
+    SIGTERM kills the command's group, as soon as there is one: nobody else knows when that is.
+    """
+    call_itself("exec")
+    check(libc.prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0))
+    awaited = {signal.SIGTERM, signal.SIGCHLD}
+    signal.pthread_sigmask(signal.SIG_BLOCK, awaited)
+    noted = f"{os.getpid()}.command"
+    argv = [*argv[:-1], "--detach", "--pid-file", noted, argv[-1]]
+    runtime = os.posix_spawn(program, argv, env, setsigmask=())
+    os.closerange(0, 1 << 20)
+    if status := os.waitpid(runtime, 0)[1]:
+        # Any exit code could be the command's own, so a signal says that there was no command.
+        signal.signal(signal.SIGUSR1, signal.SIG_DFL)
+        os.kill(os.getpid(), signal.SIGUSR1)
+        _end_as(status)
+    with open(noted) as file:
+        command = int(file.read())
+    os.unlink(noted)
+    while True:
+        # Where a pod shares its processes, the command's orphans come here too.
+        ended, status = os.waitpid(-1, os.WNOHANG)
+        if ended == command:
+            _end_as(status)
+        if not ended and signal.sigwait(awaited) == signal.SIGTERM:
+            os.killpg(os.getpgid(command), signal.SIGKILL)
+
+
+def _end_as(status: int) -> NoReturn:
+    code = os.waitstatus_to_exitcode(status)
+    os._exit(128 - code if code < 0 else code)

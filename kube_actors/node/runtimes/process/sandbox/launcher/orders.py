@@ -1,0 +1,243 @@
+"""The launcher's request loop, and the setup of each new process from fork to exec."""
+
+import _socket  # ``socket`` itself would double the time that this program takes to start
+import ctypes
+import marshal
+import os
+import signal
+from typing import Any, NoReturn
+
+from kube_actors.node.runtimes.process.sandbox.launcher.detached import run_detached
+from kube_actors.node.runtimes.process.sandbox.launcher.kernel import (
+    MS_NODEV,
+    MS_NOSUID,
+    MS_REC,
+    MS_SLAVE,
+    SYS_CLONE,
+    Refused,
+    appear_as,
+    call_itself,
+    check,
+    clone_tree,
+    drop_capabilities,
+    fork_sibling,
+    join,
+    libc,
+    mount,
+    share,
+    unmount,
+    unshare,
+    write,
+)
+from kube_actors.node.runtimes.process.sandbox.launcher.root import furnish, lay_bundle
+
+# From linux/prctl.h and linux/seccomp.h.
+_PR_SET_SECCOMP, _PR_CAPBSET_DROP, _PR_SET_NO_NEW_PRIVS, _FILTER = 22, 24, 38, 2
+# From asm-generic/ioctls.h.
+_TIOCSCTTY = 0x540E
+
+
+def main() -> None:
+    """Say what the kernel lets us, then take orders until the node's process is gone."""
+    orders = _socket.socket(fileno=0)
+    os.umask(0o022)
+    try:
+        orders.send(" ".join(("ready", *_leave_host())).encode())
+    except (OSError, KeyError) as error:
+        orders.send(f"refused: {error}".encode())
+        return
+    home = _way_home()
+    while True:
+        data, ancillary, _, _ = orders.recvmsg(1, 256, _socket.MSG_CMSG_CLOEXEC)
+        if not data:
+            return
+        received = memoryview(b"".join(part for _, _, part in ancillary)).cast("i").tolist()
+        order = marshal.loads(os.pread(received[-1], os.fstat(received[-1]).st_size, 0))
+        try:
+            answer: Any = _carry_out(order, received[:-1], home)
+        except OSError as error:
+            answer = str(error)
+        for descriptor in received:
+            os.close(descriptor)
+        orders.send(marshal.dumps(answer))
+
+
+def _leave_host() -> list[str]:
+    """Take namespaces of our own; say whether there can be other ``users``, and ``pid`` namespaces.
+
+    Root keeps his user namespace: ports under 1024 of the machine's network belong to it. Raises
+    OSError, or KeyError for a processor whose call numbers are not known.
+    """
+    SYS_CLONE[os.uname().machine]
+    try:
+        unshare("mnt")
+    except OSError:
+        appear_as(os.geteuid(), os.getegid())
+        unshare("mnt")
+    mount("none", "/", "", MS_REC | MS_SLAVE)
+    os.close(clone_tree("/usr", read_only=True))
+    if os.fork() == 0:
+        # Inside another's container a new /proc is often refused.
+        try:
+            unshare("mnt", "pid")
+            if os.fork() == 0:
+                mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV)
+                os._exit(0)
+            os._exit(bool(os.wait()[1]))
+        finally:
+            os._exit(1)
+    with open("/proc/self/setgroups") as groups:
+        return ["users"] * ("allow" in groups.read()) + ["pid"] * (os.wait()[1] == 0)
+
+
+def _way_home() -> int | None:
+    """Open our own pid namespace, if we may come back to it from another: it takes root."""
+    try:
+        home = os.open("/proc/self/ns/pid", os.O_RDONLY)
+        join(home, ("pid",))
+    except OSError:
+        return None
+    return home
+
+
+def _carry_out(order: dict[str, Any], received: list[int], home: int | None) -> list[int]:
+    """Return the ids of the processes that it took; the last becomes the program."""
+    if "memory" in order:
+        place, options = order["memory"]
+        mount("tmpfs", place, "tmpfs", MS_NOSUID | MS_NODEV, options)
+        return []
+    if "forget" in order:
+        unmount(order["forget"])
+        return []
+    if "share" in order:
+        share(order["share"])
+        return []
+    joined = zip(received[5:], order["join"], strict=True)
+    among = next((descriptor for descriptor, names in joined if "pid" in names), None)
+    if among is None or home is None:
+        return _fork(order, received, by_heir=among is not None)
+    join(among, ("pid",))
+    try:
+        return _fork(order, received, by_heir=False)
+    finally:
+        join(home, ("pid",))
+
+
+def _fork(order: dict[str, Any], received: list[int], *, by_heir: bool) -> list[int]:
+    """Nobody changes his own number: only children are in a pid namespace that was joined."""
+    if not by_heir:
+        if (child := fork_sibling(*order.get("new", ()))) == 0:
+            _become(order, received, None)
+        return [child]
+    heard, told = os.pipe()
+    with open(heard, "rb") as heirs, open(told, "wb") as ours:
+        if (child := fork_sibling()) == 0:
+            _become(order, received, told)
+        ours.close()
+        return [child, *map(int, heirs.read().split())]
+
+
+def _become(order: dict[str, Any], received: list[int], heirs: int | None) -> None:
+    """Turn this new process into the program; tell why it cannot be, or "+" once it can."""
+    gate, report, *streams = received[:5]
+    try:
+        if order["terminal"]:
+            # Where it goes there may be other terminals of this name.
+            streams = [os.open(order["terminal"], os.O_RDWR | os.O_NOCTTY)] * 3
+        _enter(order, received[5:], heirs)
+        os.chdir(order["directory"])
+        if order["terminal"]:
+            check(libc.ioctl(streams[0], _TIOCSCTTY, 0), "its terminal")
+        for number, descriptor in enumerate(streams):
+            os.dup2(descriptor, number)
+        for number in (signal.SIGPIPE, signal.SIGXFSZ):
+            signal.signal(number, signal.SIG_DFL)
+        _restrict(order)
+        if "holds" in order:
+            _hold(order["holds"], report)
+        program = _find(order["argv"][0], order["env"])
+        os.write(report, b"+")
+        if os.read(gate, 1):
+            run = run_detached if order.get("detached") else os.execve
+            run(program, order["argv"], order["env"])
+    except BaseException as error:
+        text = error.strerror if isinstance(error, Refused) else str(error)
+        try:
+            os.write(report, str(text).encode(errors="surrogateescape"))
+        except OSError:
+            # It had been let in: who reads its log is told.
+            os.write(2, f"exec {order['argv'][0]!r}: {text}\n".encode())
+    finally:
+        os._exit(126)
+
+
+def _hold(empty: str, report: int) -> NoReturn:
+    """Wait for the end of the input, with nothing to take for who gets into this process."""
+    call_itself("pause")
+    # Above a mount that is attached nowhere there is nothing, for whoever looks.
+    os.fchdir(clone_tree(empty, read_only=True))
+    os.chroot(".")
+    drop_capabilities()
+    signal.signal(signal.SIGINT, signal.SIG_DFL)
+    os.write(report, b"+")
+    os.closerange(1, 1 << 20)
+    while os.read(0, 64):
+        pass
+    os._exit(0)
+
+
+def _enter(order: dict[str, Any], others: list[int], heirs: int | None) -> None:
+    for descriptor, names in zip(others, order["join"], strict=True):
+        join(descriptor, names)
+    if heirs is not None:
+        if heir := fork_sibling():
+            os.write(heirs, b"%d" % heir)
+            os._exit(0)
+        os.close(heirs)
+    os.setsid()
+    if "pid" in order.get("new", ()):
+        # Orphans come to the first process, and are reaped by the kernel if that does not care.
+        signal.signal(signal.SIGCHLD, signal.SIG_IGN)
+    if "network" in order:
+        join(os.open(order["network"], os.O_RDONLY), ("net",))
+    for name, value in order.get("sysctls", ()):
+        try:
+            write(f"/proc/sys/{name.replace('.', '/')}", value)
+        except OSError as error:
+            raise Refused(0, f"sysctl {name}={value}: {error.strerror}") from None
+    if "mounts" in order:
+        unshare("mnt", "uts")
+        lay_bundle(order) if "bundle" in order else furnish(order)
+
+
+def _restrict(order: dict[str, Any]) -> None:
+    """Give up rights; each step needs some that a later one takes."""
+    if "appear_as" in order:
+        appear_as(*order["appear_as"])
+        unshare("mnt")
+    for capability in order.get("dropped", ()):
+        libc.prctl(_PR_CAPBSET_DROP, capability, 0, 0, 0)
+    if order.get("no_new_privileges"):
+        check(libc.prctl(_PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0))
+    if code := order.get("seccomp"):
+        held = ctypes.create_string_buffer(code)
+        program = (ctypes.c_uint64 * 2)(len(code) // 8, ctypes.addressof(held))
+        check(libc.prctl(_PR_SET_SECCOMP, _FILTER, program, 0, 0), "seccomp")
+    if "become" in order:
+        uid, gid, groups = order["become"]
+        # Programs open /dev/stdout anew.
+        os.fchown(1, uid, -1)
+        os.fchown(2, uid, -1)
+        os.setgroups(groups)
+        os.setgid(gid)
+        os.setuid(uid)
+
+
+def _find(name: str, env: dict[str, str]) -> str:
+    places = [name] if "/" in name else [f"{each}/{name}" for each in env["PATH"].split(":")]
+    for place in places:
+        if os.path.isfile(place) and os.access(place, os.X_OK):
+            return place
+    why = "permission denied" if os.path.exists(name) else "no such file or directory"
+    why = why if "/" in name else "executable file not found in $PATH"
+    raise Refused(0, f'exec: "{name}": {why}')

@@ -1,0 +1,140 @@
+"""Fallback sandbox without a mount namespace: a directory with symbolic links to volumes.
+
+Where nobody may mount, the convention is: a container's root is a directory of its own,
+its working directory lies in it, ``KUBE_ACTORS_ROOT`` names it, and a volume mounted at
+``/etc/web`` is the symbolic link ``$KUBE_ACTORS_ROOT/etc/web``. A program that opens
+``etc/web/x`` (relative) or ``$KUBE_ACTORS_ROOT/etc/web/x`` finds it; ``/etc/web/x`` is the host's.
+"""
+
+import os
+import shutil
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+
+from kube_actors.node.confinement import Escapes, inside_of, parts_below, place_link, read_some
+from kube_actors.node.runtimes.process.group import ProcessGroup, Stdin, behind_shell
+from kube_actors.node.runtimes.process.sandbox.kubeconfig import write_kubeconfig
+from kube_actors.node.runtimes.process.sandbox.volumes import MESSAGE_BYTES_MAX
+from kube_actors.node.runtimes.protocol import ContainerConfig, Mount, RuntimeRefused
+from kube_actors.node.runtimes.security import User
+from kube_actors.serialization import remove_tree
+
+
+class LinkedPlace:
+    """A container sandbox made of symbolic links. Raises RuntimeRefused, OSError."""
+
+    def __init__(
+        self, root: Path, config: ContainerConfig, working_dir: str, namespace: str
+    ) -> None:
+        asked = config.security
+        for field, value, ours in (
+            ("User", asked.user, os.geteuid()),
+            ("Group", asked.group, os.getegid()),
+        ):
+            if value not in (None, ours):
+                text = (
+                    f"runAs{field} {value}: without namespaces containers run as the node's {ours}"
+                )
+                raise RuntimeRefused("CreateContainerConfigError", text)
+        self.user = User.of(os.geteuid(), os.getegid(), os.getgroups())
+        self._root = root
+        self._config = config
+        self._directory = build_root(root, config.mounts, working_dir)
+        self.env: Mapping[str, str] = {
+            "HOME": str(root),
+            "TMPDIR": str(root / "tmp"),
+            "KUBE_ACTORS_ROOT": str(root),
+        }
+        write_kubeconfig(root, config.mounts, namespace, dict(config.env))
+
+    def start(
+        self, argv: Sequence[str], env: Mapping[str, str], stdin: Stdin = Stdin.NOTHING
+    ) -> ProcessGroup:
+        """Start it in the working directory. Raises RuntimeRefused when there is no such one."""
+        program = find_program(argv[0], self._root, self._directory, env)
+        return ProcessGroup(behind_shell([program, *argv[1:]], self._directory, env), stdin)
+
+    def start_beside(
+        self,
+        argv: Sequence[str],
+        env: Mapping[str, str],
+        running: ProcessGroup,
+        stdin: Stdin = Stdin.NOTHING,
+    ) -> ProcessGroup:
+        """Start it as the container's own: they share the machine and a directory."""
+        return self.start(argv, env, stdin)
+
+    def termination_message(self) -> str:
+        """Return the start of what the program left at the path that the pod names."""
+        config = self._config
+        try:
+            base, parts = place_of(self._root, config.mounts, config.termination_message_path)
+            if not parts:
+                # A volume of one file, mounted in its place.
+                base, parts = base.parent, (base.name,)
+            return read_some(base, parts, MESSAGE_BYTES_MAX, last=True).decode("utf-8", "replace")
+        except OSError:
+            return ""
+
+    def remove(self) -> None:
+        """Take the root with its links off the disk."""
+        remove_tree(self._root)
+
+
+def build_root(root: Path, mounts: Sequence[Mount], working_dir: str) -> Path:
+    """Make the root with its links and return the working directory."""
+    root.mkdir(parents=True, exist_ok=True)
+    (root / "tmp").mkdir(exist_ok=True)
+    placed: list[Mount] = []
+    try:
+        for mount in sorted(mounts, key=lambda mount: len(parts_below(mount.container_path))):
+            base, parts = place_of(root, placed, mount.container_path)
+            if not parts_below(mount.container_path):
+                raise RuntimeRefused("CreateContainerError", "a volume cannot be mounted at /")
+            if parts:
+                place_link(base, parts, mount.host_path)
+            placed.append(mount)
+        base, parts = place_of(root, placed, working_dir)
+        # A link in a volume is the pod's own and may be followed as far as it stays there.
+        if parts or base != root:
+            inside_of(base, parts)
+    except Escapes as error:
+        raise RuntimeRefused("CreateContainerError", str(error)) from None
+    return inside(root, working_dir)
+
+
+def place_of(root: Path, mounts: Sequence[Mount], path: str) -> tuple[Path, tuple[str, ...]]:
+    """Return in which directory of ours a path of the container lies, and where below it.
+
+    Only our own links to volumes are followed that way, none that the container made. Raises
+    Escapes.
+    """
+    parts = parts_below(path)
+    found, depth = root, 0
+    for mount in mounts:
+        at = parts_below(mount.container_path)
+        if len(at) > depth and parts[: len(at)] == at:
+            found, depth = mount.host_path, len(at)
+    return found, parts[depth:]
+
+
+def inside(root: Path, path: str) -> Path:
+    """Map an absolute path of the container below its root. Raises RuntimeRefused."""
+    try:
+        return root.joinpath(*parts_below(path))
+    except Escapes as error:
+        raise RuntimeRefused("CreateContainerError", str(error)) from None
+
+
+def find_program(name: str, root: Path, directory: Path, env: Mapping[str, str]) -> str:
+    """Return what to execute: a mounted file goes before the host's. Raises RuntimeRefused."""
+    if "/" in name:
+        places = (inside(root, name), Path(name)) if name.startswith("/") else (directory / name,)
+        found = next(filter(None, map(shutil.which, map(str, places))), None)
+        why = "permission denied" if any(map(Path.exists, places)) else "no such file or directory"
+    else:
+        found = shutil.which(name, path=env.get("PATH", os.defpath))
+        why = "executable file not found in $PATH"
+    if found is None:
+        raise RuntimeRefused("RunContainerError", f'exec: "{name}": {why}')
+    return found

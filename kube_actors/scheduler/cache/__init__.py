@@ -1,0 +1,43 @@
+"""Scheduler cache: the cluster's state, updated incrementally and never rescanned.
+
+``Snapshot`` holds the nodes and their pods. Its ``topology_counts`` counts pods per topology domain
+for each queried rule, and its ``equivalence`` cache per-node plugin results for pods of one
+template. Every scheduling decision reads the cache and updates it immediately.
+"""
+
+from kube_actors.scheduler.cache.budgets import Budget, project_budget
+from kube_actors.scheduler.cache.domains import Span, Tally
+from kube_actors.scheduler.cache.equivalence import Answer, Answers, Misfit
+from kube_actors.scheduler.cache.node import NodeInfo, NodeState, project_node
+from kube_actors.scheduler.cache.services import project_service
+from kube_actors.scheduler.cache.snapshot import Snapshot
+from kube_actors.scheduler.cache.storage import (
+    Capacity,
+    Storage,
+    project_capacity,
+    project_driver,
+    project_limits,
+)
+from kube_actors.scheduler.cache.topology_counts import Carried, Question
+
+__all__ = [
+    "project_service",
+    "Answer",
+    "Answers",
+    "Budget",
+    "Capacity",
+    "Carried",
+    "Misfit",
+    "NodeInfo",
+    "NodeState",
+    "Question",
+    "Snapshot",
+    "Span",
+    "Storage",
+    "Tally",
+    "project_budget",
+    "project_capacity",
+    "project_driver",
+    "project_limits",
+    "project_node",
+]

@@ -1,0 +1,218 @@
+"""Topology counts for affinity and spread rules: matching pods per topology domain.
+
+Pods of one template form a group. A ``Tally`` is built from the matching groups when a rule is
+first queried, and updated incrementally from then on. The (anti-)affinity terms of placed pods are
+tallied for as long as any pod has them.
+"""
+
+from collections import OrderedDict
+from collections.abc import Iterable, Iterator
+from typing import TypeVar
+
+import attrs
+
+from kube_actors.scheduler.cache.domains import Region, Span, Tally
+from kube_actors.scheduler.cache.node import NodeInfo
+from kube_actors.scheduler.cache.selector_index import Shelf, shelves_of_pod, shelves_of_scope
+from kube_actors.scheduler.pods import Company, Namespaces, PodInfo, PodTerm, Scope
+
+TALLIES_MAX = 1024
+
+T = TypeVar("T")
+
+
+@attrs.frozen(cache_hash=True)
+class Question:
+    """Query for the number of pods per domain that match all ``scopes``.
+
+    ``leaving`` includes terminating pods.
+    """
+
+    scopes: tuple[Scope, ...]
+    span: Span
+    leaving: bool = True
+
+
+class _Group:
+    """Pods of one template that are all terminating or all not, counted per node slot."""
+
+    __slots__ = ("company", "leaving", "places", "tallies")
+
+    def __init__(self, company: Company, leaving: bool) -> None:
+        self.company = company
+        self.leaving = leaving
+        self.places: dict[int, int] = {}
+        self.tallies: dict[Tally, None] = {}
+
+
+@attrs.define(eq=False)
+class Carried:
+    """An (anti-)affinity term of placed pods; ``tally`` counts the pods that have it.
+
+    ``required`` is "near" (affinity), "apart" (anti-affinity) or "" (preferred).
+    """
+
+    term: PodTerm
+    required: str
+    tally: Tally
+    groups: int = 0
+
+
+class Census:
+    """Pod counts per topology domain, updated by the snapshot, whose ``namespaces`` it shares."""
+
+    def __init__(self, namespaces: Namespaces) -> None:
+        self._namespaces = namespaces
+        self._nodes: dict[int, NodeInfo] = {}
+        self._regions: dict[Span, Region] = {}
+        self._groups: dict[tuple[Company, bool], _Group] = {}
+        self._shelved: dict[Shelf, dict[_Group, None]] = {}
+        self._tallies: OrderedDict[Question, Tally] = OrderedDict()
+        self._asked: dict[Shelf, dict[Question, None]] = {}
+        self._carried: dict[tuple[str, PodTerm], Carried] = {}
+        self._speaking: dict[Shelf, dict[Carried, None]] = {}
+
+    def set_node(self, slot: int, info: NodeInfo | None, pods: Iterable[PodInfo] = ()) -> None:
+        """Add, update or (with None) remove a node; ``pods`` are those counted on it."""
+        if info is None:
+            self._nodes.pop(slot, None)
+        else:
+            self._nodes[slot] = info
+        moved = []
+        for region in self._regions.values():
+            domain = None if info is None else region.span.domain_of(info)
+            if not region.has(slot, domain):
+                moved.append((region, domain))
+        if not moved:
+            return
+        counted = list(pods)
+        for pod in counted:
+            self.count(pod, slot, -1)
+        for region, domain in moved:
+            region.place(slot, domain)
+        for pod in counted:
+            self.count(pod, slot, 1)
+
+    def count(self, pod: PodInfo, slot: int, change: int) -> None:
+        """Add (1) or remove (-1) a pod."""
+        key = (pod.company, pod.deleting)
+        group = self._groups.get(key)
+        if group is None:
+            group = self._groups[key] = self._new_group(*key)
+        left = group.places.get(slot, 0) + change
+        if left:
+            group.places[slot] = left
+        else:
+            del group.places[slot]
+        for tally in group.tallies:
+            tally.add(slot, change)
+        if not group.places:
+            del self._groups[key]
+            self._forget_group(group)
+
+    def tally(self, question: Question) -> Tally:
+        """Return the pod counts per domain; they are kept up to date while they stay cached."""
+        known = self._tallies.get(question)
+        if known is not None:
+            self._tallies.move_to_end(question)
+            return known
+        tally = Tally(self._region(question.span))
+        for shelf in shelves_of_scope(question.scopes[0]):
+            self._asked.setdefault(shelf, {})[question] = None
+            for group in self._shelved.get(shelf, ()):
+                if self._means(question, group):
+                    group.tallies[tally] = None
+                    for slot, pods in group.places.items():
+                        tally.add(slot, pods)
+        self._tallies[question] = tally
+        if len(self._tallies) > TALLIES_MAX:
+            self._forget_question(*self._tallies.popitem(last=False))
+        return tally
+
+    def speaking_of(self, pod: Company) -> Iterator[Carried]:
+        """Yield the terms of placed pods that select this pod."""
+        if self._speaking:
+            for shelf in shelves_of_pod(pod):
+                for carried in self._speaking.get(shelf, ()):
+                    if carried.term.scope.means(pod, self._namespaces):
+                        yield carried
+
+    def forget_scopes(self) -> None:
+        """Drop the cached tallies, because changed namespace labels affect what rules select."""
+        while self._tallies:
+            self._forget_question(*self._tallies.popitem())
+
+    def _region(self, span: Span) -> Region:
+        region = self._regions.get(span)
+        if region is None:
+            region = self._regions[span] = Region(span)
+            for slot, info in self._nodes.items():
+                region.place(slot, span.domain_of(info))
+        return region
+
+    def _means(self, question: Question, group: _Group) -> bool:
+        if group.leaving and not question.leaving:
+            return False
+        return all(scope.means(group.company, self._namespaces) for scope in question.scopes)
+
+    def _new_group(self, company: Company, leaving: bool) -> _Group:
+        group = _Group(company, leaving)
+        for shelf in shelves_of_pod(company):
+            self._shelved.setdefault(shelf, {})[group] = None
+            for question in self._asked.get(shelf, ()):
+                if self._means(question, group):
+                    group.tallies[self._tallies[question]] = None
+        for key in _terms(company):
+            carried = self._carried.get(key)
+            if carried is None:
+                required, term = key
+                tally = Tally(self._region(Span(term.topology_key)))
+                carried = self._carried[key] = Carried(term, required, tally)
+                for shelf in shelves_of_scope(term.scope):
+                    self._speaking.setdefault(shelf, {})[carried] = None
+            carried.groups += 1
+            group.tallies[carried.tally] = None
+        return group
+
+    def _forget_group(self, group: _Group) -> None:
+        for shelf in shelves_of_pod(group.company):
+            _take(self._shelved, shelf, group)
+        for key in _terms(group.company):
+            carried = self._carried[key]
+            carried.groups -= 1
+            if not carried.groups:
+                del self._carried[key]
+                for shelf in shelves_of_scope(carried.term.scope):
+                    _take(self._speaking, shelf, carried)
+                self._release(carried.tally)
+
+    def _forget_question(self, question: Question, tally: Tally) -> None:
+        for shelf in shelves_of_scope(question.scopes[0]):
+            _take(self._asked, shelf, question)
+            for group in self._shelved.get(shelf, ()):
+                group.tallies.pop(tally, None)
+        self._release(tally)
+
+    def _release(self, tally: Tally) -> None:
+        region = tally.region
+        del region.tallies[tally]
+        if not region.tallies:
+            del self._regions[region.span]
+
+
+def _terms(company: Company) -> dict[tuple[str, PodTerm], None]:
+    """Return a pod's distinct affinity and anti-affinity terms, each with its kind."""
+    return dict.fromkeys(
+        [
+            *(("apart", term) for term in company.anti_affinity),
+            *(("near", term) for term in company.affinity),
+            *(("", term) for term in company.preferred),
+        ]
+    )
+
+
+def _take(shelves: dict[Shelf, dict[T, None]], shelf: Shelf, item: T) -> None:
+    standing = shelves[shelf]
+    del standing[item]
+    if not standing:
+        del shelves[shelf]

@@ -1,0 +1,269 @@
+"""The scheduler's informers and event handlers, which update its cache and queue.
+
+Handlers run sequentially and never wait, so cache, queue and queueing hints are consistent whenever
+a pod is scheduled.
+"""
+
+from collections.abc import Callable, Collection, Mapping
+from functools import partial
+from itertools import product
+from typing import Any
+
+import anyio
+import attrs
+from anyio.abc import TaskGroup
+
+from kube_actors.actor import Clock
+from kube_actors.api import Object
+from kube_actors.client import Client, Informer
+from kube_actors.scheduler.cache import (
+    NodeInfo,
+    Snapshot,
+    project_budget,
+    project_node,
+    project_service,
+)
+from kube_actors.scheduler.devices import DeviceClaim, project_claim, project_slice
+from kube_actors.scheduler.plugins import DEVICE_PLUGIN, VOLUME_PLUGINS, Extender, Profile
+from kube_actors.scheduler.pods import PodInfo, project_pod
+from kube_actors.scheduler.queue import SchedulingQueue
+from kube_actors.scheduler.queueing_hints import News
+from kube_actors.scheduler.storage_views import StorageViews
+
+Labels = dict[str, str]
+
+_REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
+_PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
+_MATCHES = ("matchExpressions", "matchFields")
+
+
+class Watching:
+    """Informers of one leadership term; ``mine`` has the profiles whose pods are queued.
+
+    ``forget`` is called with the uid of every pod that no longer needs a node. With ``extenders``,
+    full pod and node objects are kept.
+    """
+
+    def __init__(
+        self,
+        client: Client,
+        clock: Clock,
+        mine: Mapping[str, Profile],
+        snapshot: Snapshot,
+        queue: SchedulingQueue,
+        forget: Callable[[str], None],
+        extenders: Collection[Extender] = (),
+    ) -> None:
+        self._clock = clock
+        self._mine = mine
+        self._snapshot = snapshot
+        self._queue = queue
+        self._forget = forget
+        self._news = News(snapshot)
+        self._changed = anyio.Event()
+        uncounted = frozenset(name for each in extenders for name in each.counts_alone)
+        self._pods = Informer(
+            client,
+            "pods",
+            project=partial(_as_configured, mine, uncounted),
+            keep_stored=bool(extenders),
+            field_selector="status.phase!=Succeeded,status.phase!=Failed",
+        )
+        self._nodes = Informer(client, "nodes", project=project_node, keep_stored=bool(extenders))
+        self._namespaces = Informer(client, "namespaces", project=_named_labels)
+        self._budgets = Informer(client, "poddisruptionbudgets", project=project_budget)
+        self._storage = StorageViews(client, snapshot.storage, self._on_storage, self._on_claim)
+        self._pods.subscribe(self._on_pod)
+        self._nodes.subscribe(self._on_node)
+        self._namespaces.subscribe(self._on_namespace)
+        self._budgets.subscribe(snapshot.set_budget)
+        self._services = Informer(client, "services", project=project_service)
+        self._services.subscribe(snapshot.services.change)
+        if any(each.default_spread for each in mine.values()):
+            self._services.subscribe(self._on_service)
+        classes: Informer[Object] = Informer(client, "deviceclasses", project=dict)
+        slices = Informer(client, "resourceslices", project=project_slice)
+        claims = Informer(client, "resourceclaims", project=project_claim)
+        classes.subscribe(snapshot.devices.set_class)
+        slices.subscribe(snapshot.devices.set_slice)
+        classes.subscribe(self._on_devices)
+        slices.subscribe(self._on_devices)
+        claims.subscribe(self._on_device_claim)
+        self._devices: list[Informer[Any]] = [classes, slices, claims]
+
+    async def start(self, tasks: TaskGroup) -> None:
+        """Start the informers in ``tasks`` and wait until they have synced."""
+        views: list[Informer[Any]] = [
+            self._namespaces,
+            self._budgets,
+            self._services,
+            *self._storage.views,
+            *self._devices,
+            self._nodes,
+            self._pods,
+        ]
+        for view in views:
+            tasks.start_soon(view.run)
+        for view in views:
+            await view.wait_synced()
+
+    @property
+    def news(self) -> News:
+        """The events collected since the last ``pass_on``, for callers to add to."""
+        self._changed.set()
+        return self._news
+
+    def pass_on(self) -> None:
+        """Pass the collected events to the queue, and reset ``changed``."""
+        self._changed = anyio.Event()
+        if self._news:
+            self._queue.wake(self._news)
+            self._news = News(self._snapshot)
+
+    def wake(self) -> None:
+        """Wake up ``changed`` after the queue was modified."""
+        self._changed.set()
+
+    async def changed(self) -> None:
+        """Wait for a cluster event or a new pod."""
+        await self._changed.wait()
+
+    def dismiss(self, uid: str) -> None:
+        """Forget a pod that needs no node any more."""
+        self._queue.remove(uid)
+        self._forget(uid)
+
+    def whole_pod(self, pod: PodInfo) -> Object | None:
+        """Return a pod as it is sent to extenders."""
+        return self._pods.stored(pod.namespace, pod.name)
+
+    def whole_node(self, name: str) -> Object | None:
+        """Return a node as it is sent to extenders."""
+        return self._nodes.stored("", name)
+
+    def device_claim_changed(self, key: tuple[str, str], freed: bool) -> None:
+        """Notify pods that wait for a ResourceClaim, and all DRA pods if devices were ``freed``."""
+        self._on_claim(*key)
+        if freed:
+            self._on_devices()
+
+    def _on_device_claim(self, old: DeviceClaim | None, new: DeviceClaim | None) -> None:
+        claim = new or old
+        assert claim is not None
+        known = self._snapshot.devices.claims.get(claim.key)
+        self._snapshot.devices.set_claim(claim.key, new)
+        had = known.allocation if known else None
+        self.device_claim_changed(claim.key, had not in (None, new and new.allocation))
+
+    def _on_devices(self, *_: object) -> None:
+        self._snapshot.changed()
+        self.news.plugins(DEVICE_PLUGIN)
+
+    def _on_service(self, old: object, new: object) -> None:
+        if old != new:
+            self._snapshot.changed()
+            self.news.plugins("PodTopologySpread")
+
+    def _on_node(self, old: NodeInfo | None, new: NodeInfo | None) -> None:
+        if new is None:
+            assert old is not None
+            self._snapshot.remove_node(old.name)
+            self.news.plugins("PodTopologySpread")
+            return
+        self._snapshot.set_node(new)
+        # Images affect only scores, never filters.
+        if old is None or attrs.evolve(old, images={}) != attrs.evolve(new, images={}):
+            self.news.node(new.name)
+            self.news.plugins("PodTopologySpread")
+
+    def _on_namespace(self, old: tuple[str, Labels] | None, new: tuple[str, Labels] | None) -> None:
+        if new is None:
+            assert old is not None
+            self._snapshot.set_namespace(old[0], None)
+        elif old != new:
+            self._snapshot.set_namespace(*new)
+            if old is not None:
+                self.news.plugins("InterPodAffinity")
+
+    def _on_claim(self, namespace: str, name: str) -> None:
+        self._snapshot.changed()
+        self.news.claim(namespace, name)
+
+    def _on_storage(self) -> None:
+        self._snapshot.changed()
+        self.news.plugins(*VOLUME_PLUGINS)
+
+    def _on_pod(self, old: PodInfo | None, new: PodInfo | None) -> None:
+        if old is not None and (new is None or new.uid != old.uid):
+            self._gone(old)
+        if new is None:
+            return
+        if new.node_name or new.terminal:
+            self._settled(old, new)
+        elif new.deleting:
+            self.dismiss(new.uid)
+            self._renounce(new)
+        elif new.scheduler_name in self._mine and not self._snapshot.is_assumed(new.uid):
+            self._queue.add(new, self._clock.monotonic())
+            if new.nominated_node and not self._snapshot.nomination(new.uid) and old is None:
+                # A previous leader preempted for this pod.
+                self._snapshot.nominate(new, new.nominated_node)
+            self._changed.set()
+
+    def _settled(self, old: PodInfo | None, new: PodInfo) -> None:
+        self.dismiss(new.uid)
+        node_name = self._snapshot.node_of(new.uid)
+        self._snapshot.set_pod(new)
+        if new.terminal:
+            if node_name:
+                self.news.left(new, node_name)
+        elif not node_name or (old is not None and old.company != new.company):
+            self.news.arrived(new)
+        if old is not None and old.needs != new.needs:
+            # It was resized in place, maybe to less.
+            self.news.room(new.node_name)
+
+    def _renounce(self, pod: PodInfo) -> None:
+        nominated = self._snapshot.nomination(pod.uid)
+        if nominated:
+            self._snapshot.nominate(pod, "")
+            self.news.room(nominated)
+
+    def _gone(self, pod: PodInfo) -> None:
+        self.dismiss(pod.uid)
+        counted = self._snapshot.node_of(pod.uid) or self._snapshot.nomination(pod.uid)
+        self._snapshot.remove_pod(pod.uid)
+        if counted:
+            self.news.left(pod, counted)
+
+
+def _named_labels(namespace: Object) -> tuple[str, Labels]:
+    metadata = namespace["metadata"]
+    return metadata["name"], metadata.get("labels") or {}
+
+
+def _as_configured(mine: Mapping[str, Profile], uncounted: frozenset[str], pod: Object) -> PodInfo:
+    """Project a pod with its profile's settings; ``uncounted`` resources are left to extenders."""
+    spec = pod["spec"]
+    profile = mine.get(spec.get("schedulerName", ""))
+    if profile is None:
+        return project_pod(pod)
+    if profile.added_affinity:
+        affinity = spec.setdefault("affinity", {})
+        affinity["nodeAffinity"] = _both(affinity.get("nodeAffinity") or {}, profile.added_affinity)
+    return project_pod(pod, profile.ignored | uncounted, profile.default_spread or ())
+
+
+def _both(own: Mapping[str, Any], added: Mapping[str, Any]) -> Object:
+    """Return the conjunction of two NodeAffinities, with one term per pair of required terms."""
+    made = {**own, **added, _PREFERRED: [*own.get(_PREFERRED, ()), *added.get(_PREFERRED, ())]}
+    if _REQUIRED in own and _REQUIRED in added:
+        pairs = product(*(each[_REQUIRED]["nodeSelectorTerms"] for each in (own, added)))
+        # An empty term selects nothing.
+        terms = [
+            {key: [*one.get(key, ()), *other.get(key, ())] for key in _MATCHES}
+            for one, other in pairs
+            if one and other
+        ]
+        made[_REQUIRED] = {"nodeSelectorTerms": terms or [{}]}
+    return made

@@ -1,0 +1,30 @@
+"""Inter-pod plugins: PodTopologySpread and InterPodAffinity.
+
+``rules_around`` returns the filters for one pod on the current snapshot, and ``scores_around``
+scores the feasible nodes. Both read the topology counts in ``snapshot.census``.
+"""
+
+from kube_actors.scheduler.cache import Snapshot
+from kube_actors.scheduler.plugins.inter_pod import inter_pod_affinity, pod_topology_spread
+from kube_actors.scheduler.plugins.profile import Profile
+from kube_actors.scheduler.plugins.rule import Rule
+from kube_actors.scheduler.pods import PodInfo
+
+__all__ = ["AROUND", "rules_around", "scores_around"]
+
+AROUND = frozenset({"InterPodAffinity", "PodTopologySpread"})
+"""Plugins that reject a node because of the pods in its topology domain."""
+
+
+def rules_around(pod: PodInfo, snapshot: Snapshot) -> list[Rule]:
+    """Return the inter-pod filters for a pod, in kube-scheduler's order."""
+    return [*pod_topology_spread.rules(pod, snapshot), *inter_pod_affinity.rules(pod, snapshot)]
+
+
+def scores_around(
+    pod: PodInfo, snapshot: Snapshot, slots: list[int], profile: Profile
+) -> list[list[int]]:
+    """Return each plugin's scores for the nodes, from 0 to 100 times its weight."""
+    spread = pod_topology_spread.scores(pod, snapshot, slots, profile)
+    affinity = inter_pod_affinity.scores(pod, snapshot, slots, profile)
+    return [scores for scores in (spread, affinity) if scores is not None]

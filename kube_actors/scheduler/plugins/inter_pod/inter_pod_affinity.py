@@ -1,0 +1,121 @@
+"""InterPodAffinity plugin: the affinity and anti-affinity of a pod and of placed pods."""
+
+from collections.abc import Iterator
+
+import attrs
+
+from kube_actors.scheduler.cache import Misfit, Question, Snapshot, Span, Tally
+from kube_actors.scheduler.plugins.profile import Profile
+from kube_actors.scheduler.plugins.rule import Rule
+from kube_actors.scheduler.pods import PodInfo
+
+ALONE = Misfit("InterPodAffinity", ("node(s) didn't match pod affinity rules",))
+AVOIDED = Misfit(
+    "InterPodAffinity", ("node(s) didn't match pod anti-affinity rules",), resolvable=True
+)
+REPELLED = Misfit(
+    "InterPodAffinity",
+    ("node(s) didn't satisfy existing pods anti-affinity rules",),
+    resolvable=True,
+)
+
+
+@attrs.frozen
+class Near:
+    """Affinity filter: the node's domain must contain a matching pod.
+
+    The ``first`` pod of a group that matches its own terms may go to any domain.
+    """
+
+    tally: Tally
+    first: bool
+
+    def keep(self, slots: list[int]) -> list[int]:
+        """Keep the nodes that satisfy the affinity term."""
+        domains, counts = self.tally.region.domains, self.tally.counts
+        if self.first:
+            return [slot for slot in slots if domains[slot]]
+        return [slot for slot in slots if counts[domains[slot]]]
+
+    def refuse(self, slot: int) -> Misfit | None:
+        """Return the failure if the node does not satisfy the affinity term."""
+        return None if self.keep([slot]) else ALONE
+
+    def allowed(self, nodes: int) -> None:
+        """Return None: matching pods are rarely so many that scanning all nodes is slow."""
+
+
+@attrs.frozen
+class Apart:
+    """Anti-affinity filter: the node's domain must contain no pod that ``tally`` counts."""
+
+    tally: Tally
+    misfit: Misfit
+
+    def keep(self, slots: list[int]) -> list[int]:
+        """Keep the nodes whose domain has no counted pod."""
+        domains, counts = self.tally.region.domains, self.tally.counts
+        return [slot for slot in slots if not counts[domains[slot]]]
+
+    def refuse(self, slot: int) -> Misfit | None:
+        """Return the failure if the node's domain has a counted pod."""
+        return None if self.keep([slot]) else self.misfit
+
+    def allowed(self, nodes: int) -> Iterator[int] | None:
+        """Return the allowed nodes if each node is its own domain, else None."""
+        return self.tally.below(0) if len(self.tally.region) == nodes else None
+
+
+def rules(pod: PodInfo, snapshot: Snapshot) -> list[Rule]:
+    """Build filters for the pod's affinity and anti-affinity, then placed pods' anti-affinity."""
+    company, census = pod.company, snapshot.census
+    found: list[Rule] = []
+    if company.affinity:
+        # A pod counts only if it matches all terms.
+        scopes = tuple(term.scope for term in company.affinity)
+        near = [census.tally(Question(scopes, Span(t.topology_key))) for t in company.affinity]
+        first = not any(tally.pods for tally in near) and snapshot.means(scopes, company)
+        found += [Near(tally, first) for tally in near]
+    for term in company.anti_affinity:
+        tally = census.tally(Question((term.scope,), Span(term.topology_key)))
+        if tally.pods:
+            found.append(Apart(tally, AVOIDED))
+    for carried in census.speaking_of(company):
+        if carried.required == "apart":
+            found.append(Apart(carried.tally, REPELLED))
+    return found
+
+
+def scores(
+    pod: PodInfo, snapshot: Snapshot, slots: list[int], profile: Profile
+) -> list[int] | None:
+    """Score from 0 to 100, times the plugin's weight, by the terms of the pod and placed pods.
+
+    Returns None if no term distinguishes the nodes.
+    """
+    if not (profile.heeds_others or pod.company.preferred):
+        return None
+    wishes = [
+        (snapshot.census.tally(Question((term.scope,), Span(term.topology_key))), term.weight)
+        for term in pod.company.preferred
+    ]
+    for carried in snapshot.census.speaking_of(pod.company):
+        if carried.required == "near":
+            wishes.append((carried.tally, profile.hard_pod_affinity_weight))
+        elif carried.required == "":
+            wishes.append((carried.tally, carried.term.weight))
+    wishes = [(tally, weight) for tally, weight in wishes if tally.pods and weight]
+    if not wishes:
+        return None
+    totals = [0] * len(slots)
+    for tally, weight in wishes:
+        domains, counts = tally.region.domains, tally.counts
+        totals = [
+            total + weight * counts[domains[slot]]
+            for total, slot in zip(totals, slots, strict=True)
+        ]
+    most, least = max(totals), min(totals)
+    if most == least:
+        return None
+    weight = profile.weight("InterPodAffinity")
+    return [weight * (100 * (total - least) // (most - least)) for total in totals]

@@ -1,0 +1,96 @@
+"""Queueing hints: which cluster events may make which unschedulable pods schedulable.
+
+Freed capacity on a node helps pods that lacked it and would now fit there. Added or removed pods
+help pods with a matching affinity or spread rule. Other events help pods rejected by a plugin that
+reads the changed object. Pods that an event cannot help are not retried for it.
+"""
+
+from collections.abc import Iterator
+
+from kube_actors.scheduler.cache import Snapshot
+from kube_actors.scheduler.plugins import AROUND, DEVICE_PLUGIN, VOLUME_PLUGINS, refuse
+from kube_actors.scheduler.pods import Company, PodInfo, Scope
+from kube_actors.scheduler.queue import Refusal
+
+ROOM = frozenset({"NodePorts", "NodeResourcesFit", "NodeVolumeLimits", "VolumeRestrictions"})
+"""Plugins that reject a node because of what its pods already use."""
+
+
+class News:
+    """Cluster events since the queue was last notified; falsy while there are none."""
+
+    def __init__(self, snapshot: Snapshot) -> None:
+        self._snapshot = snapshot
+        self._nodes: dict[str, None] = {}
+        self._room: dict[str, None] = {}
+        self._companies: dict[Company, None] = {}
+        self._claims: set[tuple[str, str]] = set()
+        self._plugins: set[str] = set()
+
+    def __bool__(self) -> bool:
+        return bool(self._nodes or self._room or self._companies or self._claims or self._plugins)
+
+    def node(self, name: str) -> None:
+        """Note that a node was added or changed."""
+        self._nodes[name] = None
+
+    def room(self, name: str) -> None:
+        """Note that capacity was freed on a node."""
+        self._room[name] = None
+
+    def arrived(self, pod: PodInfo) -> None:
+        """Note that a pod was placed."""
+        self._companies[pod.company] = None
+
+    def left(self, pod: PodInfo, node_name: str) -> None:
+        """Note that a pod has left a node, or will never come to it."""
+        self._companies[pod.company] = None
+        self._room[node_name] = None
+        # Its claims may be ReadWriteOncePod, which blocks pods on any node.
+        self._claims.update((pod.namespace, name) for name in pod.volumes.claims)
+
+    def claim(self, namespace: str, name: str) -> None:
+        """Note that a PersistentVolumeClaim or ResourceClaim was added or changed."""
+        self._claims.add((namespace, name))
+
+    def plugins(self, *names: str) -> None:
+        """Note that something has changed that these plugins read."""
+        self._plugins.update(names)
+
+    def concerns(self, plugins: frozenset[str]) -> bool:
+        """Check whether the events may help any pod that these plugins rejected."""
+        return bool(
+            self._nodes
+            or (self._room and not ROOM.isdisjoint(plugins))
+            or (self._companies and not AROUND.isdisjoint(plugins))
+            or (self._claims and not plugins.isdisjoint((*VOLUME_PLUGINS, DEVICE_PLUGIN)))
+            or not self._plugins.isdisjoint(plugins)
+        )
+
+    def helps(self, refusal: Refusal) -> bool:
+        """Check whether the events may make this rejected pod schedulable."""
+        if not self._plugins.isdisjoint(refusal.plugins):
+            return True
+        pod = refusal.pod
+        if self._claims and any(
+            (pod.namespace, name) in self._claims
+            for name in (*pod.volumes.claims, *dict(pod.devices))
+        ):
+            return True
+        if not AROUND.isdisjoint(refusal.plugins):
+            about, means = pod.company, self._snapshot.means
+            for other in self._companies:
+                if any(means((scope,), other) for scope in _scopes(about, self._snapshot)):
+                    return True
+                if any(means((term.scope,), about) for term in other.anti_affinity):
+                    return True
+        nodes, needs = self._snapshot.nodes, pod.needs
+        names = self._nodes if ROOM.isdisjoint(refusal.plugins) else self._nodes | self._room
+        return any(name in nodes and refuse(needs, nodes[name]) is None for name in names)
+
+
+def _scopes(company: Company, snapshot: Snapshot) -> Iterator[Scope]:
+    """Yield the scopes of a pod's required affinity, anti-affinity and spread rules."""
+    yield from (term.scope for term in company.affinity)
+    yield from (term.scope for term in company.anti_affinity)
+    yield from (each.scope for each in snapshot.services.spread(company) if each.hard)

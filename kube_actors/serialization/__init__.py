@@ -1,0 +1,76 @@
+"""Serialization and strict decoding: conversion between frozen attrs classes and plain JSON data.
+
+Each entry point for data (a file, a request, a response) has one ``Boundary``. Decoding is strict:
+an unknown field, a missing field or a value of the wrong type is rejected with a one-line message
+that names the path as the user wrote it; nothing is coerced. Messages between actors are encoded by
+``kube_actors.actor`` instead, and Kubernetes objects stay plain data. Files kept on disk are
+readable only by their owner (``private_files``). Every file that users write is read here
+(``user_files``, ``documents``), and an error in one names the file and the line.
+"""
+
+from kube_actors.serialization.converter import Boundary
+from kube_actors.serialization.documents import (
+    FILE_VALUES_MAX,
+    Document,
+    parse_document,
+    parse_documents,
+    read_document,
+    read_documents,
+)
+from kube_actors.serialization.errors import Malformed, shown
+from kube_actors.serialization.json_values import parse_json
+from kube_actors.serialization.private_files import (
+    make_private_directory,
+    private_opener,
+    remove_tree,
+    write_private,
+)
+from kube_actors.serialization.terminal import printable
+from kube_actors.serialization.trust import trusting
+from kube_actors.serialization.user_files import (
+    FILE_BYTES_MAX,
+    LOG_BYTES_MAX,
+    SECRET_BYTES_MAX,
+    STDIN,
+    InputError,
+    decode_text,
+    has_suffix,
+    list_files,
+    read_bytes,
+    read_secret,
+    read_text,
+)
+from kube_actors.serialization.yaml_values import TooManyValues, load_yaml, needs_yaml_quotes
+
+__all__ = [
+    "FILE_BYTES_MAX",
+    "FILE_VALUES_MAX",
+    "LOG_BYTES_MAX",
+    "SECRET_BYTES_MAX",
+    "STDIN",
+    "Boundary",
+    "Document",
+    "InputError",
+    "Malformed",
+    "TooManyValues",
+    "decode_text",
+    "has_suffix",
+    "list_files",
+    "load_yaml",
+    "make_private_directory",
+    "needs_yaml_quotes",
+    "parse_document",
+    "parse_documents",
+    "parse_json",
+    "printable",
+    "private_opener",
+    "read_bytes",
+    "read_document",
+    "read_documents",
+    "read_secret",
+    "read_text",
+    "remove_tree",
+    "shown",
+    "trusting",
+    "write_private",
+]

@@ -1,0 +1,129 @@
+"""Authorization of etcd requests, checked when a command is applied or a read is served.
+
+As in etcd, a transaction needs permission for both branches, whatever its comparisons yield.
+Attaching a key to a lease or revoking one needs write permission for every key of that lease.
+"""
+
+from collections.abc import Callable, Iterable
+
+from kube_actors.store.auth.accounts import Accounts
+from kube_actors.store.messages import (
+    ROOT,
+    AccessQuestion,
+    AccessRefused,
+    ByUser,
+    DeleteRange,
+    GetRole,
+    GetUser,
+    LeaseGrant,
+    LeaseKeepAlive,
+    LeaseRevoke,
+    LeaseTimeToLive,
+    ListLeases,
+    MayEnter,
+    MayRead,
+    PermissionKind,
+    Put,
+    Range,
+    Refusal,
+    Txn,
+    User,
+)
+
+READ, WRITE = PermissionKind.READ, PermissionKind.WRITE
+
+LeaseKeys = Callable[[int], Iterable[bytes]]
+"""Returns the keys attached to a lease; empty for an unknown lease."""
+Read = Range | LeaseKeepAlive | LeaseTimeToLive | ListLeases | AccessQuestion
+
+
+class Judge:
+    """Authorizer for one user's requests. Raises AccessRefused to deny."""
+
+    def __init__(self, accounts: Accounts, user: str, revision: int, lease_keys: LeaseKeys) -> None:
+        self._accounts = accounts
+        self._name = user
+        self._revision = revision
+        self._lease_keys = lease_keys
+
+    def check(self, request: object, leases: Iterable[int] = ()) -> None:
+        """Raise AccessRefused if the user may not make the request; ``leases`` is all lease IDs."""
+        if not self._accounts.enabled:
+            return
+        if isinstance(request, Txn):
+            self._check_txn(request)
+        elif isinstance(request, Range | MayRead):
+            self._may(READ, request.key, request.range_end)
+        elif isinstance(request, LeaseGrant | MayEnter):
+            if not self._name:
+                raise AccessRefused(Refusal.USER_EMPTY)
+        elif isinstance(request, LeaseRevoke | LeaseKeepAlive):
+            self._may_lease(WRITE, request.id)
+        elif isinstance(request, LeaseTimeToLive):
+            self._may_lease(READ, request.id)
+        elif isinstance(request, ListLeases):
+            for lease in leases:
+                self._may_lease(READ, lease)
+        elif not self._is_own(request):
+            self._administers()
+
+    def _is_own(self, request: object) -> bool:
+        user = self._accounts.find(self._name)
+        if user is None:
+            return False
+        return (isinstance(request, GetUser) and request.name == user.name) or (
+            isinstance(request, GetRole) and request.name in user.roles
+        )
+
+    def _administers(self) -> None:
+        if not self._name:
+            raise AccessRefused(Refusal.USER_EMPTY)
+        if ROOT not in self._accounts.user(self._name).roles:
+            raise AccessRefused(Refusal.PERMISSION_DENIED)
+
+    def _known(self) -> User:
+        if not self._revision:
+            raise AccessRefused(Refusal.USER_EMPTY)
+        if self._revision < self._accounts.revision:
+            raise AccessRefused(Refusal.OLD_REVISION)
+        user = self._accounts.find(self._name)
+        if user is None:
+            raise AccessRefused(Refusal.PERMISSION_DENIED)
+        return user
+
+    def _may(self, kind: PermissionKind, key: bytes, range_end: bytes = b"") -> None:
+        user = self._known()
+        if ROOT not in user.roles and not self._accounts.reach(user, kind).covers(key, range_end):
+            raise AccessRefused(Refusal.PERMISSION_DENIED)
+
+    def _may_lease(self, kind: PermissionKind, lease: int) -> None:
+        user = self._known()
+        if ROOT in user.roles:
+            return
+        reach = self._accounts.reach(user, kind)
+        if not all(reach.covers(key, b"") for key in self._lease_keys(lease)):
+            raise AccessRefused(Refusal.PERMISSION_DENIED)
+
+    def _check_txn(self, txn: Txn) -> None:
+        for compare in txn.compare:
+            self._may(READ, compare.key, compare.range_end)
+        for operation in (*txn.success, *txn.failure):
+            if isinstance(operation, Txn):
+                self._check_txn(operation)
+            elif isinstance(operation, Range):
+                self._may(READ, operation.key, operation.range_end)
+            else:
+                self._check_write(operation)
+
+    def _check_write(self, operation: Put | DeleteRange) -> None:
+        end = operation.range_end if isinstance(operation, DeleteRange) else b""
+        self._may(WRITE, operation.key, end)
+        if isinstance(operation, Put) and operation.lease:
+            self._may_lease(WRITE, operation.lease)
+        if operation.prev_kv:
+            self._may(READ, operation.key, end)
+
+
+def check_command(accounts: Accounts, command: ByUser, lease_keys: LeaseKeys) -> None:
+    """Authorize a user's command against the current state. Raises AccessRefused."""
+    Judge(accounts, command.user, command.revision, lease_keys).check(command.request)

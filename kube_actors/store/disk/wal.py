@@ -1,0 +1,304 @@
+"""WAL (write-ahead log) writer: appends frames to preallocated segment files and syncs them.
+
+Synchronous and single-threaded: ``file_disk.py`` runs it off the loop. A segment is created under a
+temporary name, allocated (it reads as zeros), synced and renamed, and then its directory is synced,
+so a visible segment is complete. After the first write or sync error nothing more is tried.
+
+``LogFiles.append`` returns after the ``fdatasync`` in ``_put``. Votes and acknowledgements wait for
+that sync (``member/writer.py``).
+"""
+
+import errno
+import os
+from collections.abc import Callable, Sequence
+from pathlib import Path
+
+from kube_actors.actor.loop import shortage
+from kube_actors.host import (
+    allocate,
+    lock_file,
+    open_file,
+    read_at,
+    rename_open,
+    sync_data,
+    sync_directory,
+    sync_file,
+    unlock_file,
+    write_at,
+)
+from kube_actors.raft import Entry, HardState
+from kube_actors.serialization import make_private_directory, private_opener
+from kube_actors.store.disk.frames import ALIGNMENT, frame_size, pack_log_frame
+from kube_actors.store.disk.protocol import DiskFailed, DiskFull, DiskInUse, DiskShort
+from kube_actors.store.disk.records import (
+    Boot,
+    Continued,
+    Owner,
+    Record,
+    SegmentHead,
+    SnapshotMark,
+    pack_records,
+)
+from kube_actors.store.disk.recovery import (
+    TEMPORARY_SUFFIX,
+    LogContents,
+    MissingSegment,
+    Segment,
+    read_log,
+    segment_path,
+)
+from kube_actors.store.disk.sectors import hidden_bytes_max
+
+IOV_MAX = 512
+OWNER_WITHIN_BYTES = 1 << 14
+"""A file's ``Owner`` record, if it has one, lies within this many bytes of its start."""
+
+CLOSING_BYTES = frame_size(sum(map(len, pack_records([Continued(0)]))))
+"""Space reserved at the end of every segment for the ``Continued`` record."""
+
+
+class LogFiles:
+    """An open WAL. Raises DiskInUse if the directory is already locked.
+
+    ``owner`` is recorded at the head of each new segment.
+    """
+
+    def __init__(self, directory: Path, segment_bytes: int) -> None:
+        self.directory = directory
+        self._segment_bytes = segment_bytes
+        self._file = -1
+        self._failed: str | None = None
+        self._segments: list[Segment] = []
+        self._highest = 0
+        """The highest entry index in the current segment."""
+        self._offset = 0
+        self._sequence = 1
+        self.log_id = 0
+        self.owner: Owner | None = None
+        self._boots = 0
+        self._hard_state = HardState()
+        self._mark = SnapshotMark(0, 0)
+        make_private_directory(directory)
+        self._lock = lock_directory(directory)
+
+    def recover(self) -> LogContents | None:
+        """Replay the WAL and truncate a torn tail; return None if it is new. Raises CorruptLog."""
+        try:
+            contents = read_log(self.directory)
+        except MissingSegment as missing:
+            # It was complete before its predecessor was closed: only the rename is missing.
+            path = segment_path(self.directory, missing.number)
+            temporary = path.with_name(path.name + TEMPORARY_SUFFIX)
+            if not temporary.exists():
+                raise
+            temporary.rename(path)
+            sync_directory(self.directory)
+            contents = read_log(self.directory)
+        for name in sorted(os.listdir(self.directory)):
+            if name.endswith(TEMPORARY_SUFFIX):
+                (self.directory / name).unlink()
+        if contents is None:
+            status = os.fstat(self._lock)
+            self.log_id = (status.st_ctime_ns ^ (status.st_ino << 40)) & (1 << 64) - 1
+            return None
+        self.log_id = contents.log_id
+        self._sequence = contents.sequence
+        self._offset = contents.offset
+        self._segments = list(contents.segments)
+        self._highest = self._segments[-1].last_index
+        self._boots = contents.boots
+        self._hard_state = contents.hard_state
+        self._mark = contents.mark
+        # The previous run may have crashed before syncing a new segment's directory entry.
+        sync_directory(self.directory)
+        self._file = open_file(self._segments[-1].path, os.O_RDWR)
+        self._clear_tail()
+        return contents
+
+    def begin(self, mark: SnapshotMark | None) -> int:
+        """Durably increment and return the boot count; also record ``mark`` if it is new."""
+        self._boots += 1
+        records: list[Record] = [Boot(self._boots)]
+        if mark is not None and mark != self._mark:
+            records.append(mark)
+            self._mark = mark
+        self._write(records)
+        return self._boots
+
+    def sign(self, owner: Owner) -> None:
+        """Durably record the WAL's owner, from the current segment on. Raises DiskFailed."""
+        self.owner = owner
+        if self._offset > OWNER_WITHIN_BYTES // 2:
+            self._guard(lambda: self._roll(0))
+        else:
+            self._write([owner])
+
+    def append(self, hard_state: HardState | None, entries: Sequence[Entry]) -> None:
+        """Write and sync one group commit. Raises DiskFailed, and then on every later call too."""
+        records: list[Record] = [*entries]
+        if hard_state is not None:
+            records.append(hard_state)
+        self._write(records)
+        if entries and entries[-1].index > self._highest:
+            self._highest = entries[-1].index
+        # Not before: the head of a new segment must not commit what is still to be written.
+        self._hard_state = hard_state or self._hard_state
+
+    def mark_snapshot(self, mark: SnapshotMark) -> None:
+        """Record a durable snapshot and delete the segments that it covers.
+
+        A mark older than the last one is ignored.
+        """
+        if mark.index < self._mark.index:
+            return
+        self._mark = mark
+        self._write([mark])
+        superfluous = []
+        for segment in self._segments[:-1]:
+            if segment.last_index >= mark.index:
+                break
+            superfluous.append(segment)
+        for segment in superfluous:
+            segment.path.unlink()
+            self._segments.remove(segment)
+        if superfluous:
+            self._guard(lambda: sync_directory(self.directory))
+
+    def close(self) -> None:
+        """Close the segment and unlock the directory, without syncing."""
+        if self._file >= 0:
+            os.close(self._file)
+        if self._lock >= 0:
+            unlock_file(self._lock)
+        self._file = self._lock = -1
+
+    # -- one frame
+
+    def _write(self, records: Sequence[Record]) -> None:
+        if self._failed is not None:
+            raise DiskFailed(self._failed)
+        payload = b"".join(pack_records(records))
+        frame = self._frame(payload)
+        if self._file < 0 or self._offset + len(frame) + CLOSING_BYTES > self._segments[-1].size:
+            size = frame_size(len(payload) + hidden_bytes_max(len(payload)))
+            self._guard(lambda: self._roll(size))
+            frame = self._frame(payload)
+        self._guard(lambda: self._put(frame))
+        self._sequence += 1
+        self._offset += len(frame)
+
+    def _frame(self, payload: bytes) -> bytes:
+        return pack_log_frame(self.log_id, self._sequence, payload, self._offset)
+
+    def _put(self, frame: bytes) -> None:
+        """Write a frame and sync it: hard state and entries are durable when this returns.
+
+        It is one write call, so a killed process leaves whole pages, not half a sector.
+        """
+        write_all(self._file, (frame,), self._offset)
+        try:
+            sync_data(self._file)
+        except OSError as error:
+            # Fatal even for ENOSPC: the page cache may now differ from the disk.
+            raise DiskFailed(f"{self.directory}: {error}") from error
+
+    def _roll(self, size: int) -> None:
+        """Start a new segment, whose head repeats the state that must outlive older segments."""
+        number = self._segments[-1].number + 1 if self._segments else 1
+        path = segment_path(self.directory, number)
+        room = frame_size(4096)
+        total = max(self._segment_bytes, size + room)
+        total += -total % ALIGNMENT
+        head: list[Record] = [
+            SegmentHead(number, total),
+            Boot(self._boots),
+            self._mark,
+            self._hard_state,
+        ]
+        if self.owner is not None:
+            head.append(self.owner)
+        payload = b"".join(pack_records(head))
+        closing = self._closing(number)
+        temporary = path.with_name(path.name + TEMPORARY_SUFFIX)
+        file = private_opener(temporary, os.O_RDWR | os.O_CREAT | os.O_TRUNC)
+        try:
+            allocate(file, total)
+            sequence = self._sequence + bool(closing)
+            first = pack_log_frame(self.log_id, sequence, payload, 0)
+            write_all(file, (first,), 0)
+            sync_file(file)
+            if closing:
+                sync_directory(self.directory)
+                self._put(closing)
+                self._sequence += 1
+            rename_open(file, temporary, path)
+            sync_directory(self.directory)
+        except BaseException:
+            os.close(file)
+            raise
+        if self._file >= 0:
+            os.close(self._file)
+            last = self._segments[-1]
+            self._segments[-1] = Segment(last.number, last.path, last.size, self._highest)
+        self._file = file
+        self._highest = 0
+        self._segments.append(Segment(number, path, total, 0))
+        self._offset = len(first)
+        self._sequence += 1
+
+    def _closing(self, number: int) -> bytes:
+        """Build the frame that ends the current segment; empty without a segment or space."""
+        if self._file < 0 or self._offset + CLOSING_BYTES > self._segments[-1].size:
+            return b""
+        return self._frame(b"".join(pack_records([Continued(number)])))
+
+    def _clear_tail(self) -> None:
+        """Zero everything after the last intact frame, so that garbage is not read as a write."""
+        end = self._segments[-1].size
+        tail = read_at(self._file, end - self._offset, self._offset)
+        if tail.strip(b"\0"):
+            self._guard(lambda: self._put(bytes(len(tail))))
+
+    def _guard(self, write: Callable[[], None]) -> None:
+        try:
+            write()
+        except (OSError, DiskFailed) as error:
+            self._failed = str(error)
+            if isinstance(error, DiskFailed):
+                raise
+            self._failed = f"{self.directory}: {error}"
+            raise failure(self.directory, error) from error
+
+
+def failure(directory: Path, error: OSError) -> DiskFailed:
+    """Convert an ``OSError`` from anything but a WAL sync to the matching ``DiskFailed`` type."""
+    kind = DiskShort if shortage(error) else DiskFailed
+    if error.errno in (errno.ENOSPC, errno.EDQUOT):
+        kind = DiskFull
+    return kind(f"{directory}: {error}")
+
+
+def write_all(file: int, parts: Sequence[bytes], offset: int) -> None:
+    """Write ``parts`` consecutively at ``offset``, retrying short writes."""
+    for first in range(0, len(parts), IOV_MAX):
+        some = parts[first : first + IOV_MAX]
+        size = sum(map(len, some))
+        written = write_at(file, some, offset)
+        if written < size:
+            rest = b"".join(some)
+            while written < size:
+                written += write_at(file, [rest[written:]], offset + written)
+        offset += size
+
+
+def lock_directory(directory: Path) -> int:
+    """Lock a member's directory until it is unlocked or the process exits. Raises DiskInUse."""
+    try:
+        return lock_file(directory / "lock")
+    except BlockingIOError as error:
+        raise DiskInUse(f"{directory} is in use by another member or process") from error
+
+
+def unlock_directory(lock: int) -> None:
+    """Release a lock taken by ``lock_directory``."""
+    unlock_file(lock)

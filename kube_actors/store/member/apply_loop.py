@@ -1,0 +1,299 @@
+"""The apply loop: applies committed entries to the state, responds to clients and feeds watches.
+
+Applying an entry is deterministic across members. Member-specific work follows it: the member that
+accepted a request responds, the leader updates lease deadlines, and each notifies its own watchers.
+
+Work that exceeds one event loop step (deleting very many keys, catching up on the log, taking a
+snapshot) continues in a task, and later work waits in one queue. Raft and reads of committed data
+continue meanwhile.
+"""
+
+from collections import deque
+from collections.abc import Callable, Sequence
+from typing import Any
+
+import anyio
+from attrs import define, field, frozen
+
+from kube_actors.actor import ActorError, Delivery
+from kube_actors.raft import Entry, EntryType
+from kube_actors.store.auth import Question, answer_question
+from kube_actors.store.config import MemberConfig
+from kube_actors.store.disk import StateSnapshot
+from kube_actors.store.gc_pause import without_collecting
+from kube_actors.store.member.leases import LeaseKeeper
+from kube_actors.store.member.proposals import Proposals
+from kube_actors.store.messages import (
+    Alarms,
+    AtRevision,
+    Batch,
+    Command,
+    CurrentRevision,
+    IssueToken,
+    LeaseKeepAlive,
+    Leases,
+    LeaseTimeToLive,
+    ListAlarms,
+    ListLeases,
+    ListMembers,
+    OutcomeUnknown,
+    Range,
+    decode_batch,
+)
+from kube_actors.store.state import Applied, State, Steps, read_page, run_in_turns
+from kube_actors.store.watch import Watches
+
+ReadRequest = (
+    Range
+    | CurrentRevision
+    | LeaseKeepAlive
+    | LeaseTimeToLive
+    | ListMembers
+    | ListLeases
+    | ListAlarms
+    | Question
+    | IssueToken
+)
+"""Requests that are served from the local state once it is known to be recent enough."""
+
+MANY_ENTRIES = 16
+"""Queue length from which the garbage collector is paused while applying; pausing has a cost."""
+
+
+@frozen(eq=False)
+class _Read:
+    delivery: Delivery
+    request: ReadRequest
+
+
+@define(eq=False)
+class _Freezing:
+    snapshot: StateSnapshot | None = None
+    done: anyio.Event = field(factory=anyio.Event)
+
+
+class Applier:
+    """Applies entries to ``applied`` in order and serves the requests that wait for them.
+
+    ``freezing`` takes a snapshot of the state, ``config_applied`` is called for each configuration
+    entry, ``spawn`` starts a task owned by the member, ``now_s`` is the loop's clock, and ``pump``
+    lets the member resume work that waited for a multi-step apply.
+    """
+
+    def __init__(
+        self,
+        config: MemberConfig,
+        applied: Applied,
+        freezing: Callable[[], Steps[StateSnapshot]],
+        proposals: Proposals,
+        config_applied: Callable[[Entry], None],
+        spawn: Callable[..., Any],
+        now_s: Callable[[], float],
+        pump: Callable[[], None],
+    ) -> None:
+        self.applied = applied
+        self.watches = Watches(
+            applied.state.keyspace, spawn, config.watchers_max, config.request_bytes_max
+        )
+        self.keeper = LeaseKeeper(
+            lambda: applied.state.leases, proposals, now_s, config.lease_checkpoint_s
+        )
+        self.elsewhere: dict[int, None] = {}
+        """On the leader: members whose forwarded commands were applied but not yet notified."""
+        self._config = config
+        self._config_applied = config_applied
+        self._proposals = proposals
+        self._leads = False
+        self._own: dict[int, tuple[int, Batch]] = {}
+        self._freezing = freezing
+        self._spawn = spawn
+        self._pump = pump
+        self._queue: deque[Entry | _Read | _Freezing] = deque()
+        self._working: Steps[None] | None = None
+        self._reads: deque[_Read] = deque()
+
+    def proposed(self, index: int, term: int, batch: Batch) -> None:
+        """Cache a batch that this member just proposed, so that applying it needs no decoding."""
+        self._own[index] = (term, batch)
+
+    def apply(self, entries: Sequence[Entry]) -> None:
+        """Apply committed entries, respond to waiting clients and notify watchers.
+
+        Work beyond one step continues in the background; ``applied`` shows the progress.
+        """
+        self._queue.extend(entries)
+        self._begin()
+
+    async def freeze(self) -> StateSnapshot:
+        """Return a consistent snapshot of the state, taken between two entries."""
+        freezing = _Freezing()
+        self._queue.append(freezing)
+        self._begin()
+        await freezing.done.wait()
+        assert freezing.snapshot is not None
+        return freezing.snapshot
+
+    def rested(self) -> None:
+        """Reset the work budget after other tasks have had a chance to run."""
+        self.applied.state.keyspace.pace.begin()
+
+    def _begin(self) -> None:
+        """Start draining the queue, unless that is already in progress."""
+        if self._working is None:
+            self._working = working = self._work_off()
+            if self._step(working):
+                self._spawn(self._go_on, working)
+
+    async def _go_on(self, working: Steps[None]) -> None:
+        goes_on = True
+        while goes_on:
+            await anyio.lowlevel.checkpoint()
+            self.rested()
+            goes_on = self._working is working and self._step(working)
+            self._pump()
+
+    def _step(self, working: Steps[None]) -> bool:
+        """Run one step and return whether work remains."""
+        if len(self._queue) < MANY_ENTRIES:
+            goes_on = next(working, self) is not self
+        else:
+            with without_collecting():
+                goes_on = next(working, self) is not self
+        if not goes_on:
+            self._working = None
+        self.watches.publish()
+        self._trim()
+        return goes_on
+
+    def _work_off(self) -> Steps[None]:
+        pace = self.applied.state.keyspace.pace
+        while self._queue:
+            if pace.is_over():
+                yield
+            next_one = self._queue.popleft()
+            if isinstance(next_one, Entry):
+                yield from self._applying(next_one)
+            elif isinstance(next_one, _Freezing):
+                self._queue.appendleft(next_one)
+                next_one.snapshot = yield from self._freezing()
+                self._queue.popleft()
+                next_one.done.set()
+            else:
+                self._reply(next_one)
+
+    def tick(self, tick: int) -> None:
+        """Send periodic watch progress notifications and free compacted history."""
+        if self._config.comes_round(self._config.progress_ticks, tick):
+            self.watches.progress()
+        self._trim()
+
+    def _trim(self) -> None:
+        keyspace = self.applied.state.keyspace
+        if keyspace.untrimmed and not self.watches.busy:
+            next(keyspace.trimming(), None)
+
+    def _applying(self, entry: Entry) -> Steps[None]:
+        applied = self.applied
+        own = self._own.pop(entry.index, None)
+        if entry.type is EntryType.CONFIG:
+            applied.state.roster.apply(entry)
+            self._config_applied(entry)
+        elif entry.data:
+            known = own is not None and own[0] == entry.term
+            batch = own[1] if own is not None and known else decode_batch(entry.data)
+            for command in batch.commands:
+                self._applied(command, (yield from applied.state.applying(command)))
+                if applied.state.keyspace.pace.is_over():
+                    yield
+        applied.index = entry.index
+        applied.term = entry.term
+
+    def _applied(self, command: Command, answer: object) -> None:
+        """Send a command's result to the client that waits for it, if any."""
+        if self._leads:
+            self.keeper.applied(command, answer)
+            if command.member != self._config.member:
+                self.elsewhere[command.member] = None
+        pending = self._proposals.resolve(command)
+        if pending is None or pending.delivery is None:
+            return
+        if answer is None:
+            pending.delivery.fail(OutcomeUnknown("the request was applied before it was taken"))
+        elif isinstance(answer, ActorError):
+            pending.delivery.fail(answer)
+        else:
+            pending.delivery.reply(answer)
+
+    def lead(self, leads: bool) -> list[Delivery]:
+        """Handle gaining or losing leadership. Return the keep-alives that were left unanswered."""
+        self._leads = leads
+        self.elsewhere.clear()
+        self._own.clear()
+        return self.keeper.stop()
+
+    @property
+    def leads(self) -> bool:
+        """True if ``lead(True)`` was called last, so this member serves lease requests."""
+        return self._leads
+
+    def answer(self, delivery: Delivery, request: ReadRequest) -> None:
+        """Serve a read from the current state. Key reads see only committed revisions."""
+        read = _Read(delivery, request)
+        if self._working is not None and isinstance(request, LeaseTimeToLive | ListLeases):
+            self._queue.append(read)
+        elif self._reads:
+            self._reads.append(read)
+        elif self.applied.state.keyspace.pace.is_over():
+            # Many large ones that came together would be one long step.
+            self._reads.append(read)
+            self._spawn(self._read_on)
+        else:
+            self._reply(read)
+
+    async def _read_on(self) -> None:
+        while self._reads:
+            await anyio.lowlevel.checkpoint()
+            self.rested()
+            while self._reads and not self.applied.state.keyspace.pace.is_over():
+                self._reply(self._reads.popleft())
+
+    def _reply(self, read: _Read) -> None:
+        try:
+            read.delivery.reply(self._answer(read.request))
+        except ActorError as error:
+            read.delivery.fail(error.with_traceback(None))
+
+    def _answer(self, request: ReadRequest) -> Any:
+        state = self.applied.state
+        if isinstance(request, Range):
+            return read_page(state.keyspace, request)
+        if isinstance(request, ListMembers):
+            return state.roster.members()
+        if isinstance(request, ListAlarms):
+            return Alarms(state.alarms.all())
+        if isinstance(request, ListLeases):
+            return Leases(tuple(lease.id for lease in state.leases.all()))
+        if isinstance(request, CurrentRevision):
+            return AtRevision(state.keyspace.revision)
+        if isinstance(request, Question):
+            return answer_question(state.accounts, request)
+        assert isinstance(request, LeaseTimeToLive)
+        return state.time_to_live(request, self.keeper.remaining_s(request))
+
+    def restore(self, snapshot: StateSnapshot, ready: State | None = None) -> None:
+        """Replace the state with a newer snapshot. Watchers resume from their current revision.
+
+        ``ready`` is a state already built from the snapshot for this member's exclusive use.
+        """
+        state = ready or State.restore(snapshot.state)
+        if self._working is not None:
+            self._working.close()
+            self._working = None
+        self._spawn(run_in_turns, self.applied.state.keyspace.discarding())
+        self.applied.replace(state, snapshot.metadata)
+        # The snapshot covers the entries that are still queued.
+        self._queue = deque(one for one in self._queue if not isinstance(one, Entry))
+        self._own.clear()
+        self._proposals.settle(state.sessions.has_applied)
+        self.watches.restart(state.keyspace)
+        self._begin()

@@ -1,0 +1,110 @@
+"""What the operators of ``World.run`` asked, saw and wrote, as the record that trials keep.
+
+It only listens, to the network and to the store's history: a run is the same with it as without.
+"""
+
+from collections.abc import Collection
+from contextlib import suppress
+from pathlib import Path
+
+import anyio
+import orjson
+from attrs import evolve
+
+from kube_actors import trials
+from kube_actors.actor import MalformedMessage
+from kube_actors.actor.messaging import Envelope, decode
+from kube_actors.api import BUILTIN, Object
+from kube_actors.apiserver import parse_target
+from kube_actors.apiserver.objects import split_key
+from kube_actors.client import ApiRefused, ApiRequest, ApiResponse, WatchBatch
+from kube_actors.debug import Traced
+from kube_actors.simulation import Recording
+from kube_actors.simulation.cluster import Change, ClusterWorld
+from kube_actors.simulation.report import html
+
+
+class Witness:
+    """Of one run; ``recording`` is for its world to write into, ``operators`` are addresses."""
+
+    def __init__(self, seed: int, operators: Collection[str]) -> None:
+        self.record, self.recording = trials.Record(seed), Recording("world", seed)
+        self._operators = operators
+        self._asked: dict[int, Traced] = {}
+        self._newest: dict[tuple[str, ...], int] = {}
+
+    def attend(self, world: ClusterWorld) -> None:
+        """Listen to a world that has not begun."""
+        world.network.listeners.append(self._hear)
+        world.history.listeners.append(self._changed)
+
+    def _note(self, what: Traced | trials.Change) -> None:
+        self.record.moments.append(trials.Moment(anyio.current_time(), 0, what))
+
+    def _hear(self, envelope: Envelope) -> None:
+        message = None
+        if envelope.source in self._operators or envelope.target in self._operators:
+            with suppress(MalformedMessage):
+                message = decode(envelope.frame)
+        if isinstance(message, ApiRequest):
+            watching = "watch" in dict(message.query)
+            target = parse_target(BUILTIN, message.method, message.path, watching=watching)
+            self._asked[envelope.number] = Traced(
+                at_s=0,
+                user=envelope.source,
+                verb=target.verb,
+                group=target.group,
+                resource=f"{target.resource}/{target.subresource}".rstrip("/"),
+                namespace=target.namespace,
+                name=target.name,
+            )
+        elif isinstance(message, ApiResponse | ApiRefused):
+            self._shown(evolve(self._asked[envelope.number], code=message.status), message.body, 0)
+        elif isinstance(message, WatchBatch):
+            for event in message.events:
+                line = evolve(self._asked[envelope.number], event=event.type)
+                self._shown(line, event.object, event.resource_version)
+
+    def _shown(self, line: Traced, body: bytes, version: int) -> None:
+        metadata: Object = {}
+        # A log is no object.
+        with suppress(ValueError, TypeError, KeyError):
+            metadata = dict(orjson.loads(body)["metadata"])
+            version = version or int(metadata["resourceVersion"])
+        if "name" in metadata:
+            line = evolve(line, namespace=metadata.get("namespace", ""), name=metadata["name"])
+        newest = self._newest.get((line.group, line.resource, line.namespace, line.name), 0)
+        newest *= 0 < version < newest
+        self._note(evolve(line, at_s=anyio.current_time(), version=version, newest=newest))
+
+    def _changed(self, change: Change) -> None:
+        parts = split_key(change.key.encode())
+        if parts is None or parts[1] in trials.NOISE:
+            return
+        self._newest[parts] = change.revision
+        before, after = (_presentable(each) for each in (change.before, change.object))
+        self._note(trials.Change(change.revision, trials.Key(*parts), before, after))
+
+    def report(
+        self, faultless: "Witness", oracle: str, text: str, again: str, folder: Path
+    ) -> None:
+        """Write a trial's report, whose timeline is that of the whole cluster. Raises OSError."""
+        record = self.record
+        record.breaches = {oracle: text}
+        for window in self.recording.windows:
+            said = f"{window.verb} {', '.join(window.lanes)} at {window.begin_s:.3f} s"
+            record.moments.append(trials.Moment(window.begin_s, 0, trials.Remark("fault", said)))
+        record.moments.sort(key=lambda moment: moment.at_s)
+        found = [trials.Finding(oracle, (), record, again=again)]
+        verdict = trials.Verdict(faultless.record, trials.Mask(), found, runs=1, broken=1)
+        trials.write_report(verdict, folder, title := f"seed {record.seed}")
+        page = html.render(self.recording, title=title, command=again)
+        (folder / "finding-1.html").write_text(page, encoding="utf-8")
+
+
+def _presentable(obj: Object | None) -> Object | None:
+    if obj is None:
+        return None
+    left_out = ("managedFields", "resourceVersion")
+    obj = {**obj, "metadata": {k: v for k, v in obj["metadata"].items() if k not in left_out}}
+    return trials.veiled(obj) if obj["kind"] == "Secret" else obj

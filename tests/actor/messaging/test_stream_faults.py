@@ -1,0 +1,168 @@
+"""Streams over links that lose, repeat and swap: every item once and in order, then the end."""
+
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, nullcontext, suppress
+
+import anyio
+import pytest
+
+from kube_actors.actor import (
+    Actor,
+    ActorCrashed,
+    ActorSystem,
+    Child,
+    Delivery,
+    MemoryNetwork,
+    Supervisor,
+)
+from kube_actors.actor.messaging import END, FAIL, ITEM, KEEPALIVE, KINDS, STREAM, Envelope
+from tests.actor.messaging.worlds import Item, Items, No
+
+pytestmark = pytest.mark.anyio
+
+
+class Net(MemoryNetwork):
+    """Notes what is sent, and loses the kinds in ``eats`` without saying so beforehand."""
+
+    def __init__(self, seed: int) -> None:
+        super().__init__(seed)
+        self.sent: list[str] = []
+        self.eats: set[int] = set()
+
+    def send(self, envelope: Envelope) -> None:
+        self.sent.append(KINDS[envelope.kind])
+        if envelope.kind not in self.eats:
+            super().send(envelope)
+
+
+class Source:
+    """Says as many numbers as it is asked for, is quiet for ``quiet_s``, and ends."""
+
+    def __init__(self, quiet_s: float = 0, error: No | None = None) -> None:
+        self.quiet_s, self.error, self.asked = quiet_s, error, 0
+
+    async def run(self, actor: Actor) -> None:
+        while True:
+            actor.spawn(self.feed, await actor.receive())
+
+    async def feed(self, delivery: Delivery) -> None:
+        self.asked += 1
+        writer = delivery.open()
+        with suppress(anyio.BrokenResourceError):
+            for number in range(delivery.message.count):
+                await writer.send(Item(number))
+        await anyio.sleep(self.quiet_s)
+        writer.close(self.error)
+
+
+@asynccontextmanager
+async def world(source: Source, seed: int = 0) -> AsyncIterator[tuple[Net, Supervisor, Actor]]:
+    async with (
+        ActorSystem(network := Net(seed)) as system,
+        Supervisor(system, name="root") as supervisor,
+        system.client("client/1") as actor,
+    ):
+        supervisor.start(Child("a", source.run))
+        network.set_fault("elsewhere", "nowhere", drop=1)
+        yield network, supervisor, actor
+
+
+async def read(actor: Actor, count: int, into: list[int], credit: int = 8) -> None:
+    async with actor.stream("a", Items(count), credit=credit) as items:
+        async for item in items:
+            into.append(item.number)  # noqa: PERF401 what came before an error is looked at
+
+
+@pytest.mark.parametrize("seed", range(24))
+async def test_all_comes_once_in_order_and_nothing_is_left_behind(seed: int) -> None:
+    source = Source(error=No("enough") if seed % 2 else None)
+    count, credit = (0, 1, 200)[seed % 3], (1, 8, 64, 1024)[seed // 6]
+    async with world(source, seed) as (network, _, actor):
+        # One that is younger than an answer is long on its way cannot be told from a successor.
+        await anyio.sleep(1)
+        faults = {"drop": 0.25, "duplicate": 0.2, "reorder": 0.2, "corrupt": 0.05}
+        network.set_fault("", "", delay_s=(0, 0.05 * (seed % 4)), **faults)
+        numbers: list[int] = []
+        with pytest.raises(No) if source.error else nullcontext():
+            await read(actor, count, numbers, credit)
+        assert (numbers, source.asked) == (list(range(count)), 1)
+        await anyio.sleep(30)
+        network.sent.clear()
+        await anyio.sleep(30)
+        assert network.sent == []
+
+
+async def test_a_quiet_stream_outlives_an_hour_of_losses() -> None:
+    async with world(Source(quiet_s=3600)) as (network, _, actor):
+        network.set_fault("", "", drop=0.3)
+        await read(actor, 1, [])
+
+
+async def test_a_quiet_stream_on_a_sound_link_costs_one_word_each_way_a_keepalive() -> None:
+    async with world(Source(quiet_s=52)) as (network, _, actor):
+        await read(actor, 1, [])
+    assert network.sent == ["stream", "item", *["credit", "keepalive"] * 10, "end", "cancel"]
+
+
+async def test_what_a_cut_took_comes_within_a_second_of_its_end() -> None:
+    async with world(Source()) as (network, _, actor), anyio.create_task_group() as tasks:
+        network.partition("a", "client/1")
+        tasks.start_soon(read, actor, 100, numbers := [])
+        await anyio.sleep(7)
+        network.heal()
+        await anyio.sleep(1)
+        assert numbers == list(range(100))
+
+
+@pytest.mark.parametrize("kind", [STREAM, ITEM, END])
+async def test_a_loss_that_nobody_expected_is_mended_by_the_keepalives(kind: int) -> None:
+    async with world(Source()) as (network, _, actor), anyio.create_task_group() as tasks:
+        network.eats = {kind}
+        tasks.start_soon(read, actor, 3, numbers := [])
+        await anyio.sleep(1)
+        network.eats = set()
+    assert numbers == [0, 1, 2]
+
+
+@pytest.mark.parametrize("quiet_s", [0, 3600])
+async def test_an_item_that_never_comes_ends_the_stream_though_its_writer_is_heard(
+    quiet_s: float,
+) -> None:
+    async with world(Source(quiet_s)) as (network, _, actor):
+        network.eats = {ITEM}
+        with anyio.fail_after(30), pytest.raises(ActorCrashed):
+            await read(actor, 3, [])
+
+
+async def test_what_one_that_died_may_have_heard_is_not_asked_of_its_successor() -> None:
+    source = Source(quiet_s=3600)
+    async with world(source) as (network, supervisor, actor):
+        network.set_fault("a", "client/1", drop=1)
+        network.eats = {KEEPALIVE}
+        async with actor.stream("a", Items(1)) as items:
+            await anyio.sleep(1)
+            supervisor.crash("a")
+            await anyio.sleep(3)
+            network.eats = set()
+            network.heal()
+            with pytest.raises(ActorCrashed):
+                await anext(items)
+        assert source.asked == 1
+
+
+async def test_a_doubt_that_is_slow_does_not_make_a_successor_seem_old_enough() -> None:
+    source = Source(quiet_s=3600)
+    async with world(source) as (network, supervisor, actor):
+        network.set_fault("a", "client/1", drop=1)
+        async with actor.stream("a", Items(1)) as items:
+            network.hold("client/1", "a", both=False)
+            await anyio.sleep(1)
+            supervisor.crash("a")
+            await anyio.sleep(3)
+            network.eats = {FAIL}
+            network.heal()
+            await anyio.sleep(1)
+            assert source.asked == 1
+            network.eats = set()
+            with pytest.raises(ActorCrashed):
+                await anext(items)

@@ -1,0 +1,61 @@
+"""Workers are there for as long as there is work, and a little longer."""
+
+import anyio
+import pytest
+
+from kube_actors.actor import ActorSystem, Workers
+from kube_actors.actor.supervision.workers import PATIENCE_S
+
+pytestmark = pytest.mark.anyio
+
+
+class Jobs:
+    """Each takes a moment; ``tasks`` are those that did one."""
+
+    def __init__(self) -> None:
+        self.done: list[int] = []
+        self.tasks: set[int] = set()
+
+    async def work(self, job: int) -> None:
+        await anyio.sleep(PATIENCE_S / 100)
+        self.done.append(job)
+        self.tasks.add(anyio.get_current_task().id)
+
+    def living(self) -> int:
+        return sum(task.id in self.tasks for task in anyio.get_running_tasks())
+
+
+async def test_those_that_a_burst_has_made_end_after_it_but_for_a_few() -> None:
+    jobs = Jobs()
+    async with ActorSystem() as system, system.client("client/1") as actor:
+        workers = Workers(actor, jobs.work, kept=3)
+        for _ in range(2):
+            for job in range(40):
+                workers.give(job)
+            await anyio.sleep(PATIENCE_S / 2)
+            assert jobs.living() == 40
+            await anyio.sleep(2 * PATIENCE_S)
+            assert jobs.living() == 3
+    assert sorted(jobs.done) == sorted(2 * list(range(40)))
+
+
+async def test_those_that_are_needed_again_and_again_stay() -> None:
+    jobs = Jobs()
+    async with ActorSystem() as system, system.client("client/1") as actor:
+        workers = Workers(actor, jobs.work, kept=0)
+        for _ in range(20):
+            for job in range(10):
+                workers.give(job)
+            await anyio.sleep(PATIENCE_S / 3)
+            assert jobs.living() == 10
+        assert len(jobs.tasks) == 10
+
+
+async def test_an_actor_may_end_before_its_workers_are_dismissed() -> None:
+    jobs = Jobs()
+    async with ActorSystem() as system:
+        async with system.client("client/1") as actor:
+            Workers(actor, jobs.work, kept=0).give(1)
+            await anyio.sleep(PATIENCE_S / 2)
+        await anyio.sleep(3 * PATIENCE_S)
+    assert jobs.done == [1]

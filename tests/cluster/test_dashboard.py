@@ -1,0 +1,141 @@
+"""The page in a real browser, ``top`` in a real terminal, ``trace``, and what they are told."""
+
+import json
+import os
+import re
+import select
+import shutil
+import subprocess
+import sys
+import termios
+from pathlib import Path
+from typing import Any
+
+import httpx
+import pytest
+from playwright.sync_api import expect, sync_playwright
+from starlette.applications import Starlette
+from starlette.routing import Mount
+
+from kube_actors import Cluster
+from tests.cluster.test_shortage import Caller, kubeconfig
+from tests.cluster.test_up import Up, ups
+
+__all__ = ["ups"]
+
+PODS = """
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web}
+spec:
+  replicas: 3
+  selector: {matchLabels: {app: web}}
+  template:
+    metadata: {labels: {app: web}}
+    spec: {containers: [{name: web, image: web, resources: {requests: {cpu: 3}}}]}
+"""
+PATIENCE_S = 120
+
+
+@pytest.fixture
+def up(ups: Any, tmp_path: Path) -> Up:
+    (tmp_path / "pods.yaml").write_text(PODS)
+    return ups("--runtime", "simulated", "--nodes", "2", "--page", "-f", "pods.yaml").ready()
+
+
+@pytest.mark.skipif(not shutil.which("chromium"), reason="there is no chromium")
+def test_the_page_follows_explains_breaks_and_goes_back(up: Up) -> None:
+    expect.set_options(timeout=PATIENCE_S * 1000)
+    with sync_playwright() as driver:
+        browser = driver.chromium.launch(executable_path=shutil.which("chromium"))
+        page, errors = browser.new_page(viewport={"width": 375, "height": 700}), []
+        page.set_default_timeout(PATIENCE_S * 1000)
+        page.on("pageerror", lambda error: errors.append(error.message))
+        page.goto(re.findall(r"the page: (\S+)", up.log)[0])
+        expect(page.locator(".pod.Running.good")).to_have_count(2)
+        page.locator(".pod.Pending").first.click()
+        expect(page.locator("#chosen")).to_contain_text("Insufficient cpu")
+        expect(page.locator("#events")).to_contain_text("FailedScheduling")
+        assert page.evaluate("document.documentElement.scrollWidth") <= 375
+        page.locator("#slider").fill("1")
+        expect(page.locator("#moment")).to_have_text("0 pods at revision 1")
+        page.get_by_text("Back to now").click()
+        expect(page.locator(".pod.Running.good")).to_have_count(2)
+        page.locator("#rule button").click()
+        expect(page.locator("#rules")).to_contain_text("status-1")
+        page.locator("#masters").get_by_text("Kill").last.click()
+        expect(page.locator("#health")).to_have_text("DEGRADED")
+        page.locator("#masters").get_by_role("button", name="Cut off").last.click()
+        expect(page.locator("#health")).to_have_text("READ-ONLY")
+        page.locator("#heal").click()
+        expect(page.locator("#health")).to_have_text("healthy")
+        expect(page.locator("#rules")).to_be_empty()
+        assert errors == []
+    assert up.end() == 0
+
+
+def test_top_shows_and_breaks(up: Up) -> None:
+    ours, its = os.openpty()
+    termios.tcsetwinsize(its, (40, 160))
+
+    def press(keys: str, until: str) -> None:
+        os.write(ours, keys.encode())
+        shown = b""
+        while until.encode() not in shown:
+            assert select.select([ours], [], [], PATIENCE_S)[0], shown[-2000:]
+            shown += os.read(ours, 1 << 16)
+
+    command = [sys.executable, "-m", "kube_actors", "top", "--kubeconfig", kubeconfig(up.cwd)]
+    env = os.environ | {"TERM": "xterm", "COLUMNS": "160", "LINES": "40"}
+    with subprocess.Popen(command, stdin=its, stdout=its, stderr=its, env=env) as top:
+        try:
+            press("", "Insufficient cpu")
+            press("\x1b[B\x1b[Bk", "store/3 silent")
+            press("h", "healthy")
+            press("\x1b[B", "eplicas:")
+            press("b", "(the past)")
+            press("q", "\x1b[?1049l")
+            assert top.wait(PATIENCE_S) == 0
+        finally:
+            top.kill()
+            os.close(ours)
+            os.close(its)
+
+
+def test_trace_tells_of_one_client(up: Up) -> None:
+    assert "recording" in up.ask("trace").stderr
+    up.ask("chaos", "api", "add", "status", "--certificate", "*,O=system:masters")
+    caller = Caller(up)
+    assert caller.create("b", 1) == 503
+    caller.close()
+    lines = up.ask("trace", "-o", "json", "--client", "*-admin").stdout.splitlines()
+    assert [(each["fault"], each["code"]) for each in map(json.loads, lines)] == [
+        ("status", 0),
+        ("", 503),
+    ]
+    assert up.ask("trace", "--client", "another").stdout == ""
+
+
+@pytest.mark.anyio
+async def test_its_token_opens_the_page_and_nothing_else(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sys.modules["kube_actors.cluster.dashboard.rows"], "_AT_ONCE", 2)
+    async with Cluster(1, 3, runtime="simulated", listen=None, seed=1) as cluster:
+        site = Starlette(routes=[Mount("/p", cluster.page), Mount("/k", cluster.app)])
+        async with httpx.AsyncClient(
+            transport=httpx.ASGITransport(site), base_url="http://x"
+        ) as http:
+            assert [(await http.get(path)).status_code for path in ("/p/", "/p/rows")] == [200, 401]
+            http.headers["authorization"] = f"Bearer {cluster.page.token}"
+            secret = {"key": "/registry/core/secrets/default/a"}
+            paths = ("/p/history", "/p/store/snapshot", "/k/api", "/k/debug/kube-actors/status")
+            assert [(await http.post(path, json=secret)).status_code for path in paths] == [
+                400,
+                404,
+                401,
+                403,
+            ]
+            keys, after = [], "/"
+            while after:
+                answer = (await http.post("/p/rows", json={"after": after})).json()
+                keys, after = [*keys, *answer["rows"]], answer["after"]
+            assert [key[-1] for key in keys if "/nodes/" in key] == ["1", "2", "3"]
