@@ -51,7 +51,11 @@ def _subcommands(parent: click.Context) -> Iterator[str]:
         yield f"{'###' if parent.parent else '##'} {path.removeprefix('kube-actors ')}\n"
         yield f"```text\n{path} {' '.join(command.collect_usage_pieces(context))}\n```\n"
         yield _escaped(inspect.cleandoc(command.help or "").replace("\b", "")) + "\n"
-        options = [each.get_help_record(context) for each in command.params]
+        options = [
+            each.get_help_record(context)
+            for each in command.params
+            if isinstance(each, click.Option)
+        ]
         if any(options):
             yield "| Option | Meaning |\n|---|---|"
             for flags, meaning in filter(None, options):
