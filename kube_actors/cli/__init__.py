@@ -1,8 +1,8 @@
 """The command line: ``kube-actors up``, ``demo``, ``status``, ``chaos``.
 
-Every command prints what it did, errors in one line with what to do next, and exits with 0 (done),
-1 (it did not work), 2 (asked wrongly) or 3 (the cluster is read-only or cannot be reached).
-All printing goes through ``output``, which escapes control characters.
+Every command prints what it did, and reports an error in one line with the remedy. Exit codes: 0
+success, 1 failure, 2 usage error, 3 cluster read-only or unreachable. All printing goes through
+``output``, which escapes control characters.
 """
 
 from kube_actors.cli.command import main

@@ -1,4 +1,4 @@
-"""What can be typed. Heavy imports happen inside the commands, so that ``--help`` is instant."""
+"""The CLI's commands and options. Heavy imports are deferred, so that ``--help`` is instant."""
 
 import sys
 from pathlib import Path
@@ -13,7 +13,7 @@ from kube_actors.cli.parameters import InputPath
 
 
 class Commands(click.Group):
-    """Every failure is one line on stderr and its exit code; click would print the usage too."""
+    """Command group that reports each failure as one line on stderr, without click's usage text."""
 
     def main(self, *args: Any, **kwargs: Any) -> Any:
         """Run a command line; ends the process with the exit code that the failure has."""
@@ -44,7 +44,7 @@ def main() -> None:
 
 
 def _log(command: Any) -> Any:
-    """How the event log on stderr is written."""
+    """Add the options of the event log on stderr."""
     written = click.Choice(["text", "json"])
     least = click.Choice(["debug", "info", "warning", "error"])
     command = click.option(
@@ -70,7 +70,7 @@ def _quota(command: Any) -> Any:
 
 
 def _etcd_door(command: Any) -> Any:
-    """Where the store is served as an etcd, and to whom."""
+    """Add the options of the etcd endpoint: its address and who may connect."""
     options = [
         click.option(
             "--etcd-listen",
@@ -100,7 +100,7 @@ def _etcd_door(command: Any) -> Any:
 
 
 def _api(command: Any) -> Any:
-    """kube-apiserver's flags of the audit log and of users, by its own names; the scheduler's."""
+    """Add kube-apiserver's audit, authentication and admission flags, and the scheduler's."""
     path = click.Path(dir_okay=False, path_type=Path)
     number = click.IntRange(0)
     options = [
@@ -150,7 +150,7 @@ def _api(command: Any) -> Any:
 
 
 def _runtime(command: Any) -> Any:
-    """What runs the containers."""
+    """Add the container runtime and eviction options."""
     runtimes = click.Choice(["process", "simulated", "oci", "runc", "crun", "cri"])
     for name, kind, default, meaning in (
         ("cri-socket", str, "/run/containerd/containerd.sock", "Where the runtime cri listens."),
@@ -241,7 +241,7 @@ def up(**options: Any) -> None:
 
 
 def _joining(command: Any) -> Any:
-    """What every separate process is told."""
+    """Add the options shared by ``master`` and ``node``."""
     options = [
         click.option("--name", required=True, help="The name on this process's certificate."),
         click.option(

@@ -1,4 +1,4 @@
-"""Where ``up`` writes its kubeconfig unless told, and how other commands choose a cluster."""
+"""The default directory of ``up``'s kubeconfig, and the options that select a cluster."""
 
 from functools import wraps
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""Commands that stay until they are told to go: signals, and failures in one line."""
+"""Run a foreground command until a signal arrives, and report failures in one line."""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -16,7 +16,7 @@ from kube_actors.cluster import DirectoryRefused, InvalidConfig
 from kube_actors.cluster.processes import PkiRefused
 
 NOTICE_S = 5.0
-"""After how long somebody who waits is told what is missing."""
+"""Interval between the checks that report what startup is waiting for."""
 
 
 def run_until_signal(run: Callable[[], Awaitable[None]], *, backend: str, hint: str) -> None:
@@ -51,7 +51,7 @@ def run_until_signal(run: Callable[[], Awaitable[None]], *, backend: str, hint: 
 
 
 async def patiently(ready: Callable[[], Awaitable[None]], missing: Callable[[], str]) -> None:
-    """Wait for ``ready``; say what is missing when it takes long, and again when that changes."""
+    """Wait for ``ready``; if it is slow, print what is missing, and again when that changes."""
     async with anyio.create_task_group() as tasks:
 
         async def notice() -> None:

@@ -1,4 +1,4 @@
-"""``--images``: a file with what ``Cluster(images=...)`` takes."""
+"""Parser of the image catalogue file (``--images``), the equivalent of ``Cluster(images=...)``."""
 
 import os
 import signal

@@ -1,4 +1,4 @@
-"""``kube-actors images``: the images that nodes of the runtime ``oci`` have on this machine."""
+"""``kube-actors images``: manage the local image store of the ``oci`` runtime."""
 
 from pathlib import Path
 

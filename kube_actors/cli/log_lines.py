@@ -1,8 +1,8 @@
-"""The event log on stderr: a line an event, as columns for people or as JSON.
+"""Log formatters for the event log on stderr: one line per event, as text or JSON.
 
-Columns are time, level, component, event and ``name=value`` fields; what was logged without an
-event is the field ``text`` of the event ``message``. A bug's traceback follows its line, in JSON it
-is the field ``trace``.
+The columns are time, level, component, event and ``name=value`` fields. A plain log record becomes
+the event ``message`` with the field ``text``. A traceback follows its line, or in JSON is the field
+``trace``.
 """
 
 import json
@@ -37,7 +37,7 @@ def _time(record: logging.LogRecord) -> str:
 
 
 class TextLines(logging.Formatter):
-    """``2026-12-19T21:33:07.123Z INFO store/1 leader-elected term=3``."""
+    """Text formatter: ``2026-12-19T21:33:07.123Z INFO store/1 leader-elected term=3``."""
 
     def format(self, record: logging.LogRecord) -> str:
         """Write one record."""
@@ -51,7 +51,7 @@ class TextLines(logging.Formatter):
 
 
 class JsonLines(logging.Formatter):
-    """An object with ``time``, ``level``, ``component``, ``event`` and the event's fields."""
+    """JSON formatter: ``time``, ``level``, ``component``, ``event`` and the event's fields."""
 
     def format(self, record: logging.LogRecord) -> str:
         """Write one record."""

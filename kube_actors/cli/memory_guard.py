@@ -1,7 +1,7 @@
-"""A process that can get no more memory ends, and says so, instead of failing at every request.
+"""Out-of-memory guard: exit with a message instead of failing every request.
 
-Whatever fails for a moment recovers by itself: requests are answered with an error, actors start
-again. Not every library survives that for long, and nobody is served meanwhile.
+A brief shortage is survivable: requests get errors and actors restart. But not every library
+survives a long one, and nothing is served meanwhile.
 """
 
 import faulthandler
@@ -15,13 +15,13 @@ from kube_actors.actor.loop import RESERVE, ROOM_BYTES
 
 LOOK_S = 1.0
 PATIENCE = 5
-"""Looks in a row that find nothing before the process ends."""
+"""Consecutive failed allocation checks before the process exits."""
 END_S = 20
-"""How long that may take before the kernel ends the process."""
+"""How long the shutdown may take before SIGALRM kills the process."""
 
 
 async def end_without_memory() -> None:
-    """Look for room for ever. Raises ClickException when there was none for ``PATIENCE`` looks."""
+    """Check forever that memory is available; raises ClickException after ``PATIENCE`` failures."""
     # What dies in C, for want of a check there, says at least where.
     faulthandler.enable(sys.__stderr__ or 2)
     missed = 0

@@ -1,4 +1,4 @@
-"""What several commands take: ``--store-quota``, ``--audit-…``, ``--authentication-config``, …"""
+"""Parsers of shared options: ``--store-quota``, ``--audit-…``, ``--authentication-config``, …"""
 
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
@@ -16,7 +16,7 @@ LEAST_BYTES = 1 << 20
 
 
 def quota_of(text: str) -> int:
-    """Return bytes; 0 is no limit. Raises UsageError."""
+    """Parse ``--store-quota`` into bytes (0: no limit). Raises UsageError."""
     try:
         value = parse_quantity(text).value()
     except MalformedQuantity:

@@ -1,4 +1,4 @@
-"""``kube-actors pki``: the certificates with which separate processes know each other."""
+"""``kube-actors pki``: the certificates with which a cluster's processes authenticate."""
 
 import os
 import time
@@ -16,7 +16,7 @@ DAY_S = 86_400.0
 
 
 def run_init(directory: Path) -> None:
-    """Make the authority of a cluster and say what it is for."""
+    """Create a cluster's CA and print the next steps."""
     try:
         claim = claim_block(Random(os.urandom(8)).randrange(200))
         claim.close()

@@ -1,4 +1,4 @@
-"""Requests of commands to the running cluster that their kubeconfig and context select."""
+"""The CLI's HTTP client for the running cluster that the kubeconfig and context select."""
 
 import http.client
 import json
@@ -27,15 +27,15 @@ _ERROR_BYTES_MAX = 1 << 16
 
 
 class CannotReach(click.ClickException):
-    """Nobody answers; exit code 3."""
+    """The cluster cannot be reached; exit code 3."""
 
     exit_code = 3
 
 
 def ask(kubeconfig: Kubeconfig, what: str, body: dict[str, Any] | None = None) -> dict[str, Any]:
-    """Ask the debug door of ``kubeconfig``'s cluster, or with a path its API.
+    """Send a request to the debug API, or to the Kubernetes API if ``what`` starts with "/".
 
-    Raises CannotReach or ClickException in one line.
+    Raises CannotReach or ClickException with a one-line message.
     """
     with _answered(kubeconfig, what, body) as response:
         try:
@@ -48,7 +48,7 @@ def ask(kubeconfig: Kubeconfig, what: str, body: dict[str, Any] | None = None) -
 
 
 def download(kubeconfig: Kubeconfig, what: str, out: IO[bytes]) -> None:
-    """Write what the cluster answers to a file; raises as ``ask`` does."""
+    """Stream a debug API response into a file; raises like ``ask``."""
     with _answered(kubeconfig, what, {}) as response:
         try:
             while block := response.read(1 << 16):

@@ -1,4 +1,4 @@
-"""``kube-actors status``: look at a running cluster."""
+"""``kube-actors status``: show the health of a running cluster."""
 
 import sys
 from contextlib import suppress
@@ -35,7 +35,7 @@ def show_status(kubeconfig: Kubeconfig, output: str) -> None:
 
 
 def render_pods(listed: dict[str, Any]) -> list[str]:
-    """Say which pods of a list are not ready, and why; nothing if all are."""
+    """Return lines on the pods that are not ready, with reasons; empty if all are ready."""
     # A command that only asks does not wait for the client's import unless it must.
     if not listed["items"]:
         return []
@@ -54,7 +54,7 @@ def render_pods(listed: dict[str, Any]) -> list[str]:
 
 
 def watch_status(kubeconfig: Kubeconfig) -> None:
-    """Show the status until Ctrl-C; where no person looks, its first line whenever it changes."""
+    """Show the status until Ctrl-C. Without a terminal, print its headline when it changes."""
     person = is_terminal()
     said = ""
     while True:
@@ -104,7 +104,7 @@ def render_status(status: ClusterStatus) -> list[str]:
 
 
 def _unasked(dns: str) -> str:
-    """Say why pods do not ask there: what they read names an address, and no port."""
+    """Explain that pods cannot use DNS on a port other than 53: resolv.conf has no ports."""
     if dns.endswith(":53"):
         return ""
     return ": port 53 is not to be had, so pods ask the machine's own servers"

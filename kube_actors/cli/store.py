@@ -1,4 +1,4 @@
-"""``kube-actors store``: look after the store of a running cluster, or after its files."""
+"""``kube-actors store``: administer a running cluster's store, or its files."""
 
 from pathlib import Path
 from typing import Any
@@ -60,7 +60,7 @@ def remove(kubeconfig: Kubeconfig, member: int, yes: bool) -> None:
 
 
 def _harm(kubeconfig: Kubeconfig, member: int) -> str:
-    """Say how the group would be worse off without a member; to lose a dead one never is."""
+    """Describe the fault tolerance lost by removing a member; "" if it is safe or already down."""
     from kube_actors.cli.remote import ask
 
     known = ask(kubeconfig, "status")["store"]["members"]

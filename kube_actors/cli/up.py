@@ -1,4 +1,4 @@
-"""``kube-actors up``: a cluster that stays until it is told to go."""
+"""``kube-actors up``: run a cluster in the foreground until it is interrupted."""
 
 import os
 import shlex

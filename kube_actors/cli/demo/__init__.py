@@ -1,6 +1,6 @@
-"""``kube-actors demo``: a story told step by step, with real requests while things break.
+"""``kube-actors demo``: a scripted scenario that sends real requests while injecting faults.
 
-Gives the one function that tells it. What it says was observed; what was not ends it.
+Every result it prints was observed. A step that fails its check ends the demo.
 """
 
 from kube_actors.cli.demo.scenario import run_demo

@@ -22,7 +22,7 @@ PAGE_TRIES = 300
 
 
 def run_demo(*, backend: str, manifest: Path | None) -> None:
-    """Tell the story; exit with 1 and the step's name when something is not observed."""
+    """Run the demo; if a step fails, print its name and exit with 1."""
     try:
         anyio.run(_tell, manifest or APPLICATION, backend=backend)
     except* (NotObserved, NotReady, InvalidConfig) as failed:
@@ -212,7 +212,7 @@ class _Story:
         return f"version 1 answers again, as revision {revision}"
 
     async def write(self) -> str | None:
-        """Try one write; what it answered, or None while it is refused."""
+        """Try one write; return None if it fails."""
         beat = {"metadata": {"annotations": {"demo/at": f"{self.steps.elapsed_s:.3f}"}}}
         try:
             await self.client.patch("configmaps", "web-page", beat, "default")
@@ -322,6 +322,6 @@ def name(obj: Object) -> str:
 
 
 def is_ready(pod: Object) -> bool:
-    """Say whether a pod's condition Ready is true."""
+    """Check whether a pod's Ready condition is true."""
     conditions = (pod.get("status") or {}).get("conditions") or ()
     return any(c["type"] == "Ready" and c["status"] == "True" for c in conditions)

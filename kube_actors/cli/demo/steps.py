@@ -1,5 +1,7 @@
-"""The demo told step by step: each says what it does, waits with a sign of life, then says what
-was observed and how long it took. A step that is not observed ends the story."""
+"""The demo's step runner: prints each step's title, progress, result and duration.
+
+A step whose expected result is not observed ends the demo.
+"""
 
 import time
 from collections.abc import Awaitable, Callable
@@ -27,7 +29,7 @@ class NotObserved(Exception):
 
 
 class Steps:
-    """Prints to stdout; on a terminal the waiting line is rewritten, elsewhere it is left out."""
+    """Runs steps and prints them to stdout; on a terminal the progress line is overwritten."""
 
     def __init__(self) -> None:
         self._number = 0
@@ -37,7 +39,7 @@ class Steps:
 
     @property
     def elapsed_s(self) -> float:
-        """Seconds since the story began."""
+        """Seconds since the demo started."""
         return time.perf_counter() - self._started
 
     async def step(
@@ -58,7 +60,7 @@ class Steps:
         self.observed(observed)
 
     def begin(self, title: str) -> None:
-        """Say what comes; ``observed`` says how it went."""
+        """Print the title of the next step; ``observed`` prints its result."""
         self._number += 1
         self.title = title
         self._began = time.perf_counter()
@@ -69,11 +71,11 @@ class Steps:
         echo(f"    \u2713 {what}  [{time.perf_counter() - self._began:.2f} s]")
 
     def fail(self, reason: str) -> NotObserved:
-        """Return the exception that ends the story at the step at hand."""
+        """Return the exception that fails the current step."""
         return NotObserved(self.title, reason)
 
     async def until(self, look: Callable[[], Awaitable[T | None]]) -> T:
-        """Look again and again until there is something to see; refusals are nothing to see."""
+        """Poll ``look`` until it returns something other than None, ignoring failed requests."""
         while True:
             with suppress(StatusError, ActorError, RequestFailed):
                 seen = await look()

@@ -1,4 +1,4 @@
-"""Real HTTP against pods and services: one request a connection, every failure counted."""
+"""The demo's HTTP load generator: one request per connection, with every failure counted."""
 
 import json
 from typing import Any
@@ -10,7 +10,7 @@ from kube_actors.network import connect_tcp
 
 
 class RequestFailed(Exception):
-    """No whole answer with status 200."""
+    """The request did not get a complete 200 response."""
 
 
 async def get(host: str, port: int, path: str = "/", timeout_s: float = 5.0) -> dict[str, Any]:
@@ -41,7 +41,7 @@ async def get(host: str, port: int, path: str = "/", timeout_s: float = 5.0) -> 
 
 @attrs.define
 class Tally:
-    """What a load saw: answers per version, failures with their reasons."""
+    """Results of a load run: responses per version, and the reasons of failures."""
 
     answered: dict[str, int] = attrs.field(factory=dict)
     failures: list[str] = attrs.field(factory=list)

@@ -1,8 +1,8 @@
-"""etcd's API in front of the store, or a real etcd behind it, for the commands that serve.
+"""etcd options of the serving commands: expose the store as etcd, or use an external etcd.
 
-The door opens to certificates made for it, over a Unix socket to this user, and to every local
-process only when that is asked for in so many words. Without the extra each of them says how to
-get it.
+The endpoint accepts dedicated client certificates, or this user over a Unix socket. It is open to
+all local processes only after an explicit opt-in. If the ``etcd`` extra is missing, the error says
+how to install it.
 """
 
 from kube_actors.cli.etcd.engine import store_engine

@@ -1,4 +1,4 @@
-"""``kube_actors.etcd``, which not every installation has."""
+"""Lazy import of ``kube_actors.etcd``, which needs an optional extra."""
 
 from types import ModuleType
 

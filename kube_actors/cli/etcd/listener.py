@@ -1,4 +1,4 @@
-"""``--etcd-listen`` of ``up`` and of ``master``."""
+"""The etcd endpoints of ``up`` and ``master`` (``--etcd-listen``)."""
 
 import os
 import shlex

@@ -1,4 +1,4 @@
-"""For who writes an operator: ``test`` looks for its bugs, ``trace`` shows what it asks."""
+"""Commands for operator authors. ``test`` searches for bugs, and ``trace`` shows API requests."""
 
 from kube_actors.cli.operators.trace import trace
 from kube_actors.cli.operators.trial import test

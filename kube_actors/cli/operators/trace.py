@@ -1,4 +1,4 @@
-"""``kube-actors trace``: what HTTP clients ask of a running ``up``, and what they are told."""
+"""``kube-actors trace``: show the HTTP requests to a running ``up``, and their responses."""
 
 import json
 from fnmatch import fnmatchcase

@@ -1,4 +1,4 @@
-"""``kube-actors test``: one story with an operator, again and again with faults."""
+"""``kube-actors test``: run an operator through one scenario repeatedly, with injected faults."""
 
 import os
 import sys

@@ -1,6 +1,6 @@
-"""``kube-actors sim``: run seeds, replay one, shrink a failing one, judge a history.
+"""``kube-actors sim``: run seeds, replay or shrink one, and check a history for linearizability.
 
-Gives the group of commands and nothing else. Asking for help loads no simulator.
+Only the command group is exported. ``--help`` does not import the simulator.
 """
 
 from kube_actors.cli.sim.group import sim

@@ -1,4 +1,4 @@
-"""``kube-actors sim check``: judge a history of operations from a file."""
+"""``kube-actors sim check``: check a history file for linearizability."""
 
 import sys
 import threading
@@ -158,7 +158,7 @@ class _Check(threading.Thread):
 
 
 def _specification(model: str, initial: str | None, *, strict_cas: bool) -> "linearizability.Model":
-    """Return the model with what was asked of it. Raises UsageError."""
+    """Return the model configured by the options. Raises UsageError."""
     from kube_actors.simulation import linearizability
 
     if strict_cas and model != "cas-register":
@@ -184,7 +184,7 @@ def _specification(model: str, initial: str | None, *, strict_cas: bool) -> "lin
 
 
 def _budget(timeout_s: float, memory_mib: float) -> Callable[[], bool]:
-    """Say when to give up: the time is over, or this process has grown too large."""
+    """Return a function that checks whether the time or memory budget is exhausted."""
     end_s = time.monotonic() + timeout_s
 
     def is_over() -> bool:

@@ -1,4 +1,4 @@
-"""Runs one seed for a command, and says what was found in it, and what happened."""
+"""Run one seed for a command, and print its violations and coverage events."""
 
 from pathlib import Path
 
@@ -41,7 +41,7 @@ def tell(run: "simulation.Run") -> None:
 
 
 def tell_events(campaign: "simulation.Campaign") -> None:
-    """Print what happened, the rarest first, and what never did."""
+    """Print the coverage counts, rarest first, and the events that never occurred."""
     for name, count in sorted(campaign.events.items(), key=lambda event: event[1]):
         if count:
             echo(f"{count:>9} {name}")

@@ -1,4 +1,4 @@
-"""``kube-actors sim`` itself, with one command from each file beside it."""
+"""The ``kube-actors sim`` command group; each subcommand has its own module."""
 
 import click
 

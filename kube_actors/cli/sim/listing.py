@@ -1,4 +1,4 @@
-"""``kube-actors sim list``: scenarios, what they promise, and the faults that there are."""
+"""``kube-actors sim list``: the scenarios, their invariants, and the available faults."""
 
 from collections.abc import Mapping
 

@@ -1,4 +1,4 @@
-"""``kube-actors sim mutants``: the bugs that can be planted, and whether the worlds find them."""
+"""``kube-actors sim mutants``: list the injectable bugs and check that simulation finds them."""
 
 import sys
 from collections.abc import Sequence

@@ -1,7 +1,7 @@
-"""What the commands of ``sim`` ask alike: options, files and modules, each refused in one line.
+"""Shared options and input checks of the ``sim`` commands; usage errors are one line.
 
-Exit codes: 0 nothing found, 1 something found, 2 a wrong question, 130 stopped by Ctrl-C. The
-simulator is loaded by the first command that uses it, not by ``--help``.
+Exit codes: 0 nothing found, 1 violation found, 2 usage error, 130 interrupted. The simulator is
+imported by the first command that uses it, not by ``--help``.
 """
 
 import sys
@@ -42,7 +42,7 @@ def import_modules(modules: tuple[str, ...]) -> None:
 
 
 def _describe(error: Exception) -> str:
-    """Say what was raised, and where, in one line."""
+    """Describe an exception and its location in one line."""
     last = traceback.extract_tb(error.__traceback__)[-1]
     text = " ".join(str(error).split())
     return f"{type(error).__name__}: {text} ({last.filename}, line {last.lineno})"

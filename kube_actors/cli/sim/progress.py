@@ -1,4 +1,4 @@
-"""How far a campaign has come, said while it runs and when it has ended."""
+"""Progress output and final summary of a simulation campaign."""
 
 import time
 
@@ -11,7 +11,7 @@ QUIET_PROGRESS_S = 15.0
 
 
 class Progress:
-    """One line that is written over on a terminal, and now and then a line elsewhere."""
+    """A progress line, overwritten on a terminal and printed periodically elsewhere."""
 
     def __init__(self, total: int, modules: tuple[str, ...], findings_max: int) -> None:
         self.total = total
@@ -22,7 +22,7 @@ class Progress:
         self.terminal = is_terminal(err=True)
 
     def ran(self, campaign: "simulation.Campaign", run: "simulation.Run") -> None:
-        """Tell what a run found; say how far it is, if that was last said some time ago."""
+        """Print a run's findings, and the progress if it is due."""
         if run.findings:
             show_progress("", err=True)
             tell(run)
@@ -44,7 +44,7 @@ class Progress:
         echo(f"  {simulation.replay_command(run, '', self.modules)}")
 
     def end(self, campaign: "simulation.Campaign") -> None:
-        """Say why it ended early, how findings that were not shrunk run again, and the digest."""
+        """Print why it stopped early, replay commands for unshrunk findings, and the digest."""
         show_progress("", err=True)
         if campaign.interrupted:
             echo("stopped: what was found so far", err=True)

@@ -1,4 +1,4 @@
-"""``kube-actors sim replay``: one seed once more, written down for a person to look at."""
+"""``kube-actors sim replay``: rerun one seed, optionally writing a report and a trace."""
 
 import sys
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""The pages of a campaign: one for all of it; page, trace and schedule for each finding."""
+"""HTML reports of a campaign: a summary, and a report, trace and schedule per finding."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""``kube-actors sim run``: many seeds, and which promises were broken."""
+"""``kube-actors sim run``: run many seeds and report invariant violations."""
 
 import shlex
 import sys

@@ -1,4 +1,4 @@
-"""``kube-actors top``: the live page for a terminal. It takes ``kube-actors[tui]``."""
+"""``kube-actors top``: the dashboard as a terminal UI. Requires ``kube-actors[tui]``."""
 
 from importlib.util import find_spec
 

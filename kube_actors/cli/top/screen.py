@@ -1,4 +1,4 @@
-"""What ``top`` shows: one table of masters and objects, and beside it the chosen one's past."""
+"""The screen of ``top``: a table of masters and objects, and the selected object's history."""
 
 import asyncio
 import difflib
@@ -25,7 +25,7 @@ _COLUMNS = ("kind", "name", "state", "node", "why")
 
 
 class Top(App[None]):
-    """Of the cluster that a kubeconfig of ``up`` leads to."""
+    """The terminal UI for the cluster that a kubeconfig from ``up`` points to."""
 
     ENABLE_COMMAND_PALETTE = False
     CSS = "DataTable { height: 2fr } VerticalScroll { height: 1fr; border-top: solid $primary }"
@@ -54,12 +54,12 @@ class Top(App[None]):
         yield from (self._head, self._table, VerticalScroll(self._details), Footer())
 
     def on_mount(self) -> None:
-        """Begin to look."""
+        """Start polling."""
         self._table.add_columns(*map(str.upper, _COLUMNS))
         self.run_worker(self._keep_looking())
 
     def on_key(self) -> None:
-        """Look at once: another row may be chosen."""
+        """Refresh at once, because the selection may have changed."""
         self._asked.set()
 
     async def action_chaos(self, verb: str) -> None:
