@@ -34,7 +34,7 @@ NOT_USERS_TEXT = {
     "apiserver.protobuf.generate": "sources of Kubernetes, at development time",
     "apiserver.protobuf.types": "package data",
     "cli.store": "binary snapshots",
-    "client.talks.archives": "files that are copied into a pod as they are",
+    "client.streaming.archives": "files that are copied into a pod as they are",
     "simulation.report.html": "package data",
     "trials.operators.command": "/proc",
     "trials.operators.program": "Python source, which declares its own encoding",
