@@ -1,7 +1,7 @@
-"""What people and a running cluster say to each other through the debug door: requests and status.
+"""Request and response types of a running cluster's debug API.
 
-Both ends read strictly and refuse what they do not know, in one line. It is light on purpose: a
-command that only asks must not load a whole cluster.
+Both ends decode strictly and reject unknown input with a one-line error. The package is kept light,
+so that a command that only queries a cluster need not import all of it.
 """
 
 from kube_actors.debug.api_faults import (

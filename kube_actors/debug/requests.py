@@ -1,7 +1,7 @@
-"""What people ask of a running cluster by its debug door.
+"""Request types of the debug API.
 
-Read and written strictly: a field that nobody knows, one that is missing and one of another type
-are refused in one line, and nothing was done.
+Decoding is strict: an unknown, missing or mistyped field is rejected with a one-line error, and the
+request has no effect.
 """
 
 from typing import Any, Final, Literal
@@ -23,12 +23,12 @@ def _number(_: object, attribute: "Attribute[Any]", value: int) -> None:
 
 @frozen
 class Nothing:
-    """A question without particulars."""
+    """A request without parameters."""
 
 
 @frozen
 class AddedMember:
-    """``name`` is that of the process's certificate; ``peer_urls`` are words for people."""
+    """Add a member. ``name`` is that in its certificate; ``peer_urls`` are informational."""
 
     name: str
     peer_urls: tuple[str, ...] = ()
@@ -36,14 +36,14 @@ class AddedMember:
 
 @frozen
 class AskedMember:
-    """A member by its number."""
+    """A request about one member, identified by its number."""
 
     member: int = field(validator=_number)
 
 
 @frozen
 class UpdatedMember:
-    """What a member is known by from now on; what is empty stays."""
+    """Change a member's name or URLs; empty fields stay unchanged."""
 
     member: int = field(validator=_number)
     name: str = ""
@@ -53,21 +53,21 @@ class UpdatedMember:
 
 @frozen
 class DisarmedAlarm:
-    """Which alarm is taken back, at every member."""
+    """Clear one kind of alarm on all members."""
 
     kind: Literal["nospace", "corrupt"] = "nospace"
 
 
 @frozen
 class RebuiltStore:
-    """The master whose store is rebuilt, by its place."""
+    """Rebuild the store of the master with this number."""
 
     master: int = field(validator=_number)
 
 
 @frozen
 class ChaosVerb:
-    """A verb of ``Faults`` and its targets; one target may be several names with commas."""
+    """Run a verb of ``Faults``; one target may list several comma-separated names."""
 
     verb: str
     targets: tuple[str, ...] = ()

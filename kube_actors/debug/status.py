@@ -1,4 +1,4 @@
-"""The status of a cluster: store, masters and nodes, as ``kube-actors status -o json`` says."""
+"""Cluster status (store, masters and nodes), as printed by ``kube-actors status -o json``."""
 
 from collections.abc import Mapping
 from typing import Any, Final
@@ -12,9 +12,9 @@ _STATUS: Final = Boundary(camel=True, omit_defaults=True)
 
 @frozen
 class MemberState:
-    """What a member of the store said last; all but ``answers`` is None while it is silent.
+    """The last status of a store member. If ``answers`` is False, all other fields are None.
 
-    ``leader`` is the place of the master whose member leads by what this one knows, 0 for none.
+    ``leader`` is the number of the master that this member believes to be leading; 0 for none.
     """
 
     answers: bool
@@ -30,7 +30,9 @@ class MemberState:
 
 @frozen
 class StoreState:
-    """``members`` by their master's number; ``engine``: the store is not the embedded group."""
+    """The store's status. ``members`` is keyed by master number; ``engine`` means
+    external store.
+    """
 
     members: Mapping[str, MemberState]
     leader: int
@@ -39,16 +41,17 @@ class StoreState:
 
     @property
     def without_majority(self) -> bool:
-        """Whether it is read-only, also in the moment before its members have noticed."""
+        """True if the store is read-only or has lost its quorum, even before the members notice."""
         answering = sum(member.answers for member in self.members.values())
         return self.read_only or answering <= len(self.members) // 2
 
 
 @frozen
 class MasterState:
-    """``trouble`` says what holds it back, "" for nothing; ``name`` is that of its process.
+    """A master's status.
 
-    ``serves``: its API server answers now, as far as anybody asked.
+    ``trouble`` is its current error, or "". ``name`` is the name of its process. ``serves`` is
+    False if its API server is known not to respond.
     """
 
     up: bool
@@ -58,16 +61,19 @@ class MasterState:
     serves: bool = True
 
     def has(self, part: str, master: str) -> bool:
-        """Whether this part of it works; one process does not know the actors of another."""
+        """Check whether a component of this master works; unknown remote actors count as
+        working.
+        """
         runs = not self.actors or master.replace("master", part) in self.actors
         return runs and (self.serves or part != "apiserver")
 
 
 @frozen
 class NodeState:
-    """``up``: what runs the node is there, whatever its ``Ready`` condition says.
+    """A node's status.
 
-    ``why`` is what that condition tells while it is not true.
+    ``up`` is True if the node is running, whatever its ``Ready`` condition says. ``why`` is that
+    condition's message while it is not true.
     """
 
     ready: bool
@@ -78,10 +84,10 @@ class NodeState:
 
 @frozen
 class ClusterStatus:
-    """``masters`` by ``master/NUMBER``, ``nodes`` by name.
+    """The cluster's status. ``masters`` is keyed by ``master/NUMBER``, ``nodes`` by name.
 
-    ``dns`` is the address and port where the cluster's names are answered, "" for nowhere.
-    ``partitions`` were made on purpose and are not healed: the sides of each, as they were named.
+    ``dns`` is the address and port of cluster DNS, or "". ``partitions`` lists the injected
+    partitions that are still active, each as its groups of target names.
     """
 
     store: StoreState

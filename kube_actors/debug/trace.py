@@ -1,4 +1,4 @@
-"""What passed the API's HTTP door, a line each: requests, events of watches, and faults."""
+"""API trace records: one per HTTP request, watch event or injected fault."""
 
 from attrs import frozen
 
@@ -7,11 +7,11 @@ WRITES = ("create", "update", "patch", "delete", "deletecollection")
 
 @frozen(kw_only=True)
 class Traced:
-    """A request that was answered with ``code``, an ``event`` that was sent, or a ``fault`` that
-    ``rule`` made of either; ``at_s`` is since the first line or rule.
+    """One trace record: a request and its ``code``, a watch ``event``, or an injected ``fault``.
 
-    ``version`` is the resourceVersion seen or written, 0 for none; ``newest`` is a later one that
-    there was by then, 0 if the client was up to date. Nothing of an object's content is here.
+    ``rule`` is the rule that injected the fault. ``at_s`` counts from the first record or rule.
+    ``version`` is the resourceVersion seen or written, 0 for none. ``newest`` is a later version
+    that already existed, 0 if the client was up to date. Object contents are not recorded.
     """
 
     at_s: float
@@ -32,7 +32,7 @@ class Traced:
 
     @property
     def about(self) -> str:
-        """What was asked or told, as in ``patch pods default/web``."""
+        """The verb or event and its target, as in ``patch pods default/web``."""
         where = "/".join(filter(None, (self.namespace, self.name)))
         return " ".join(filter(None, (self.event or self.verb, self.resource, where)))
 
@@ -49,7 +49,7 @@ class Traced:
 
 @frozen
 class AskedTrace:
-    """Record from now on, or ``stop``; the answer is a ``Trace`` without the first ``after``."""
+    """Start recording, or ``stop``. The response is a ``Trace`` that skips ``after`` records."""
 
     after: int = 0
     stop: bool = False
@@ -57,8 +57,10 @@ class AskedTrace:
 
 @frozen
 class Trace:
-    """``end`` is the next ``after``; ``missed`` lines before these are not kept any more,
-    and behind them there may be ``more``.
+    """A page of trace records.
+
+    ``end`` is the next request's ``after``. ``missed`` counts earlier records that were already
+    dropped, and ``more`` is True if others follow.
     """
 
     lines: tuple[Traced, ...] = ()

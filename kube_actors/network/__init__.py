@@ -1,11 +1,11 @@
-"""A network of the cluster's own, with and without root: a namespace for each node and each pod.
+"""Pod networking with one network namespace per node and per pod, with or without root.
 
-Pods hang on their node by a veth pair, nodes on the ``Fabric``, where the API and DNS listen. All
-is routed, so every packet passes its node's nftables. The machine's network is not touched, and
-all ends with its last process. This process stays outside: ``connect_tcp`` takes its socket from
-inside when the address is in there. ``tether`` is for the namespaces of a CRI engine.
-The ``connect_*`` functions never dial the made-up address of a simulated pod, node or Service.
-``HttpConnection`` is the HTTP client on top of them.
+Pods connect to their node by a veth pair, and nodes to the ``Fabric``, where the API and DNS
+listen. Everything is routed, so every packet passes its node's nftables. The host's network is
+untouched, and everything disappears with its last process. This process stays outside:
+``connect_tcp`` gets its socket from inside a namespace when the address is there. ``tether`` links
+the namespaces of a CRI engine. The ``connect_*`` functions never connect to the fake address of a
+simulated pod, node or Service. ``HttpConnection`` is the HTTP client built on them.
 """
 
 from kube_actors.network.delays import carry_late

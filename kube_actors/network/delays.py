@@ -1,7 +1,7 @@
-"""Packets between nodes that come late, on kernels without netem too, and without root.
+"""Latency injection between nodes, without netem and without root.
 
-The fabric drops them; a packet socket has seen them before, and hands them on when it is time.
-The header of virtio goes with each, so what the kernel had not yet segmented or summed stays whole.
+The fabric drops the packets, but a packet socket has already captured them and re-sends them after
+the delay. Each keeps its virtio header, so segmentation and checksum offload still work.
 """
 
 import socket
@@ -17,7 +17,7 @@ from kube_actors.network.node import MAC, NodeNetwork
 from kube_actors.network.node_network import Fabric
 
 HELD_MAX = 1000
-"""Packets under way; more are lost, as netem loses them."""
+"""Limit of delayed packets; further ones are dropped, as in netem."""
 _SOL_PACKET, _VNET_HDR, _IGNORE_OUTGOING, _ALL = 263, 15, 23, 3
 _VIRTIO, _TYPE = 10, slice(22, 24)
 # Where the last four bytes of the destination are, by ethertype: a twin ends as its address does.
@@ -28,9 +28,9 @@ _MAC = bytes.fromhex(MAC.replace(":", ""))
 async def carry_late(
     fabric: Fabric, nodes: Sequence[NodeNetwork], delay_s: Callable[[str, str], float]
 ) -> None:
-    """Carry until cancelled; raises OSError.
+    """Forward delayed packets until cancelled; raises OSError.
 
-    ``delay_s`` is asked for each packet from one node's link to another's; 0 leaves it alone.
+    ``delay_s`` is called per packet with the source and target links; 0 leaves the packet alone.
     """
 
     @lru_cache(maxsize=1024)

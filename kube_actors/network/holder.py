@@ -1,7 +1,8 @@
-"""Holds network namespaces and makes sockets in them: a script beside the cluster's process.
+"""Helper process that holds network namespaces and creates sockets in them.
 
-A process with threads can enter no user namespace, and without root there are no others outside of
-one. A socket stays in the namespace where it was made, whoever has it. ``fabric`` is the other end.
+A multi-threaded process cannot enter a user namespace, and without root, network namespaces exist
+only inside one. A socket stays in the namespace where it was created, whichever process holds it.
+``Fabric`` is the client of this script.
 """
 
 import ctypes
@@ -13,7 +14,7 @@ _libc = ctypes.CDLL(None, use_errno=True)
 
 
 def main() -> None:
-    """Answer each order with a number, or with why not, until the cluster's process is gone."""
+    """Reply to each command with a number or an error, until the cluster's process exits."""
     orders = socket.socket(fileno=0)
     while data := orders.recv(256):
         verb, *words = data.split()
@@ -33,7 +34,7 @@ def main() -> None:
 
 
 def _begin() -> bool:
-    """Leave the machine's network; say whether that took a user namespace."""
+    """Leave the host's network namespace; return whether that needed a user namespace."""
     if _libc.unshare(_NEWNET) == 0:
         return False
     uid, gid = os.geteuid(), os.getegid()
@@ -55,7 +56,7 @@ def _new(routes: int, ipv6: int) -> int:
         _write("/proc/sys/net/ipv4/conf/default/route_localnet", str(1 - routes))
         if ipv6:
             _write("/proc/sys/net/ipv6/conf/all/forwarding", str(routes))
-            # A link has two ends, both ours: to ask for a double would only take a second.
+            # We own both ends of a link: duplicate address detection would waste a second.
             _write("/proc/sys/net/ipv6/conf/default/accept_dad", "0")
         made = os.open("/proc/self/ns/net", os.O_RDONLY)
         _check(_libc.setns(home.fileno(), _NEWNET))

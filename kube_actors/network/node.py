@@ -1,4 +1,4 @@
-"""One node in the fabric: a router between it and the node's pods."""
+"""A node's network namespace: the router between the node's pods and the other nodes."""
 
 import itertools
 from collections.abc import Iterable, Sequence
@@ -12,7 +12,7 @@ from kube_actors.api import stacked, twin, with_port
 from kube_actors.network.node_network import Fabric, family_of, table
 
 MAC = "02:00:00:00:00:02"
-"""Of the lower end of every link."""
+"""The MAC address of the inner end (``eth0``) of every veth pair."""
 _GATEWAY = "fe80::1"
 # What rp_filter does for IPv4: policies go by addresses.
 _OWN_SOURCES = (
@@ -25,11 +25,11 @@ _OWN_LOOPBACK = (
     "rule delete priority 0",
     "rule add priority 0 iif eth0 to 127.0.0.0/8 blackhole",
 )
-"""A pod takes packets from loopback addresses, which are balancers', but none to its own."""
+"""A pod accepts packets from loopback addresses (load balancers), but none addressed to them."""
 
 
 def _loopback(balancers: str) -> list[str]:
-    """Once the node routes its loopback addresses, others could reach them too (CVE-2020-8558)."""
+    """Return rules that keep others from the node's routed loopback addresses (CVE-2020-8558)."""
     guard = "iif != lo ip daddr 127.0.0.0/8"
     back = "oif != lo ip saddr 127.0.0.0/8 masquerade"
     chains = {
@@ -44,7 +44,7 @@ def _loopback(balancers: str) -> list[str]:
 
 
 class HostPort(NamedTuple):
-    """A port of the node that leads to a pod's; ``address`` "" is any of the node's."""
+    """A hostPort mapping to a pod's port; an empty ``address`` means any of the node's."""
 
     protocol: str
     port: int
@@ -67,10 +67,11 @@ class _Pod(NamedTuple):
 
 
 class NodeNetwork:
-    """``link`` is what leads to it in the fabric, ``path`` its namespace. All raises OSError.
+    """The network of one node and its pods. Methods raise OSError.
 
-    ``balancers`` is the block of loopback addresses where this machine finds load balancers: pods
-    send these to their node, as they do a Service's.
+    ``link`` is the node's interface in the fabric, and ``path`` its namespace file. ``balancers``
+    is the loopback block of the host's load balancers, which pods route to their node like
+    Services.
     """
 
     def __init__(self, fabric: Fabric, address: str, pod_cidr: str, balancers: str) -> None:
@@ -85,7 +86,7 @@ class NodeNetwork:
         self._changing = anyio.Lock()
 
     async def open(self) -> None:
-        """Plug it in. This process comes to its pods from here, as a kubelet's probes do."""
+        """Connect the node to the fabric. This process then reaches its pods from the node."""
         fabric, ways = self.fabric, zip(self.pod_cidrs, self._both(self.address), strict=True)
         pods = (f"route add {cidr} via {own} dev {self.link} onlink" for cidr, own in ways)
         await self._wire(
@@ -103,7 +104,7 @@ class NodeNetwork:
         await self.fabric.nft(self.number, lines)
 
     async def forget_flows(self, which: str) -> None:
-        """Have the next packet of some flows routed anew, as conntrack(8) chooses them."""
+        """Delete the conntrack entries that match the conntrack(8) arguments ``which``."""
         # It fails when there are none.
         with suppress(OSError):
             await self.fabric.run(self.number, f"conntrack -D {which}")
@@ -133,7 +134,7 @@ class NodeNetwork:
         return self.fabric.path(pod.number)
 
     async def detach(self, uid: str) -> None:
-        """Take that away again, if it has any; nothing is raised."""
+        """Remove a pod's namespace, if it has one. Never raises."""
         if pod := self._pods.pop(uid, None):
             with suppress(OSError), anyio.CancelScope(shield=True):
                 self.fabric.drop(pod.number)
@@ -141,7 +142,7 @@ class NodeNetwork:
                     await self._open_ports()
 
     async def detach_all(self) -> None:
-        """As when the node loses its power."""
+        """Remove the namespaces of all pods, as when the node loses power."""
         for uid in list(self._pods):
             await self.detach(uid)
 

@@ -1,4 +1,4 @@
-"""What lies between the nodes of one cluster, and the means to build in it: ``ip`` and ``nft``."""
+"""The network between a cluster's nodes: creates namespaces, runs ``ip`` and ``nft`` in them."""
 
 import errno
 import math
@@ -23,14 +23,15 @@ from kube_actors.network.tools import NoNetwork, find_tools, run_tool
 _ANSWER_S_MAX = 120.0
 _DIVIDE = ("Message too long", "libnftables")
 _BATCH_CHARACTERS = 10_000
-"""Anybody may send the kernel 208 kB at once, and a rule grows tenfold on its way."""
+"""Unprivileged netlink messages are limited to 208 kB, and a rule grows tenfold when encoded."""
 
 
 class Fabric:
-    """Namespaces are known by numbers; its own is ``number``, and has ``address``.
+    """The router namespace between the nodes, and the owner of all the cluster's namespaces.
 
-    ``inside`` is the command that runs another with the right to enter them. Whoever makes it
-    closes it. With ``dual_stack`` every address has its twin. Raises NoNetwork.
+    Namespaces are identified by numbers; the router's is ``number``, and its IP is ``address``.
+    ``inside`` is a command prefix that gives the right to enter them. The creator must call
+    ``close``. With ``dual_stack`` every address has an IPv6 counterpart. Raises NoNetwork.
     """
 
     def __init__(self, address: str, *, dual_stack: bool = False) -> None:
@@ -71,24 +72,24 @@ class Fabric:
         self._orders.close()
 
     def namespace(self, *, routes: bool = False) -> int:
-        """Make an empty one. Raises OSError."""
+        """Create an empty namespace and return its number. Raises OSError."""
         return self._ask(f"new {routes:d} {self.has_ipv6:d}")
 
     async def namespace_aside(self) -> int:
-        """Make an empty one, off the loop: it takes milliseconds, and pods come by the hundred."""
+        """Create a namespace in a thread: it takes milliseconds, and pods start in hundreds."""
         return await anyio.to_thread.run_sync(self.namespace, limiter=self._making)
 
     def drop(self, number: int) -> None:
-        """Let it end with its last process, and its links with it. Raises OSError."""
+        """Release a namespace; it and its links end with its last process. Raises OSError."""
         HOMES.pop(self._homes.pop(number, ""), None)
         self._ask(f"drop {number}")
 
     def path(self, number: int) -> str:
-        """Say by which file others enter it."""
+        """Return the file through which other processes can enter a namespace."""
         return f"/proc/{self._holder.pid}/fd/{number}"
 
     def socket(self, number: int, kind: int, family: int = 0, protocol: int = 0) -> socket.socket:
-        """Make one in there, of our own family by default; it does not block. Raises OSError."""
+        """Create a non-blocking socket in a namespace, by default of our family. Raises OSError."""
         family = family or socket_family(self.address)
         made = socket.socket(fileno=self._ask(f"socket {number} {family:d} {kind:d} {protocol}"))
         made.set_inheritable(False)
@@ -96,23 +97,26 @@ class Fabric:
         return made
 
     def route(self, cidr: str, number: int) -> None:
-        """Have this process reach these addresses from that namespace."""
+        """Make this process connect to ``cidr`` from namespace ``number``."""
         for each in stacked(cidr, self.dual_stack):
             self._routed.append(ip_network(each))
             ROUTES[self._routed[-1]] = partial(self.socket, number, family=socket_family(each))
 
     def house(self, address: str, number: int) -> None:
-        """Have this process find the loopback of who has that address in that namespace."""
+        """Register the namespace that owns ``address``, so that its loopback can be reached."""
         self._homes[number] = address
         HOMES[address] = partial(self.socket, number, socket.SOCK_STREAM)
 
     async def run(self, number: int, command: str, lines: Iterable[str] = ()) -> str:
-        """Run a tool in there, to its end even if cancelled; give its output. Raises OSError."""
+        """Run a tool in a namespace to completion, even if cancelled, and return its output.
+
+        Raises OSError.
+        """
         tool, *arguments = command.split()
         return await run_tool(tool, (*self._enter(number), self._tools[tool], *arguments), lines)
 
     async def disturb(self, losses: Mapping[tuple[str, str], float]) -> None:
-        """Lose so much of what goes from one node's ``link`` to another's, and nothing else."""
+        """Set the packet loss rate for each pair of node links, replacing the previous rates."""
         rules = (
             f"iifname {one} oifname {other} "
             f"numgen random mod 1000 <= {math.ceil(loss * 1000) - 1} drop"
@@ -122,9 +126,9 @@ class Fabric:
         await self.nft(self.number, table("inet faults", {"links": (hook, *rules)}))
 
     async def nft(self, number: int, commands: Iterable[str]) -> None:
-        """Change nftables in there, in one transaction; without root in several, if it must be.
+        """Change a namespace's nftables in one transaction, or several if too large without root.
 
-        The lines of one command stay together, unless they are too many by themselves.
+        The lines of one command stay together, unless they alone exceed the limit.
         """
         commands = list(commands)
         long = bool(self.inside) and sum(map(len, commands)) > _BATCH_CHARACTERS
@@ -171,10 +175,9 @@ def batched(commands: Iterable[str], characters: int) -> Iterator[list[str]]:
 
 
 def table(name: str, chains: Mapping[str, Iterable[str]], *sets: str) -> list[str]:
-    """Return the commands that put a table of nftables in the place of any of that name.
+    """Return the nft commands that create or replace a table.
 
-    ``name`` begins with its family. The first line of a chain says where it hangs, the others are
-    its rules.
+    ``name`` starts with the family. A chain's first line is its hook; the rest are its rules.
     """
     lines = {chain: iter(each) for chain, each in chains.items()}
     return [
@@ -191,5 +194,5 @@ def family_of(address: str) -> str:
 
 
 def socket_family(address: str) -> int:
-    """Return what sockets call it."""
+    """Return the socket address family of an address or a block."""
     return AF_INET6 if ":" in address else AF_INET

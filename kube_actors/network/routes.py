@@ -1,7 +1,7 @@
-"""Which addresses this process reaches by a socket from another namespace.
+"""Outgoing connections, and the routing table that picks the namespace for each socket.
 
-The table is the process's, as a kernel's is the machine's: no two clusters of a machine have the
-same addresses, and these are of a range that nobody else uses.
+The table is process-wide. That is safe because no two clusters on a host share addresses, and they
+come from a range that nothing else uses.
 """
 
 import errno
@@ -20,7 +20,7 @@ from kube_actors.network.guard import SimulatedAddress, check_destination
 
 ROUTES: dict[IPv4Network | IPv6Network, Callable[[int], socket.socket]] = {}
 HOMES: dict[str, Callable[[int], socket.socket]] = {}
-"""By the address of a pod or a node: what makes a stream socket of a family in its namespace."""
+"""Maps a pod's or node's address to a factory of stream sockets in its namespace."""
 
 
 def _socket_for(host: str, kind: int) -> socket.socket | None:
@@ -49,7 +49,7 @@ async def connect_tcp(host: str, port: int, *, guarded: bool = True) -> ByteStre
 
 
 async def connect_within(host: str, port: int) -> ByteStream:
-    """Connect to what listens at ``host``, be it on its own loopback only. Raises OSError."""
+    """Connect to a port of ``host``, even one bound only to its loopback. Raises OSError."""
     for family, loopback in ((socket.AF_INET, "127.0.0.1"), (socket.AF_INET6, "::1")):
         if home := HOMES.get(host):
             with suppress(OSError):
@@ -72,7 +72,7 @@ async def _connect(made: socket.socket, host: str, port: int) -> ByteStream:
 
 
 def reason_of(error: BaseException) -> str:
-    """Say why a connection failed, in the words of Go's errors."""
+    """Return why a connection failed, worded like Go's errors."""
     cause = error.__cause__
     if isinstance(cause, ExceptionGroup):
         cause = cause.exceptions[0]

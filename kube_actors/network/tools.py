@@ -1,4 +1,4 @@
-"""The programs that build networks: where they are, and how one is run."""
+"""Find and run the networking tools (``ip``, ``nft``, ``tc``, ``nsenter``, ``conntrack``)."""
 
 import os
 import shutil
@@ -19,11 +19,11 @@ _PACKAGES = {
 
 
 class NoNetwork(OSError):
-    """This machine gives no network of pods; the message says what it lacks."""
+    """This host cannot provide a pod network; the message says what is missing."""
 
 
 def find_tools(*names: str) -> dict[str, str]:
-    """Return the paths of these, or of all. Raises NoNetwork."""
+    """Return the paths of the named tools, or of all of them. Raises NoNetwork."""
     path = f"{os.environ.get('PATH', os.defpath)}:/usr/sbin:/sbin"
     tools = {name: shutil.which(name, path=path) or "" for name in names or _PACKAGES}
     if missing := [_PACKAGES[name] for name, found in tools.items() if not found]:
@@ -32,7 +32,7 @@ def find_tools(*names: str) -> dict[str, str]:
 
 
 async def run_tool(name: str, argv: Sequence[str], lines: Iterable[str]) -> str:
-    """Run one to its end even if cancelled, and give its output. Raises OSError."""
+    """Run a tool to completion, even if cancelled, and return its output. Raises OSError."""
     script = "\n".join((*lines, ""))
     # Not our own environment: exec fails if another thread changes that meanwhile.
     work = partial(subprocess.run, argv, env={}, input=script, capture_output=True, text=True)

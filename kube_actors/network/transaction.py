@@ -1,7 +1,7 @@
-"""``nft -f -`` with as large a socket as anybody may have: a script that ``fabric`` runs.
+"""Replacement for ``nft -f -`` with the largest unprivileged send buffer; run by ``Fabric``.
 
-A transaction is one message to the kernel. nft before 1.0.8 enlarges its socket only in a way that
-takes root, and so stays at 208 kB where ``net.core.wmem_max`` allows megabytes.
+A transaction is one netlink message. nft before 1.0.8 enlarges its buffer only in a way that needs
+root, so it stays at 208 kB even where ``net.core.wmem_max`` allows megabytes.
 """
 
 import ctypes
@@ -11,7 +11,7 @@ import sys
 
 
 def main() -> int:
-    """Carry out what comes on stdin; the library says on stderr why not."""
+    """Run the nft commands from stdin; the library reports errors on stderr."""
     try:
         library = ctypes.CDLL("libnftables.so.1")
     except OSError:

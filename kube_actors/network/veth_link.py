@@ -1,8 +1,8 @@
-"""The way from a namespace that somebody else has made to this machine's loopback addresses.
+"""A veth link from a CRI pod's network namespace to the host's loopback addresses.
 
-A pod of a CRI engine has a loopback of its own, where no Service is. It gets a second link, for the
-cluster's block alone, whatever it forges. Routes, filter and settings are the link's, and that ends
-with the namespace: nothing is left on the machine, and the engine's own network is not touched.
+A CRI pod has its own loopback, where no Service listens. It gets a second link that reaches only
+the cluster's block, even with forged packets. The routes, filter and settings belong to the link,
+which ends with the namespace: nothing is left on the host, and the engine's network is untouched.
 """
 
 import os
@@ -17,9 +17,9 @@ _LOCALNET = "/proc/sys/net/ipv4/conf/{}/route_localnet"
 
 
 async def tether(pid: int, address: str, block: str) -> None:
-    """Lead ``block`` here from the namespace of ``pid``. It takes root; raises OSError.
+    """Route ``block`` from the namespace of ``pid`` to the host. Needs root; raises OSError.
 
-    That namespace must have ``address``: an engine may number its processes otherwise than we.
+    That namespace must have ``address``, because an engine's PIDs may differ from ours.
     """
     _check(pid, address)
     tools, link, source = find_tools("nsenter", "ip", "tc", "tee"), f"kube{pid}", _SOURCES[pid]

@@ -1,18 +1,18 @@
 """Clusters as pytest fixtures, for tests of operators, controllers and tools.
 
-Install kube-actors and ``cluster`` is there, a running one without anything of another test::
+Installing kube-actors provides the ``cluster`` fixture, a running cluster reset between tests::
 
     def test_my_tool(cluster, kubeconfig):
         cluster.apply("manifests/")
         subprocess.run(["kubectl", "get", "pods"], check=True)
 
-It is a ``BlockingCluster``, which ordinary programs can use as well. And ``world`` is there::
+It is a ``BlockingCluster``, which ordinary programs can use too. To simulate, use ``world``::
 
     def test_operator_survives(world):
         world.run(operator, expect=every_namespace_has_its_badge)
 
-``operator(client)`` and the others are async functions that take a ``Client``. Each of the seeds is
-a cluster of its own with its own faults; the first that breaks something is shrunk and told with
+``operator(client)`` and the others are async functions that take a ``Client``. Each seed runs in
+its own cluster with its own faults. The first failing seed is shrunk and reported, along with
 the command that runs it again. See ``World``.
 """
 
@@ -26,7 +26,7 @@ __all__ = ["BlockingCluster", "World", "WorldBroken", "WorldSettings"]
 
 
 def __getattr__(name: str) -> Any:
-    # pytest imports the plugin in every run; the simulator is for those who ask for it.
+    # pytest imports the plugin in every run; import the simulator only on demand.
     if name == "BlockingCluster":
         from kube_actors.testing import blocking
 

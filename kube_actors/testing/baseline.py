@@ -1,8 +1,8 @@
-"""What a cluster holds at one moment, and the quick way back to it between two tests.
+"""Snapshot of a cluster's objects, and a fast reset to it between tests.
 
-Objects are put back in the store itself: nothing waits for finalizers or grace periods, and every
-component sees what it would see of any deletion. Owners go before what they own, a transaction
-each, so that no controller replaces what it still believes to be wanted.
+Objects are restored directly in the store, so nothing waits for finalizers or grace periods, and
+components see ordinary deletions. Owners are deleted before their dependents, in separate
+transactions, so that no controller recreates an object.
 """
 
 from collections import defaultdict
@@ -23,26 +23,26 @@ ALIVE = (
     b"/registry/coordination.k8s.io/leases/kube-node-lease/",
     b"/registry/coordination.k8s.io/leases/kube-system/",
 )
-"""Signs of life of nodes and components: to take them back would be a lie."""
+"""Heartbeat Leases of nodes and components, which must not be rolled back."""
 
 PASSES_MAX = 50
 OPERATIONS_MAX = 100
 
 
 class NotRestored(TimeoutError):
-    """Something writes objects faster than they are taken back."""
+    """Something writes objects faster than the reset reverts them."""
 
 
 @define
 class Baseline:
-    """Keys with what they held, and the revision that each has now."""
+    """The saved value of each key, and the revision at which it was last saved or restored."""
 
     values: Mapping[bytes, KeyValue]
     revisions: dict[bytes, int]
 
     @classmethod
     async def take(cls, cluster: Cluster) -> "Baseline":
-        """Remember what is there, once every namespace has what it always has."""
+        """Save the current objects, once every namespace has its default objects."""
         namespaces = await cluster.client.list("namespaces")
         for each in namespaces["items"]:
             name = each["metadata"]["name"]
@@ -53,7 +53,7 @@ class Baseline:
         return cls(values, {key: kv.mod_revision for key, kv in values.items()})
 
     async def restore(self, cluster: Cluster) -> None:
-        """Take back all that changed; raises NotRestored, and what a transaction raises."""
+        """Revert all changes; raises NotRestored, and any error of a store transaction."""
         store = cluster.store
         for _ in range(PASSES_MAX):
             found = await store.range(Range(*EVERYTHING))

@@ -1,8 +1,7 @@
-"""A way to the API that ends whoever uses it, right after one of its writes was answered.
+"""A client transport that crashes its operator right after one of its writes completes.
 
-No moment drawn from a clock falls between two requests of which one follows the other's answer at
-once; yet that is where an operator breaks that is not idempotent: what it wrote is there, and it
-has forgotten why.
+A crash at a random time never falls between two back-to-back requests. Yet that is where a
+non-idempotent operator breaks: its write is stored, and it has forgotten why.
 """
 
 from collections.abc import Callable
@@ -23,7 +22,7 @@ class CrashingDoor(Door):
         self._crash = crash
 
     async def request(self, request: ApiRequest) -> ApiResponse:
-        """Send a request; after the last write its user is gone before it hears the answer."""
+        """Send a request; on the chosen write, crash the caller before it sees the response."""
         answer = await super().request(request)
         if request.method != "GET" and self._window[0] <= anyio.current_time() < self._window[1]:
             self._left -= 1

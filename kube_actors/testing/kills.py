@@ -1,4 +1,4 @@
-"""When the operators of ``World.run`` die: faults of its schedule, which shrink as all others."""
+"""Operator crashes in ``World.run``: faults in the schedule, which shrink like all others."""
 
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import suppress
@@ -14,14 +14,14 @@ from kube_actors.simulation.cluster import ClusterWorld
 from kube_actors.testing.crashing_transport import CrashingDoor
 
 KILL = "kill-operator"
-"""At its time; with an ``amount``, right after so many writes from then on."""
+"""Kill the operator at the fault's time, or with ``amount``, that many writes later."""
 RESTART_S = 0.5
 LIFE_S = 2.0
 LIFE_WRITES = 2.0
 
 
 def draw_kills(seed: int, name: str, seconds: float) -> Iterator[Fault]:
-    """Draw those of one operator; the first counts the writes from its very start."""
+    """Generate random kills for one operator; the first counts writes from its start."""
     draw, at_s = Random(f"{seed}/{name}"), 0.0
     while at_s < seconds:
         writes = 1 + int(draw.expovariate(1 / LIFE_WRITES))

@@ -1,4 +1,4 @@
-"""A search for an operator's bugs as one line of a test, under pytest's options."""
+"""The ``kube_actors_test`` fixture: an operator fault search controlled by pytest's options."""
 
 import re
 from collections.abc import Iterable, Sized
@@ -21,7 +21,7 @@ from kube_actors.trials import (
 
 @frozen
 class Trying:
-    """What the command line says goes before what the ``test`` says."""
+    """Runs an operator fault search. Command-line options override the test's arguments."""
 
     test: str = ""
     seeds: Iterable[int] | None = None
@@ -42,9 +42,21 @@ class Trying:
         explore: bool = False,
         **options: Any,
     ) -> Verdict:
-        """Try a command, a ``Command`` or a ``Program``, with what ``Trial`` and ``search`` take.
+        """Search for an operator's bugs by injecting faults.
 
-        Raises OperatorBroken with all that was found, BadTrial.
+        Args:
+            operator: A command line, a ``Command`` or a ``Program``.
+            seeds: The seeds to run, or how many.
+            explore: Also try every fault at every injection point.
+            **options: Arguments of ``Trial``, and ``budget``, ``findings_max`` and ``jobs`` of
+                ``search``.
+
+        Returns:
+            The verdict, if nothing was found.
+
+        Raises:
+            OperatorBroken: Bugs were found; it holds all findings.
+            BadTrial: The arguments are invalid.
         """
         __tracebackhide__ = True
         limits = {n: options.pop(n) for n in ("budget", "findings_max", "jobs") if n in options}

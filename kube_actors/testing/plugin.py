@@ -48,7 +48,7 @@ def pytest_configure(config: pytest.Config) -> None:
 
 @pytest.fixture
 def kube_actors_test(request: pytest.FixtureRequest) -> "Trying":
-    """What ``kube-actors test`` does: ``kube_actors_test("./operator", setup=…, steps=…)``."""
+    """``kube-actors test`` as a fixture: ``kube_actors_test("./operator", setup=…, steps=…)``."""
     from kube_actors.testing.operator_search import Trying
 
     names = ("seed", "seeds", "explore", "place", "report")
@@ -89,7 +89,7 @@ def _clusters() -> "Iterator[Clusters]":
 
 @pytest.fixture
 def cluster(request: pytest.FixtureRequest, _clusters: "Clusters") -> "Iterator[BlockingCluster]":
-    """A running cluster without anything of another test; see ``testing.BlockingCluster``."""
+    """A running cluster, reset between tests; see ``testing.BlockingCluster``."""
     marker = request.node.get_closest_marker("cluster")
     with _clusters.lent(dict(marker.kwargs) if marker is not None else {}) as found:
         yield found
@@ -97,7 +97,7 @@ def cluster(request: pytest.FixtureRequest, _clusters: "Clusters") -> "Iterator[
 
 @pytest.fixture
 def kubeconfig(cluster: "BlockingCluster", tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """The file that leads kubectl and any client to the fixture ``cluster``; also $KUBECONFIG."""
+    """The path of a kubeconfig for the ``cluster`` fixture; also exported as $KUBECONFIG."""
     path = cluster.write_kubeconfig(tmp_path / "kubeconfig")
     monkeypatch.setenv("KUBECONFIG", str(path))
     return path

@@ -1,6 +1,6 @@
-"""What the operators of ``World.run`` asked, saw and wrote, as the record that trials keep.
+"""Record the requests, watch events and writes of ``World.run``'s operators, for reports.
 
-It only listens, to the network and to the store's history: a run is the same with it as without.
+It only observes the network and the store's history, so it does not change the run.
 """
 
 from collections.abc import Collection
@@ -25,7 +25,7 @@ from kube_actors.simulation.report import html
 
 
 class Witness:
-    """Of one run; ``recording`` is for its world to write into, ``operators`` are addresses."""
+    """The recorder of one run. The simulation writes ``recording``; ``operators`` are addresses."""
 
     def __init__(self, seed: int, operators: Collection[str]) -> None:
         self.record, self.recording = trials.Record(seed), Recording("world", seed)
@@ -34,7 +34,7 @@ class Witness:
         self._newest: dict[tuple[str, ...], int] = {}
 
     def attend(self, world: ClusterWorld) -> None:
-        """Listen to a world that has not begun."""
+        """Subscribe to a simulation that has not started yet."""
         world.network.listeners.append(self._hear)
         world.history.listeners.append(self._changed)
 

@@ -1,9 +1,9 @@
-"""Many simulated clusters around one operator: which seed breaks it, and with how few faults.
+"""Simulation testing of an operator: find a failing seed, and shrink its fault schedule.
 
-The operator runs beside the cluster's own controllers, on virtual time, and is killed and started
-again while the faults last: at any moment, and often right after a write of its own. When they
-have stopped, ``expect`` must come true. Nothing in a run reads the machine's clock, chance or
-network: an operator that does is told so.
+The operator runs beside the cluster's own controllers, on virtual time. During the fault phase it
+is killed and restarted, at random times and often right after one of its writes. Afterwards
+``expect`` must hold. A run never uses the host's clock, randomness or network; an operator that
+does is reported.
 """
 
 from collections.abc import Awaitable, Callable, Iterable, Mapping
@@ -25,19 +25,30 @@ Operator = Callable[[Client], Awaitable[None]]
 """Runs until it is cancelled, as a controller does; an API error ends it and it starts again."""
 
 Always = Callable[[Change], None]
-"""Raises AssertionError when a change in the store must not be."""
+"""An invariant: raises AssertionError for a store change that must not happen."""
 
 SHRINK_RUNS_MAX = 40
 PERHAPS_YOURS = {"expectation": "expect", "crash": "alive", "time-passes": "rest"}
-"""Promises that an operator can break by itself, and what trials call them."""
+"""The invariants that an operator can violate by itself, mapped to their oracle names."""
 
 
 @frozen
 class WorldSettings:
-    """What ``@pytest.mark.world(…)`` takes. ``faults`` are verbs of the weather, by default all.
+    """The arguments of ``@pytest.mark.world(…)``.
 
-    ``seconds`` is how long the faults last, ``settle_seconds`` how long ``expect`` may take after
-    them; ``users`` change Deployments, Jobs and Services of their own meanwhile.
+    Args:
+        seeds: The seeds to run, one simulated cluster each.
+        faults: The fault verbs to inject; all by default.
+        masters: Number of masters.
+        nodes: Number of nodes.
+        seconds: Duration of the fault phase.
+        settle_seconds: How long ``expect`` may take to hold afterwards.
+        users: Number of simulated users that meanwhile change their own Deployments, Jobs and
+            Services.
+        backend: "asyncio" or "trio".
+
+    Raises:
+        ValueError: There are no seeds, or ``faults`` is invalid.
     """
 
     seeds: Iterable[int] = field(factory=lambda: range(5), converter=tuple)
@@ -61,12 +72,12 @@ class WorldSettings:
 
     @property
     def shape(self) -> Shape:
-        """What the weather is drawn for with these settings."""
+        """The parameters for generating fault schedules."""
         return Shape(self.masters, self.nodes, self.seconds, verbs=self.faults)
 
 
 class WorldBroken(AssertionError):
-    """A seed broke something; ``run`` is what came of it, ``shrunk`` the shortest way to it."""
+    """A seed violated an invariant. ``run`` is that run, ``shrunk`` its minimized schedule."""
 
     def __init__(self, text: str, run: Run, shrunk: Shrunk) -> None:
         super().__init__(text)
@@ -75,7 +86,7 @@ class WorldBroken(AssertionError):
 
 
 class World:
-    """The fixture. ``run`` is called once in a test; ``digests`` has one per seed that survived."""
+    """The ``world`` fixture. Call ``run`` once per test; ``digests`` has one per passing seed."""
 
     def __init__(
         self, settings: WorldSettings, test: str = "", trying: Trying | None = None
@@ -88,10 +99,19 @@ class World:
     def run_operator(
         self, operator: Any, *, env: Mapping[str, str] | None = None, **options: Any
     ) -> Verdict:
-        """Try a kopf or asyncio operator as it is, a file or an async function, on virtual time.
+        """Test an unmodified kopf or asyncio operator on virtual time, with the marker's seeds.
 
-        It takes what ``trials.Trial`` and ``trials.search`` take, and the marker's seeds.
-        Raises OperatorBroken, and BadTrial for a marker that says more.
+        Args:
+            operator: A Python file or an async function.
+            env: Environment variables for the operator.
+            **options: Arguments of ``trials.Trial`` and ``trials.search``.
+
+        Returns:
+            The verdict, if nothing was found.
+
+        Raises:
+            OperatorBroken: Bugs were found.
+            BadTrial: The marker sets more than the seeds.
         """
         __tracebackhide__ = True
         if astuple(self.settings)[1:] != astuple(WorldSettings())[1:]:
@@ -107,11 +127,19 @@ class World:
         expect: Operator | None = None,
         always: Always | None = None,
     ) -> None:
-        """Live through a cluster per seed; raises WorldBroken for the first that broke something.
+        """Run the operators in one simulated cluster per seed, with injected faults.
 
-        ``setup`` is called once before the faults begin (it is tried until it succeeds), ``expect``
-        after they have ended, again and again until it raises no AssertionError. Any promise of the
-        cluster itself counts as well: a report that your operator is innocent of is ours to mend.
+        The cluster's own invariants are checked too. A violation that your operator did not cause
+        is a bug in kube_actors.
+
+        Args:
+            *operators: Async functions that take a ``Client`` and run until cancelled.
+            setup: Runs before the faults start, and is retried until it succeeds.
+            expect: Runs after the faults end, repeatedly, until it raises no AssertionError.
+            always: Called for every store change; raises AssertionError to fail.
+
+        Raises:
+            WorldBroken: For the first failing seed.
         """
         plan = Plan(
             shape=self.settings.shape,
@@ -121,7 +149,7 @@ class World:
             setup=() if setup is None else (_once(setup),),
             expectations=() if expect is None else (_asked(expect),),
         )
-        __tracebackhide__ = True  # Whoever reads it has to mend the operator, not this.
+        __tracebackhide__ = True  # The reader must fix the operator, not this code.
         self._operators = {f"client/operator-{n}": one for n, one in enumerate(operators, 1)}
         for seed in self.settings.seeds:
             faults = list(draw_schedule(seed, plan.shape).faults)
@@ -190,7 +218,7 @@ class World:
 
 
 def _whose(promise: str) -> list[str]:
-    """Say in so many words when a promise is the cluster's, and no operator could break it."""
+    """Return lines that blame kube_actors if no operator could have violated this invariant."""
     if promise in PERHAPS_YOURS:
         return []
     return [
