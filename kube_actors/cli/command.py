@@ -48,14 +48,14 @@ def _log(command: Any) -> Any:
     written = click.Choice(["text", "json"])
     least = click.Choice(["debug", "info", "warning", "error"])
     command = click.option(
-        "--log-level", type=least, default="info", show_default=True, help="The least that is said."
+        "--log-level", type=least, default="info", show_default=True, help="Minimum level to log."
     )(command)
     return click.option(
         "--log-format",
         type=written,
         default="text",
         show_default=True,
-        help="How elections, members, nodes and crashes are told on stderr, a line an event.",
+        help="Format of the event log on stderr (elections, members, nodes, crashes).",
     )(command)
 
 
@@ -65,7 +65,7 @@ def _quota(command: Any) -> Any:
         default="2Gi",
         show_default=True,
         metavar="SIZE",
-        help="How much the store takes before it refuses writes, history included; 0: no limit.",
+        help="Store size, including history, above which writes are rejected; 0: no limit.",
     )(command)
 
 
@@ -75,7 +75,7 @@ def _etcd_door(command: Any) -> Any:
         click.option(
             "--etcd-listen",
             metavar="https://HOST:PORT|unix:PATH",
-            help="Serve the store as etcd v3: with https to certificates of `pki issue --etcd`, "
+            help="Serve the store as etcd v3: over https to clients from `pki issue --etcd`, or "
             "on a Unix socket to this user. `up` serves member 1 here, the others at the next "
             "ports, or at PATH.2 and so on.",
         ),
@@ -84,7 +84,7 @@ def _etcd_door(command: Any) -> Any:
             "etcd_subjects",
             multiple=True,
             metavar="NAME",
-            help="With https, let in the cluster's own certificate of this common name as well.",
+            help="With https, also accept the cluster CA's certificate with this common name.",
         ),
         click.option(
             "--etcd-insecure-admit-every-local-process",
@@ -114,7 +114,7 @@ def _api(command: Any) -> Any:
             "--enable-admission-plugins",
             type=click.Choice(["PodNodeSelector"]),
             multiple=True,
-            help="Besides those that kube-apiserver enables by default.",
+            help="Admission plugins to enable in addition to kube-apiserver's defaults.",
         ),
         click.option(
             "--scheduler-config",
@@ -125,23 +125,34 @@ def _api(command: Any) -> Any:
         click.option(
             "--audit-policy-file",
             type=path,
-            help="What is audited: an audit.k8s.io/v1 Policy. Whatever it says, the bodies of "
+            help="An audit.k8s.io/v1 Policy file. Regardless of the policy, the bodies of "
             "Secrets, ConfigMaps and tokens are never logged.",
         ),
-        click.option("--audit-log-path", type=path, help="The audit log, a JSON line an event."),
+        click.option("--audit-log-path", type=path, help="Audit log file, in JSON lines."),
         click.option(
-            "--audit-log-maxsize", type=number, default=0, help="Megabytes of a file; 0: 100."
+            "--audit-log-maxsize",
+            type=number,
+            default=0,
+            help="Megabytes at which the audit log is rotated; 0 means 100.",
         ),
         click.option(
-            "--audit-log-maxbackup", type=number, default=0, help="Old files kept; 0: all."
+            "--audit-log-maxbackup",
+            type=number,
+            default=0,
+            help="Rotated audit logs to keep; 0 keeps all.",
         ),
-        click.option("--audit-log-maxage", type=number, default=0, help="Days kept; 0: all."),
+        click.option(
+            "--audit-log-maxage",
+            type=number,
+            default=0,
+            help="Days to keep rotated audit logs; 0 keeps all.",
+        ),
         click.option(
             "--audit-log-mode",
             type=click.Choice(["blocking", "batch"]),
             default="blocking",
             show_default=True,
-            help="Whether answers wait for their line, or lines are dropped when too many wait.",
+            help="blocking: responses wait for the log; batch: events are dropped under overload.",
         ),
     ]
     for option in reversed(options):
@@ -153,13 +164,38 @@ def _runtime(command: Any) -> Any:
     """Add the container runtime and eviction options."""
     runtimes = click.Choice(["process", "simulated", "oci", "runc", "crun", "cri"])
     for name, kind, default, meaning in (
-        ("cri-socket", str, "/run/containerd/containerd.sock", "Where the runtime cri listens."),
-        ("eviction-max-pod-grace-period", int, 0, "Seconds that pods have in a soft eviction."),
-        ("eviction-soft-grace-period", str, "", "How long each must last: 'pid.available=1m30s'."),
-        ("eviction-soft", str, "", "Thresholds like the hard ones, which must last a while."),
-        ("eviction-hard", str, "", "As a kubelet's: 'nodefs.available<10%,pid.available<100'."),
-        ("isolation", click.Choice(["auto", "none"]), "auto", "Namespaces for processes, if any."),
-        ("runtime", runtimes, "process", "Processes, nothing, images by runc or crun, containerd."),
+        ("cri-socket", str, "/run/containerd/containerd.sock", "Socket of the cri runtime."),
+        (
+            "eviction-max-pod-grace-period",
+            int,
+            0,
+            "Pod grace period in a soft eviction, in seconds.",
+        ),
+        (
+            "eviction-soft-grace-period",
+            str,
+            "",
+            "Grace period per soft threshold: 'pid.available=1m30s'.",
+        ),
+        ("eviction-soft", str, "", "Eviction thresholds that apply after their grace period."),
+        (
+            "eviction-hard",
+            str,
+            "",
+            "Hard eviction thresholds: 'nodefs.available<10%,pid.available<100'.",
+        ),
+        (
+            "isolation",
+            click.Choice(["auto", "none"]),
+            "auto",
+            "auto: isolate processes in namespaces where possible.",
+        ),
+        (
+            "runtime",
+            runtimes,
+            "process",
+            "Run containers as host processes, simulated, with runc or crun (oci), or by CRI.",
+        ),
     ):
         option = click.option(
             f"--{name}", type=kind, default=default, show_default=True, help=meaning
@@ -173,8 +209,8 @@ def _runtime(command: Any) -> Any:
 
 
 @main.command()
-@click.option("--masters", default=3, show_default=True, help="1, 3 or 5.")
-@click.option("--nodes", default=3, show_default=True, help="How many nodes.")
+@click.option("--masters", default=3, show_default=True, help="Number of masters: 1, 3 or 5.")
+@click.option("--nodes", default=3, show_default=True, help="Number of nodes.")
 @_runtime
 @click.option(
     "--stages",
@@ -182,13 +218,17 @@ def _runtime(command: Any) -> Any:
     multiple=True,
     help="KWOK's Stages, a file or directory: for Nodes annotated kwok.x-k8s.io/node=fake.",
 )
-@click.option("--ip-family", default="ipv4", help="Or ipv6, or dual: in namespaces, or simulated.")
+@click.option(
+    "--ip-family",
+    default="ipv4",
+    help="ipv4 (default), ipv6 or dual; IPv6 needs --pod-network namespaces or simulated nodes.",
+)
 @click.option(
     "--pod-network",
     type=click.Choice(["loopback", "namespaces"]),
     default="loopback",
     show_default=True,
-    help="Addresses of this machine, or a network of the cluster's own, with nftables.",
+    help="Give pods loopback addresses, or their own network namespaces with nftables.",
 )
 @click.option(
     "--data-dir",
@@ -209,23 +249,35 @@ def _runtime(command: Any) -> Any:
     type=click.Path(dir_okay=False, path_type=Path),
     help="Where to write the kubeconfig [default: DATA_DIR/kubeconfig or .kube-actors/kubeconfig].",
 )
-@click.option("--quick", is_flag=True, help="Notice failures in seconds, not Kubernetes' minutes.")
-@click.option("--dns/--no-dns", default=True, help="Answer the cluster's names [default].")
-@click.option("--page", is_flag=True, help="Serve a live page on loopback; its address is printed.")
+@click.option("--quick", is_flag=True, help="Detect failures in seconds instead of minutes.")
+@click.option("--dns/--no-dns", default=True, help="Serve cluster DNS [default: on].")
+@click.option("--page", is_flag=True, help="Serve the dashboard on loopback and print its URL.")
 @_etcd_door
 @click.option(
     "--store",
     metavar="etcd=URL[,URL]",
     help="Keep everything in this etcd instead of the embedded store.",
 )
-@click.option("--store-cacert", type=click.Path(exists=True, path_type=Path), help="PEM file.")
-@click.option("--store-cert", type=click.Path(exists=True, path_type=Path), help="PEM file.")
-@click.option("--store-key", type=click.Path(exists=True, path_type=Path), help="PEM file.")
-@click.option("--store-user", metavar="NAME", help="Who we are to an etcd that asks for it.")
+@click.option(
+    "--store-cacert",
+    type=click.Path(exists=True, path_type=Path),
+    help="CA certificate of that etcd (PEM).",
+)
+@click.option(
+    "--store-cert",
+    type=click.Path(exists=True, path_type=Path),
+    help="Client certificate for that etcd (PEM).",
+)
+@click.option(
+    "--store-key",
+    type=click.Path(exists=True, path_type=Path),
+    help="Client key for that etcd (PEM).",
+)
+@click.option("--store-user", metavar="NAME", help="User name for etcd authentication.")
 @click.option(
     "--store-password-file",
     type=click.Path(exists=True, dir_okay=False, path_type=Path),
-    help="Holds that user's password.",
+    help="File with that user's password.",
 )
 @_quota
 @_api
@@ -255,10 +307,10 @@ def _joining(command: Any) -> Any:
             "--pki",
             required=True,
             type=click.Path(exists=True, file_okay=False, path_type=Path),
-            help="The directory that `pki init` and `pki issue` filled.",
+            help="The certificate directory created by `pki init` and `pki issue`.",
         ),
         click.option(
-            "--quick", is_flag=True, help="Notice failures in seconds, not Kubernetes' minutes."
+            "--quick", is_flag=True, help="Detect failures in seconds instead of minutes."
         ),
         click.option(
             "--backend",
@@ -298,13 +350,13 @@ def _joining(command: Any) -> Any:
 @click.option(
     "--learner",
     is_flag=True,
-    help="A master that joins votes only when `store promote` says so, not once it has caught up.",
+    help="Join as a learner until `store promote`, instead of voting once caught up.",
 )
 def master(**options: Any) -> None:
     """Run one master in this process; 1, 3 or 5 such processes make a cluster.
 
-    A master joins a running cluster under the number that `kube-actors store add NAME` gave it:
-    its --join says NAME@NUMBER=HOST:PORT for itself.
+    To join a running cluster, get a member number from `kube-actors store add NAME`, and
+    pass --join NAME@NUMBER=HOST:PORT for this master.
     """
     from kube_actors.cli.master import run_master_process
 
@@ -375,7 +427,7 @@ def pki() -> None:
 @pki.command("init")
 @click.argument("directory", type=click.Path(file_okay=False, path_type=Path))
 def pki_init(directory: Path) -> None:
-    """Make a new cluster's authority, token key and administrator in DIRECTORY."""
+    """Create a new cluster's CA, token signing key and admin credentials in DIRECTORY."""
     from kube_actors.cli.pki import run_init
 
     run_init(directory)
@@ -384,11 +436,13 @@ def pki_init(directory: Path) -> None:
 @pki.command("issue")
 @click.argument("directory", type=click.Path(file_okay=False, path_type=Path))
 @click.argument("names", nargs=-1, required=True, metavar="NAME...")
-@click.option("--host", "hosts", multiple=True, help="A host name or address it serves at.")
-@click.option("--days", default=365, show_default=True, type=click.IntRange(1, 3650))
-@click.option("--node", is_flag=True, help="They are nodes: none of them can serve the API.")
 @click.option(
-    "--etcd", is_flag=True, help="They are users of the etcd door, and good for no other."
+    "--host", "hosts", multiple=True, help="A host name or address to put in the certificate."
+)
+@click.option("--days", default=365, show_default=True, type=click.IntRange(1, 3650))
+@click.option("--node", is_flag=True, help="Issue node certificates, which cannot serve the API.")
+@click.option(
+    "--etcd", is_flag=True, help="Issue client certificates valid only for the etcd endpoints."
 )
 def pki_issue(directory: Path, names: tuple[str, ...], **options: Any) -> None:
     """Issue the certificates of the processes NAME..., for both ends of mutual TLS."""
@@ -400,7 +454,7 @@ def pki_issue(directory: Path, names: tuple[str, ...], **options: Any) -> None:
 @pki.command("show")
 @click.argument("directory", type=click.Path(file_okay=False, path_type=Path))
 def pki_show(directory: Path) -> None:
-    """List the certificates in DIRECTORY, whom they are for and when they expire."""
+    """List the certificates in DIRECTORY, with their hosts and expiry dates."""
     from kube_actors.cli.pki import run_show
 
     run_show(directory)
@@ -425,13 +479,13 @@ def demo(backend: str, manifest: Path | None) -> None:
 @main.command()
 @kubeconfig_option
 @click.option("-o", "--output", type=click.Choice(["text", "json"]), default="text")
-@click.option("-w", "--watch", is_flag=True, help="Go on until Ctrl-C.")
+@click.option("-w", "--watch", is_flag=True, help="Keep refreshing until Ctrl-C.")
 def status(kubeconfig: Kubeconfig, output: str, watch: bool) -> None:
     """Show masters, store members, leader, term, commit and nodes of a running `up`."""
     from kube_actors.cli.status import show_status, watch_status
 
     if watch and output == "json":
-        raise click.UsageError("--watch is for people: leave out -o json")
+        raise click.UsageError("--watch cannot be combined with -o json")
     if watch:
         watch_status(kubeconfig)
     show_status(kubeconfig, output)

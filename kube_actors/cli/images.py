@@ -9,14 +9,14 @@ from kube_actors.cli.output import echo
 
 @click.group()
 def images() -> None:
-    """Images for `up --runtime oci`; they lie in $KUBE_ACTORS_IMAGES, or in the user's cache."""
+    """Manage images for `up --runtime oci`, kept in $KUBE_ACTORS_IMAGES or the user's cache."""
 
 
 @images.command("load")
 @click.argument("path", type=click.Path(exists=True, path_type=Path))
-@click.option("--name", default="", help="What pods call it, if not what it calls itself.")
+@click.option("--name", default="", help="Store the image under this name instead of its own.")
 def load_images(path: Path, name: str) -> None:
-    """Take what PATH has: an OCI layout, an archive of one, or one of `docker save`."""
+    """Load images from PATH: an OCI layout, a tar of one, or a `docker save` archive."""
     from kube_actors.node.images import BadImage, ImageStore, load
 
     try:
@@ -28,7 +28,7 @@ def load_images(path: Path, name: str) -> None:
 
 @images.command("list")
 def list_images() -> None:
-    """List them, loaded or pulled."""
+    """List the loaded and pulled images."""
     from kube_actors.node.images import ImageStore
 
     for name, digest in ImageStore().names().items():
@@ -38,7 +38,7 @@ def list_images() -> None:
 @images.command()
 @click.argument("name")
 def remove(name: str) -> None:
-    """Forget NAME; files that a pod still uses go with a later change."""
+    """Remove the image NAME; files that a pod still uses are deleted later."""
     from kube_actors.node.images import ImageStore
 
     try:

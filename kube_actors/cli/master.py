@@ -28,7 +28,9 @@ def run_master_process(*, backend: str, **given: Any) -> None:
     data_dir: Path = given["data_dir"]
     listen = listen_of(given)
     if listen is not None and not (listen.port or listen.path):
-        raise click.UsageError("--etcd-listen: the others tell clients the port, 0 says nothing")
+        raise click.UsageError(
+            "--etcd-listen: the port is advertised to clients, so it cannot be 0"
+        )
     try:
         options = MasterOptions(
             name=given["name"],

@@ -31,5 +31,5 @@ async def end_without_memory() -> None:
         missed = 0 if RESERVE.keep() else missed + 1
     signal.alarm(END_S)
     raise click.ClickException(
-        f"there is no more memory: {ROOM_BYTES >> 20} MiB could not be had for {PATIENCE} s"
+        f"there is no more memory: {ROOM_BYTES >> 20} MiB could not be allocated for {PATIENCE} s"
     )

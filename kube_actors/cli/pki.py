@@ -40,7 +40,7 @@ def run_issue(
 ) -> None:
     """Make one certificate per name."""
     if etcd and (node or hosts):
-        raise click.UsageError("--etcd is for clients of the etcd door: they are no nodes or hosts")
+        raise click.UsageError("--etcd cannot be combined with --node or --host")
     pki, chance = PkiDirectory(directory), os.urandom
     for name in names:
         now_s, valid_s = time.time(), days * DAY_S

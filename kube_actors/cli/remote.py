@@ -41,7 +41,7 @@ def ask(kubeconfig: Kubeconfig, what: str, body: dict[str, Any] | None = None) -
         try:
             answer = json.loads(response.read())
         except (OSError, http.client.HTTPException, ValueError) as error:
-            raise CannotReach(f"the answer broke off ({error})") from None
+            raise CannotReach(f"the response was truncated ({error})") from None
     if not isinstance(answer, dict):
         raise CannotReach("the response is not a JSON object")
     return answer
@@ -54,9 +54,9 @@ def download(kubeconfig: Kubeconfig, what: str, out: IO[bytes]) -> None:
             while block := response.read(1 << 16):
                 out.write(block)
         except http.client.HTTPException as error:
-            raise CannotReach(f"the answer broke off ({error!r})") from None
+            raise CannotReach(f"the response was truncated ({error!r})") from None
         if response.length:
-            raise CannotReach(f"the answer broke off ({response.length} bytes are missing)")
+            raise CannotReach(f"the response was truncated ({response.length} bytes are missing)")
 
 
 def _authenticate(kubeconfig: Kubeconfig) -> tuple[ClientConfig, Credentials]:

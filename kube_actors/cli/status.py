@@ -99,7 +99,7 @@ def render_status(status: ClusterStatus) -> list[str]:
             state += " (down)"
         lines.append(_row(name, state))
     if status.dns:
-        lines += ["", f"names are answered at {status.dns}{_unasked(status.dns)}"]
+        lines += ["", f"cluster DNS is at {status.dns}{_unasked(status.dns)}"]
     return lines
 
 
@@ -107,7 +107,7 @@ def _unasked(dns: str) -> str:
     """Explain that pods cannot use DNS on a port other than 53: resolv.conf has no ports."""
     if dns.endswith(":53"):
         return ""
-    return ": port 53 is not to be had, so pods ask the machine's own servers"
+    return ": port 53 is not available, so pods use the host's nameservers"
 
 
 def _headline(store: StoreState, parts: list[str]) -> str:

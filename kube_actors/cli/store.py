@@ -24,7 +24,7 @@ def _ask(kubeconfig: Kubeconfig, verb: str, **asked: Any) -> dict[str, Any]:
 @store.command()
 @kubeconfig_option
 def members(kubeconfig: Kubeconfig) -> None:
-    """List who belongs to the group."""
+    """List the members of the Raft group."""
     found = _ask(kubeconfig, "members")["members"]
     echo(f"{'MEMBER':<8}{'ROLE':<10}{'STORE':<16}NAME")
     for one in found:
@@ -50,9 +50,11 @@ def add(kubeconfig: Kubeconfig, name: str) -> None:
 @store.command()
 @kubeconfig_option
 @click.argument("member", type=int)
-@click.option("--yes", is_flag=True, help="Do not ask, though the group would be degraded.")
+@click.option(
+    "--yes", is_flag=True, help="Skip the confirmation, even if the group would be degraded."
+)
 def remove(kubeconfig: Kubeconfig, member: int, yes: bool) -> None:
-    """Remove MEMBER, by its number in `members`, for good; its process ends by itself."""
+    """Permanently remove MEMBER (its number in `members`); its process then exits."""
     if not yes and (harm := _harm(kubeconfig, member)):
         click.confirm(f"{harm}. Remove it (--yes)?", abort=True, err=True)
     left = _ask(kubeconfig, "remove", member=member)["members"]
@@ -70,14 +72,14 @@ def _harm(kubeconfig: Kubeconfig, member: int) -> str:
     left, left_well = len(voters) - 1, len(well) - 1
     if member not in well or left_well > left // 2 + 1:
         return ""
-    return f"without member {member}, {left_well} of {left} voters answer and none more may fail"
+    return f"without member {member}, {left_well} of {left} voters answer and no more may fail"
 
 
 @store.command()
 @kubeconfig_option
 @click.argument("member", type=int)
 def promote(kubeconfig: Kubeconfig, member: int) -> None:
-    """Let the learner MEMBER vote; refused while it lags behind."""
+    """Promote the learner MEMBER to a voter; fails while it is lagging."""
     _ask(kubeconfig, "promote", member=member)
     echo(f"member {member} votes")
 
@@ -91,9 +93,9 @@ def promote(kubeconfig: Kubeconfig, member: int) -> None:
 def update(
     kubeconfig: Kubeconfig, member: int, name: str, peer_urls: tuple[str, ...], client_urls: Any
 ) -> None:
-    """Say anew what MEMBER is known by; what is left out stays."""
+    """Change the name or URLs of MEMBER; omitted values stay as they are."""
     if not (name or peer_urls or client_urls):
-        raise click.UsageError("say what is new: --name, --peer-url or --client-url")
+        raise click.UsageError("nothing to update: give --name, --peer-url or --client-url")
     said = {"name": name, "peerUrls": list(peer_urls), "clientUrls": list(client_urls)}
     _ask(kubeconfig, "update", member=member, **said)
     echo(f"member {member} was updated")
@@ -110,7 +112,7 @@ def alarms(kubeconfig: Kubeconfig) -> None:
 @kubeconfig_option
 @click.argument("kind", type=click.Choice(["nospace", "corrupt"]), default="nospace")
 def disarm(kubeconfig: Kubeconfig, kind: str) -> None:
-    """End an alarm of every member: after making room, or replacing what was corrupt."""
+    """Clear an alarm on all members, after freeing space or replacing the corrupt member."""
     _show_alarms(_ask(kubeconfig, "disarm", kind=kind))
 
 
@@ -136,16 +138,20 @@ def defrag(kubeconfig: Kubeconfig) -> None:
 @kubeconfig_option
 @click.argument("member", type=int)
 def move_leader(kubeconfig: Kubeconfig, member: int) -> None:
-    """Let MEMBER, by its number in `members`, lead."""
+    """Transfer leadership to MEMBER (its number in `members`)."""
     echo(f"member {_ask(kubeconfig, 'move-leader', member=member)['leader']} leads")
 
 
 @store.command()
 @click.argument("target", metavar="DIR|store/N")
-@click.option("--member", default=0, help="Its number, if neither it nor its name tells.")
+@click.option(
+    "--member",
+    default=0,
+    help="The member's number, if the directory's contents and name do not show it.",
+)
 @kubeconfig_option
 def rebuild(target: str, member: int, kubeconfig: Kubeconfig) -> None:
-    """Rebuild a member from its peers: its log is put aside, nothing of the group's is lost.
+    """Rebuild a member from its peers: its log is set aside, and the group loses no data.
 
     DIR is the directory of a member that is not running: DATA_DIR/store/3 of an `up`,
     DATA_DIR/store of a `master`. It is rebuilt at its next start. `store/3` is a member of a
@@ -171,14 +177,14 @@ def rebuild(target: str, member: int, kubeconfig: Kubeconfig) -> None:
 
 @store.group()
 def snapshot() -> None:
-    """Save the store to a file, look at one, make a new cluster of one."""
+    """Save, inspect and restore snapshots of the store."""
 
 
 @snapshot.command("save")
 @kubeconfig_option
 @click.argument("file", type=click.Path(dir_okay=False, path_type=Path))
 def save(kubeconfig: Kubeconfig, file: Path) -> None:
-    """Save the store of a running cluster to FILE, whole and verified or not at all."""
+    """Save the store of a running cluster to FILE, atomically and verified."""
     from kube_actors.cli.remote import download
     from kube_actors.serialization import private_opener
     from kube_actors.store import CorruptLog, decode_saved
@@ -194,7 +200,7 @@ def save(kubeconfig: Kubeconfig, file: Path) -> None:
         saved = decode_saved(part.read_bytes(), str(part))
         part.replace(file)
     except CorruptLog as error:
-        raise click.ClickException(f"what arrived is not whole: {error}") from None
+        raise click.ClickException(f"the downloaded snapshot is damaged: {error}") from None
     except OSError as error:
         raise click.ClickException(f"cannot write {part}: {error.strerror}") from None
     finally:
@@ -205,7 +211,7 @@ def save(kubeconfig: Kubeconfig, file: Path) -> None:
 @snapshot.command("status")
 @click.argument("file", type=click.Path(dir_okay=False, path_type=Path))
 def status(file: Path) -> None:
-    """Verify FILE and say what is in it."""
+    """Verify FILE and summarize its contents."""
     saved = _read(file)
     echo(f"revision      {saved.revision}")
     echo(f"compacted to  {saved.compact_revision}")
@@ -218,17 +224,20 @@ def status(file: Path) -> None:
 @snapshot.command("restore")
 @click.argument("file", type=click.Path(dir_okay=False, path_type=Path))
 @click.option(
-    "--data-dir", required=True, type=click.Path(file_okay=False, path_type=Path), help="New."
+    "--data-dir",
+    required=True,
+    type=click.Path(file_okay=False, path_type=Path),
+    help="The new data directory.",
 )
-@click.option("--masters", default=3, show_default=True, help="1, 3 or 5.")
-@click.option("--token", default="", help="Makes two clusters of one file tell each other apart.")
+@click.option("--masters", default=3, show_default=True, help="Number of masters: 1, 3 or 5.")
+@click.option("--token", default="", help="Distinguishes clusters restored from the same file.")
 @click.option(
-    "--bump-revision", default=0, metavar="N", help="Let revisions go on N higher than in FILE."
+    "--bump-revision", default=0, metavar="N", help="Raise the revision by N over that in FILE."
 )
 @click.option(
     "--mark-compacted",
     is_flag=True,
-    help="Forget all history, so that whoever remembers old revisions lists again.",
+    help="Compact all history, so that clients with old revisions relist.",
 )
 @click.option(
     "--one",
@@ -237,9 +246,9 @@ def status(file: Path) -> None:
     help="Make the directory of one `master` process; repeat it, with the same options, for each.",
 )
 def restore(file: Path, data_dir: Path, masters: int, **options: Any) -> None:
-    """Make the data directory of a new cluster out of FILE; start it with `up --data-dir`.
+    """Create a new cluster's data directory from FILE; start it with `up --data-dir`.
 
-    With --one it is one of the --masters that run in processes of their own.
+    With --one, create the directory of just one master of a multi-process cluster.
     """
     import anyio
 

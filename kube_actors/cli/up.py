@@ -60,7 +60,9 @@ async def _up(options: dict[str, Any]) -> None:
     listen = listen_of(options)
     engine = options["store"] and store_engine(options)
     if listen and engine:
-        raise click.UsageError("--etcd-listen serves our own store: it cannot go with --store")
+        raise click.UsageError(
+            "--etcd-listen serves the embedded store: it cannot be combined with --store"
+        )
     manifests = [_read(each) for each in options["manifests"]]
     sweep_scratch()
     node = NodeSpec(
@@ -148,7 +150,7 @@ def _greet(cluster: Cluster, path: Path, lines: list[str], store: str | None) ->
     echo(f"{members} are ready at {cluster.url}")
     echo(f"the store is {where}")
     if config.masters == 1:
-        echo("one master: nothing tolerates its failure")
+        echo("one master: the cluster cannot survive its failure")
     for trouble in cluster.troubles:
         echo(f"DEGRADED: {trouble}")
     echo("")

@@ -71,7 +71,7 @@ def _read(part: Object | ManifestObject | str | Path) -> list[ManifestObject]:
     try:
         return flatten_manifest(orjson.loads(dump_json(part)))
     except TypeError as error:
-        raise TypeError(f"a manifest holds what JSON can say: {error}") from None
+        raise TypeError(f"a manifest must be JSON-serializable: {error}") from None
 
 
 async def apply_all(

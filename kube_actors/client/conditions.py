@@ -140,7 +140,7 @@ def parse_condition(condition: str | Predicate | Condition) -> Condition:
         return condition
     if not isinstance(condition, str):
         if not callable(condition):
-            raise TypeError(f"a condition is a text such as 'Available', not {condition!r}")
+            raise TypeError(f"a condition is a string such as 'Available', not {condition!r}")
         predicate = condition
         return Condition("the predicate", lambda obj: obj is not None and predicate(obj))
     if condition.lower() == "delete":
@@ -205,4 +205,4 @@ def summary(obj: Object | None) -> str:
         # Most are good when they hold; ``Failed`` and ``ReplicaFailure`` are not.
         is_bad = each.get("status") != "True" or "Fail" in str(each.get("type"))
         parts.append(f"{text} ({told})" if told and is_bad else text)
-    return ", ".join(parts) or "its status says nothing"
+    return ", ".join(parts) or "its status is empty"

@@ -34,7 +34,7 @@ def query_of(**options: str | int | bool | None) -> Query:
     """Make a query; options that are empty, zero, False or None are left out."""
     for name, value in options.items():
         if value and not isinstance(value, str | int):
-            raise TypeError(f"{name} takes a text as kubectl does, not {value!r}")
+            raise TypeError(f"{name} takes a string as kubectl does, not {value!r}")
     return tuple(
         (name, "true" if value is True else str(value)) for name, value in options.items() if value
     )
@@ -64,7 +64,7 @@ class Verbs:
         if isinstance(kind, Kind):
             return kind
         if not isinstance(kind, str):
-            raise TypeError(f"a kind is a text such as 'pods', or a Kind, not {kind!r}")
+            raise TypeError(f"a kind is a string such as 'pods', or a Kind, not {kind!r}")
         return self.kinds.find(kind)
 
     def _place(
@@ -124,7 +124,7 @@ class Verbs:
         try:
             payload = Blob(dump_json(body))
         except TypeError as error:
-            raise TypeError(f"the API takes what JSON can say: {error}") from None
+            raise TypeError(f"the request body must be JSON-serializable: {error}") from None
         answer: Object = await self._call(ApiRequest(method, path, query, content_type, payload))
         return answer
 

@@ -143,7 +143,7 @@ async def wait_for(
         StatusError: the object may not be watched.
     """
     if not isinstance(target, str):
-        raise TypeError(f"a target is a text such as 'deployment/web', not {target!r}")
+        raise TypeError(f"a target is a string such as 'deployment/web', not {target!r}")
     if not isinstance(timeout_s, int | float | None):
         raise TypeError(f"timeout_s is a number of seconds, not {timeout_s!r}")
     kind_text, slash, name = target.rpartition("/")

@@ -167,7 +167,12 @@ class Cluster(Life, Talking):
         )
         waits = isinstance(ready_timeout_s, int | float)
         taken(waits, "ready_timeout_s", "a number of seconds", ready_timeout_s)
-        taken(isinstance(snapshot, bytes | None), "snapshot", "what snapshot() gave", snapshot)
+        taken(
+            isinstance(snapshot, bytes | None),
+            "snapshot",
+            "the bytes returned by snapshot()",
+            snapshot,
+        )
         taken(engine is None or callable(engine), "engine", "a function of an actor", engine)
         taken(disk is None or callable(disk), "disk", "a function of a member's number", disk)
         self._ready_timeout_s = ready_timeout_s
@@ -175,7 +180,7 @@ class Cluster(Life, Talking):
         self._network = network
         self._clock = clock
         if snapshot is not None and (data_dir is not None or disk is not None or engine):
-            raise InvalidConfig("a snapshot is restored into memory: leave data_dir, disk, engine")
+            raise InvalidConfig("a snapshot is restored into memory: omit data_dir, disk, engine")
         restored: dict[int, Disk] = {}
         if snapshot is not None:
             # Two clusters from one snapshot are two groups; one seed makes the same twice.
@@ -401,14 +406,14 @@ class Cluster(Life, Talking):
             ValueError: There is no such master.
         """
         if master not in range(1, self.config.masters + 1):
-            raise ValueError(f"there is no master {master!r}: say 1 to {self.config.masters}")
+            raise ValueError(f"there is no master {master!r}: use 1 to {self.config.masters}")
         return await self._disks.rebuild(self.faults, master)
 
     async def _debug(self, what: str, asked: object) -> dict[str, Any] | AsyncIterator[bytes]:
         """Handle a debug API request: ``status``, fault injection or store administration."""
         if what.startswith("store/"):
             if self._engine is not None:
-                raise ValueError("the store is an engine of its own: use its own tools (etcdctl)")
+                raise ValueError("the store is an external engine: use its own tools (etcdctl)")
             administration = StoreAdministration(
                 self.actor, self.config.masters, self.rebuild_store
             )
@@ -440,7 +445,7 @@ class Cluster(Life, Talking):
         """
         targets = [targets] if isinstance(targets, str) else targets
         if not isinstance(targets, Sequence) or not all(isinstance(t, str) for t in targets):
-            raise ValueError(f"a target is a text such as 'store/1' or 'leader', not {targets!r}")
+            raise ValueError(f"a target is a string such as 'store/1' or 'leader', not {targets!r}")
         groups = [
             [self._leader() if name == "leader" else name for name in target.split(",")]
             for target in targets

@@ -61,7 +61,7 @@ def _quantity(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> None:
 
 
 def _thresholds(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> None:
-    taken(isinstance(value, str), attribute.name, "a text such as 'nodefs.available<1Gi'", value)
+    taken(isinstance(value, str), attribute.name, "a string such as 'nodefs.available<1Gi'", value)
     try:
         read_thresholds(value)
     except ValueError as error:
@@ -69,7 +69,7 @@ def _thresholds(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> Non
 
 
 def _labels(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> None:
-    taken(_maps_texts(value, str), attribute.name, "a dict of texts", value)
+    taken(_maps_texts(value, str), attribute.name, "a dict of strings", value)
 
 
 def _maps_texts(value: Any, *to: type) -> bool:
@@ -88,7 +88,7 @@ def _commands(value: Any) -> dict[str, Image | tuple[str, ...]]:
             right = isinstance(argv, Sequence) and not isinstance(argv, str | bytes)
             taken(right and all(isinstance(one, str) for one in argv), "images", words, value)
         right = _maps_texts(image.env, str) and _maps_texts(image.directories, str, Path)
-        taken(right, "images", f"{words}, with env and directories as dicts of texts", name)
+        taken(right, "images", f"{words}, with env and directories as dicts of strings", name)
     return {name: each if isinstance(each, Image) else tuple(each) for name, each in value.items()}
 
 
@@ -189,7 +189,7 @@ class NodeSpec:
     """
 
     runtime: str = "process"
-    name: str = attrs.field(default="", validator=_is("a text", str))
+    name: str = attrs.field(default="", validator=_is("a string", str))
     labels: Mapping[str, str] = attrs.field(factory=dict, validator=_labels)
     cpu: str = attrs.field(default=attrs.Factory(_cpu, takes_self=True), validator=_quantity)
     memory: str = attrs.field(default=attrs.Factory(_memory, takes_self=True), validator=_quantity)
@@ -199,10 +199,10 @@ class NodeSpec:
     image_scripts: Mapping[str, Script] = attrs.field(
         factory=dict, validator=_is("a dict of image names and their Scripts", dict)
     )
-    cri_socket: str = attrs.field(default=CRI_SOCKET, validator=_is("a path as text", str))
+    cri_socket: str = attrs.field(default=CRI_SOCKET, validator=_is("a path as a string", str))
     eviction_hard: str = attrs.field(default="", validator=_thresholds)
     eviction_soft: str = attrs.field(default="", validator=_thresholds)
-    eviction_soft_grace_period: str = attrs.field(default="", validator=_is("a text", str))
+    eviction_soft_grace_period: str = attrs.field(default="", validator=_is("a string", str))
     eviction_max_pod_grace_period: int = attrs.field(default=0, validator=_is("seconds", int))
 
     def thresholds(self) -> tuple[Threshold, ...]:
@@ -234,7 +234,7 @@ class NodeSpec:
             raise InvalidConfig("the runtime cri needs the extra kube-actors[cri]")
         if self.runtime == "cri" and not os.access(self.cri_socket, os.W_OK):
             raise InvalidConfig(
-                f"{self.cri_socket} is no socket for this user: does containerd run?"
+                f"{self.cri_socket} is not a socket this user can write to: is containerd running?"
             )
 
 
@@ -270,7 +270,7 @@ class ClusterConfig:
     )
     scheduler: SchedulerConfiguration = attrs.field(
         factory=SchedulerConfiguration,
-        validator=_is("what read_scheduler gives", SchedulerConfiguration),
+        validator=_is("the result of read_scheduler", SchedulerConfiguration),
     )
     dns: bool = attrs.field(default=True, validator=_is("True or False", bool))
     pod_network: str = "loopback"
@@ -295,7 +295,7 @@ class ClusterConfig:
         known = self.ip_family in ("ipv4", "ipv6", "dual")
         taken(known, "ip_family", "ipv4, ipv6 or dual", self.ip_family)
         if self.ip_family != "ipv4" and real and not apart:
-            raise InvalidConfig("IPv6 takes the pod network namespaces, or simulated nodes")
+            raise InvalidConfig("IPv6 needs the pod network namespaces, or simulated nodes")
         if self.masters not in MASTER_COUNTS:
             raise InvalidConfig(masters_refused(self.masters))
         check_election(self.masters, self.scheduler)
@@ -329,8 +329,8 @@ def check_election(masters: int, scheduler: SchedulerConfiguration) -> None:
     """Raise InvalidConfig if several schedulers would run without leader election."""
     if masters > 1 and not scheduler.election.held:
         raise InvalidConfig(
-            "each master has a scheduler, and they would give the same room twice: "
-            "leave out leaderElection.leaderElect: false, or have one master"
+            "leaderElection.leaderElect: false requires a single master: "
+            "without leader election, several schedulers would overcommit nodes"
         )
 
 

@@ -84,7 +84,7 @@ def kept_number(directory: Path | None, name: str) -> int | None:
         return int(path.read_text())
     except (OSError, ValueError) as error:
         raise DirectoryRefused(
-            f"{path} does not hold a number ({error}): write there what it held, or begin with an "
+            f"{path} does not hold a number ({error}): restore its content, or start with an "
             "empty directory"
         ) from error
 
@@ -120,5 +120,5 @@ def _hold(directory: Path) -> int:
     except OSError as error:
         raise DirectoryRefused(
             f"cannot use {directory} as data directory ({error.strerror}): it must be one that "
-            "can be written to; choose another --data-dir, or mend this one"
+            "can be written to; choose another --data-dir, or fix this one"
         ) from error

@@ -121,7 +121,7 @@ def load_or_make(
         except (ValueError, OSError) as error:
             raise KeysUnreadable(
                 f"the keys in {directory} cannot be read ({error}): restore them, or remove that "
-                "directory to have new ones made, which no old kubeconfig or token will fit"
+                "directory to generate new ones, which invalidates old kubeconfigs and tokens"
             ) from error
     keys = make_keys(hosts, now_s=now_s, entropy=entropy)
     write_private(directory / "ca.crt", keys.authority.certificate_pem)

@@ -106,7 +106,7 @@ class Life:
 
     def _check_idle(self) -> None:
         if self._block is not None or self._aside is not None:
-            raise RunsAlready("this cluster runs already: use it, or make another Cluster")
+            raise RunsAlready("this cluster is already running: use it, or create another Cluster")
 
     if not TYPE_CHECKING:
 

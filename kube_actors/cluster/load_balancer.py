@@ -55,7 +55,7 @@ class FrontDoor:
 
     def __init__(self, administrators: str, token: str, debug: DebugHandler) -> None:
         if not token:
-            raise ValueError("the administrator's token is empty: an empty token is no token")
+            raise ValueError("the administrator's token is empty")
         self._masters: dict[int, _Master] = {}
         self._health: dict[int, MemberStatus | None] = {}
         self._best_first: list[int] = []
@@ -220,7 +220,7 @@ class FrontDoor:
             return unauthorized()
         detail = f"{DEBUG_PREFIX}{what} is for administrators only"
         if _impersonates(scope):
-            detail += ", and nobody is impersonated here"
+            detail += ", and does not support impersonation"
         return forbidden(None, "", detail)
 
 

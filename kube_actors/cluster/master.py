@@ -209,7 +209,7 @@ async def _schedule(actor: Actor, plan: MasterPlan) -> None:
     else:
         actor.spawn(run_scheduler, actor, config, name="alone")
         await plan.joined.wait()
-        logger.warning("%s: there is another master now, so it stands for election", actor.address)
+        logger.warning("%s: another master has joined, so leader election is now on", actor.address)
 
 
 def _children(plan: MasterPlan, machine: Machine, door: FrontDoor) -> list[Child]:

@@ -110,7 +110,7 @@ class StoreAdministration:
         if verb == "add":
             added = REQUESTS.read(AddedMember, asked)
             if not added.name:
-                raise ValueError("a member that is added needs a name: its process's certificate's")
+                raise ValueError("a member that is added needs a name: the one in its certificate")
             # Add it as a learner: a voter that has not caught up endangers the quorum.
             return (await client.add_member(added.name, added.peer_urls, learner=True),)
         if verb == "update":

@@ -18,7 +18,9 @@ NUMBER_MAX = 2**64 - 1
 
 def _number(_: object, attribute: "Attribute[Any]", value: int) -> None:
     if not 0 <= value <= NUMBER_MAX:
-        raise Malformed(attribute.name, f"{value} is no number of a member: it has 64 bits")
+        raise Malformed(
+            attribute.name, f"{value} is not a valid member number: it must fit in 64 bits"
+        )
 
 
 @frozen

@@ -57,7 +57,7 @@ class Fabric:
             rootless, self.number = self._ask("begin"), self.namespace(routes=True)
         except OSError as error:
             self.close()
-            raise NoNetwork(f"the kernel gives no network namespaces: {error}") from None
+            raise NoNetwork(f"cannot create network namespaces: {error}") from None
         user = (f"--user=/proc/{self._holder.pid}/ns/user", "--preserve-credentials")
         self.inside = (self._tools["nsenter"], *user) if rootless else ()
 

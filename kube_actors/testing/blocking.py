@@ -68,7 +68,7 @@ class BlockingCluster:
             NotReady: The cluster did not become ready in time.
         """
         if self._portal is not None:
-            raise RunsAlready("this cluster runs already: use it, or make another one")
+            raise RunsAlready("this cluster is already running: use it, or create another one")
         self._process = os.getpid()
         self._thread = start_blocking_portal(self._backend, name="kube-actors")
         keep_on_fork(self._thread)
@@ -106,7 +106,7 @@ class BlockingCluster:
             NotRunning: The cluster is not running, or this is a forked child.
         """
         if self._portal is None:
-            raise NotRunning("the cluster does not run: enter its `with` block, or start() it")
+            raise NotRunning("the cluster is not running: enter its `with` block, or start() it")
         if os.getpid() != self._process:
             raise NotRunning(FORKED)
         return self._portal.call(partial(function, *args, **options))
@@ -200,5 +200,5 @@ class BlockingCluster:
             NotRunning: ``keep`` has not been called.
         """
         if self._baseline is None:
-            raise NotRunning("there is nothing to return to: keep() what is there first")
+            raise NotRunning("there is no baseline to reset to: call keep() first")
         self.run(self._baseline.restore, self.cluster)

@@ -25,18 +25,24 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         default="session",
     )
     group = parser.getgroup("kube-actors")
-    group.addoption("--world-seed", type=int, metavar="N", help="run this seed of the world only")
+    group.addoption("--world-seed", type=int, metavar="N", help="run only this simulation seed")
     group.addoption("--world-seeds", type=int, metavar="N", help="run the seeds 0 to N-1")
-    group.addoption("--world-explore", action="store_true", help="every fault at every place")
-    group.addoption("--world-place", type=int, metavar="N", help="this run of an exploration only")
-    group.addoption("--world-report", type=Path, metavar="DIR", help="a page for each operator")
+    group.addoption(
+        "--world-explore", action="store_true", help="try every fault at every injection point"
+    )
+    group.addoption(
+        "--world-place", type=int, metavar="N", help="rerun only this run of --world-explore"
+    )
+    group.addoption(
+        "--world-report", type=Path, metavar="DIR", help="write an HTML report per test here"
+    )
 
 
 def pytest_configure(config: pytest.Config) -> None:
     """Make the markers ``world`` and ``cluster`` known."""
     config.addinivalue_line(
         "markers",
-        "cluster(masters, nodes, runtime, …): what kube_actors.Cluster takes, for the fixture "
+        "cluster(masters, nodes, runtime, …): arguments of kube_actors.Cluster, for the fixture "
         "cluster; one master and one simulated node without it",
     )
     config.addinivalue_line(

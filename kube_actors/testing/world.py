@@ -115,7 +115,9 @@ class World:
         """
         __tracebackhide__ = True
         if astuple(self.settings)[1:] != astuple(WorldSettings())[1:]:
-            raise BadTrial("the marker gives run_operator its seeds only: say the rest in the call")
+            raise BadTrial(
+                "the marker gives run_operator its seeds only: pass the rest in the call"
+            )
         verdict = self._trying(Program(operator, env), **{"seeds": self.settings.seeds, **options})
         self.digests.update(verdict.digests)
         return verdict

@@ -139,7 +139,7 @@ BROKEN = {
 
 @pytest.mark.parametrize("archive", BROKEN.values(), ids=list(BROKEN))
 def test_what_is_no_archive_is_said_to_be_none(archive: bytes, tmp_path: Path) -> None:
-    with pytest.raises(ValueError, match="no archive"):
+    with pytest.raises(ValueError, match="not a valid archive"):
         unpack(io.BytesIO(archive), "a", tmp_path / "a")
     assert not list(tmp_path.iterdir())
 

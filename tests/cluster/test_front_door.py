@@ -154,7 +154,7 @@ async def test_debug_paths_are_for_administrators_only() -> None:
 async def test_an_empty_token_is_no_token_at_the_debug_door(header: bytes) -> None:
     path, headers = "/debug/kube-actors/status", [(b"authorization", header)]
     assert await Caller(door_with(), path=path, headers=headers).run() == 401
-    with pytest.raises(ValueError, match="an empty token is no token"):
+    with pytest.raises(ValueError, match="token is empty"):
         FrontDoor("system:masters", "", nothing)
 
 

@@ -145,7 +145,7 @@ async def test_the_lease_and_the_rate_of_requests_are_the_files() -> None:
 
 async def test_the_scheduler_of_an_only_master_needs_no_election() -> None:
     text = b"leaderElection: {leaderElect: false}"
-    with pytest.raises(InvalidConfig, match="have one master"):
+    with pytest.raises(InvalidConfig, match="requires a single master"):
         told(text, masters=3)
     async with told(text) as cluster:
         await whole.run(cluster, whole.pod("a"))

@@ -41,7 +41,7 @@ async def test_twice_is_refused_and_again_is_not() -> None:
         await cluster.stop()
     assert await cluster.start() is cluster
     for again in (cluster.start, cluster.__aenter__):
-        with pytest.raises(RunsAlready, match="runs already"):
+        with pytest.raises(RunsAlready, match="already running"):
             await again()
     await cluster.stop()
     with pytest.raises(NotRunning):

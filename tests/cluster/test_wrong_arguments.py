@@ -25,9 +25,9 @@ MAP = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}, "data
         ({"timings": "quick"}, "timings takes Timings, not 'quick'"),
         ({"seed": "1"}, "seed takes an integer, not '1'"),
         ({"ready_timeout_s": "3"}, "ready_timeout_s takes a number of seconds, not '3'"),
-        ({"scheduler": {}}, "scheduler takes what read_scheduler gives, not {}"),
+        ({"scheduler": {}}, "scheduler takes the result of read_scheduler, not {}"),
         ({"token_issuers": "x"}, "token_issuers takes a list of TokenIssuer, not 'x'"),
-        ({"snapshot": "x"}, "snapshot takes what snapshot() gave, not 'x'"),
+        ({"snapshot": "x"}, "snapshot takes the bytes returned by snapshot(), not 'x'"),
         ({"engine": "etcd"}, "engine takes a function of an actor, not 'etcd'"),
     ],
 )
@@ -63,7 +63,7 @@ Ask = Callable[[Cluster], Awaitable[Any]]
 ASKED: list[tuple[Ask, type[Exception], str]] = [
     (lambda c: c.client.apply(42), TypeError, "a manifest is an object, .* not 42"),  # type: ignore[arg-type]
     (lambda c: c.client.apply([MAP, None]), TypeError, "not None"),  # type: ignore[list-item]
-    (lambda c: c.client.apply({"a": object()}), TypeError, "what JSON can say"),
+    (lambda c: c.client.apply({"a": object()}), TypeError, "JSON-serializable"),
     (lambda c: c.client.apply("no/such/place"), FileNotFoundError, "no/such/place"),
     (lambda c: c.client.create("x"), TypeError, "an object is a dict"),  # type: ignore[arg-type]
     (lambda c: c.client.create({}), ValueError, "Object 'apiVersion' is missing"),
@@ -73,16 +73,16 @@ ASKED: list[tuple[Ask, type[Exception], str]] = [
     (lambda c: c.client.get("cm", ""), ValueError, "resource name may not be empty"),
     (lambda c: c.client.get("cm", 3), TypeError, "the name of an object"),  # type: ignore[arg-type]
     (lambda c: c.client.get("cm", "a/b"), ValueError, "may not contain '/'"),
-    (lambda c: c.client.get(3, "a"), TypeError, "a kind is a text"),  # type: ignore[arg-type]
-    (lambda c: c.client.get("cm", "a", 3), TypeError, "a namespace is a text"),  # type: ignore[arg-type]
-    (lambda c: c.client.list("cm", label_selector={"a": "b"}), TypeError, "takes a text"),  # type: ignore[arg-type]
+    (lambda c: c.client.get(3, "a"), TypeError, "a kind is a string"),  # type: ignore[arg-type]
+    (lambda c: c.client.get("cm", "a", 3), TypeError, "a namespace is a string"),  # type: ignore[arg-type]
+    (lambda c: c.client.list("cm", label_selector={"a": "b"}), TypeError, "takes a string"),  # type: ignore[arg-type]
     (lambda c: c.client.raw("/api"), TypeError, "raw takes an ApiRequest"),  # type: ignore[arg-type]
     (lambda c: c.client.delete("cm", ""), ValueError, "resource name may not be empty"),
     (lambda c: c.client.delete("cm", None), TypeError, "the name of an object"),  # type: ignore[arg-type]
     (lambda c: c.client.logs("default", ""), ValueError, "resource name may not be empty"),
     (lambda c: c.wait_for("a", "create"), ValueError, "a target is kind/name"),
-    (lambda c: c.wait_for(3, "create"), TypeError, "a target is a text"),  # type: ignore[arg-type]
-    (lambda c: c.wait_for("cm/a", 3), TypeError, "a condition is a text"),  # type: ignore[arg-type]
+    (lambda c: c.wait_for(3, "create"), TypeError, "a target is a string"),  # type: ignore[arg-type]
+    (lambda c: c.wait_for("cm/a", 3), TypeError, "a condition is a string"),  # type: ignore[arg-type]
     (lambda c: c.wait_for("cm/a", "x", timeout_s="3"), TypeError, "timeout_s is a"),  # type: ignore[arg-type]
     (lambda c: c.rebuild_store("1"), ValueError, "there is no master '1'"),  # type: ignore[arg-type]
 ]
@@ -96,7 +96,7 @@ async def test_a_question_that_makes_no_sense_changes_nothing() -> None:
             with pytest.raises(kind, match=said):
                 await ask(cluster)
         for targets in (3, [3], None):
-            with pytest.raises(ValueError, match="a target is a text"):
+            with pytest.raises(ValueError, match="a target is a string"):
                 cluster.chaos("kill", targets)  # type: ignore[arg-type]
         with pytest.raises(TypeError, match="a rule is a FaultRule"):
             cluster.faults.add("lose-answer")  # type: ignore[arg-type]

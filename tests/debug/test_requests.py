@@ -50,7 +50,7 @@ EVERY = st.one_of(
 
 BAD: list[tuple[str, Any, str]] = [
     ("add", {}, "name: it is missing"),
-    ("add", {"name": ""}, "a member that is added needs a name: its process's certificate's"),
+    ("add", {"name": ""}, "a member that is added needs a name: the one in its certificate"),
     ("add", {"name": 7}, "name: expected a text, got 7"),
     (
         "add",
@@ -66,8 +66,16 @@ BAD: list[tuple[str, Any, str]] = [
     ("disarm", {"kind": "NoSpace"}, 'kind: expected one of nospace, corrupt, got "NoSpace"'),
     ("members", {"member": 1}, 'unknown field "member"'),
     ("move-leader", {"member": 1.5}, "member: expected an integer, got 1.5"),
-    ("remove", {"member": 10**30}, f"member: {10**30} is no number of a member: it has 64 bits"),
-    ("move-leader", {"member": -1}, "member: -1 is no number of a member: it has 64 bits"),
+    (
+        "remove",
+        {"member": 10**30},
+        f"member: {10**30} is not a valid member number: it must fit in 64 bits",
+    ),
+    (
+        "move-leader",
+        {"member": -1},
+        "member: -1 is not a valid member number: it must fit in 64 bits",
+    ),
     ("rebuild", None, "expected an object, got null"),
 ]
 

@@ -119,7 +119,7 @@ async def test_a_damaged_minority_is_reported_and_not_offered(tmp_path: Path) ->
 
 
 def test_plain_tcp_needs_the_opt_in_from_python_too() -> None:
-    with pytest.raises(InvalidConfig, match="or say insecure=True"):
+    with pytest.raises(InvalidConfig, match="or pass insecure=True"):
         StoreServer(listen="127.0.0.1:2379")
 
 
@@ -128,7 +128,7 @@ def test_plain_tcp_needs_the_opt_in_from_python_too() -> None:
     [
         (("--members", "2"), "members takes 1, 3 or 5, not 2"),
         (("--listen", "here"), "--listen takes https://HOST:PORT or unix:PATH"),
-        (("--listen", "127.0.0.1:2379"), f"or say {OPEN}"),
+        (("--listen", "127.0.0.1:2379"), f"or pass {OPEN}"),
         (("--listen", "0.0.0.0:2379", OPEN), "is for this machine only"),
         (("--listen", "https://0.0.0.0:2379"), "give --advertise-host"),
         (("--advertise-host", "h"), "for https://HOST:PORT only"),

@@ -31,7 +31,8 @@ main()
         (
             ("--etcd-listen", "127.0.0.1:2379"),
             "would let every process of this machine, pods too, read and write everything: use "
-            "unix:PATH or https://127.0.0.1:2379, or say --etcd-insecure-admit-every-local-process",
+            "unix:PATH or https://127.0.0.1:2379, "
+            "or pass --etcd-insecure-admit-every-local-process",
         ),
         (
             ("--etcd-listen", "unix:a", "--etcd-allow-subject", "x"),
@@ -59,7 +60,7 @@ main()
         ),
         (
             ("--etcd-listen", "unix:a", "--store", "etcd=http://127.0.0.1:1"),
-            "--etcd-listen serves our own store",
+            "--etcd-listen serves the embedded store",
         ),
     ],
 )

@@ -163,8 +163,8 @@ def check_refused(result: Result, why: str) -> None:
         (["--name=m9"], "'m9' is not among the masters m1"),
         (["--listen=[::]:0"], "is not for ::1"),
         (["--join=m2=h:2"], "use 1, 3 or 5"),
-        (["--etcd-listen=https://127.0.0.1:0"], "0 says nothing"),
-        (["--etcd-listen=127.0.0.1:9"], "or say --etcd-insecure-admit-every-local-process"),
+        (["--etcd-listen=https://127.0.0.1:0"], "cannot be 0"),
+        (["--etcd-listen=127.0.0.1:9"], "or pass --etcd-insecure-admit-every-local-process"),
         (["--etcd-listen=10.9.8.7:1"], "use https://10.9.8.7:1"),
         (["--listen=nowhere"], "--listen: expected HOST:PORT"),
         (["--listen=10.9.8.7:1"], "issue it with `kube-actors pki issue … m1 --host 10.9.8.7`"),
@@ -235,5 +235,5 @@ def test_one_of_several_masters_does_not_schedule_without_an_election(
     (path := tmp_path / "scheduler").write_bytes(HEAD + b"leaderElection: {leaderElect: false}")
     # Whoever takes the file ends at this address, with other words.
     given = (f"--scheduler-config={path}", "--listen=10.9.8.7:1")
-    check_refused(master(tmp_path, *given, "--join=m2@2=h:2"), "have one master")
+    check_refused(master(tmp_path, *given, "--join=m2@2=h:2"), "requires a single master")
     check_refused(master(tmp_path, *given), "is not for 10.9.8.7")

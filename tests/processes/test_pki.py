@@ -84,7 +84,7 @@ def test_nothing_is_overwritten(tmp_path: Path) -> None:
     before = {path.name: path.read_bytes() for path in pki.path.iterdir()}
     with pytest.raises(PkiRefused, match="nothing is overwritten"):
         made(pki.path)
-    with pytest.raises(PkiRefused, match="there already"):
+    with pytest.raises(PkiRefused, match="already exists"):
         pki.issue("m1", now_s=NOW_S, entropy=os.urandom)
     assert {path.name: path.read_bytes() for path in pki.path.iterdir()} == before
 
@@ -170,7 +170,7 @@ def test_a_certificate_of_another_process_is_refused(tmp_path: Path) -> None:
     with pytest.raises(PkiRefused, match=r"m1\.crt is for m2, .*not for m1: .*pki issue"):
         pki.tls("m1")
     (pki.path / "m1.crt").write_bytes(b"nonsense")
-    with pytest.raises(PkiRefused, match=r"m1\.crt is no certificate"):
+    with pytest.raises(PkiRefused, match=r"m1\.crt is not a valid certificate"):
         pki.tls("m1")
 
 

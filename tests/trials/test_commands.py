@@ -57,7 +57,7 @@ def test_the_command_explores_in_two_processes_and_writes_its_report(tmp_path: P
 @pytest.mark.parametrize(
     ("arguments", "code", "said"),
     [
-        ((), 2, "say either --operator"),
+        ((), 2, "give either --operator"),
         (("--operator", "true", "--masters", "2"), 2, "use 1, 3 or 5"),
         (("--operator", "./nothing"), 2, "cannot be run"),
         (("--list",), 0, "time-travel"),

@@ -72,7 +72,7 @@ class _Story:
         await step("rollout undo brings the old version back", self.undo)
         await step("the store's leader is killed and writes resume", self.kill_leader)
         await step("two of three masters are cut off: the cluster is read-only", self.cut_off)
-        await step("the cut is mended: writes work, everything is Ready", self.heal)
+        await step("the partition is healed: writes work, everything is Ready", self.heal)
 
     async def apply(self) -> str:
         applied = await self.steps.until(partial(self.client.apply, self.manifest))

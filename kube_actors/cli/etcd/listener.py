@@ -98,7 +98,7 @@ async def serve_master(tasks: TaskGroup, master: "MasterProcess", listen: EtcdLi
             )
         if not pki.etcd_authority.exists():
             raise click.UsageError(
-                f"--etcd-listen: no {pki.etcd_authority}, which says who may come in: "
+                f"--etcd-listen: no {pki.etcd_authority}, the CA of etcd clients: "
                 f"`kube-actors pki issue {pki.path} --etcd root` makes it and a first client"
             )
         chain, key = pki.path / f"{name}.crt", pki.path / f"{name}.key"

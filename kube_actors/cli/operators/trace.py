@@ -14,14 +14,16 @@ _ASK_S = 0.2
 
 @click.command()
 @kubeconfig_option
-@click.option("-f", "--follow", is_flag=True, help="Go on until Ctrl-C.")
-@click.option("--client", default="*", help="A user, user agent or address, as in 'kubectl/*'.")
-@click.option("--stop", is_flag=True, help="Record no more.")
+@click.option("-f", "--follow", is_flag=True, help="Keep printing until Ctrl-C.")
+@click.option(
+    "--client", default="*", help="Filter by user, user agent or address, e.g. 'kubectl/*'."
+)
+@click.option("--stop", is_flag=True, help="Stop recording.")
 @click.option("-o", "--output", type=click.Choice(["text", "json"]), default="text")
 def trace(kubeconfig: Kubeconfig, follow: bool, client: str, stop: bool, output: str) -> None:
     """Show requests, watch events and faults, with the versions that were seen and written.
 
-    The cluster records from the first call of this on, and keeps the last 10,000 lines.
+    Recording starts with the first call of this command, and keeps the last 10,000 lines.
     """
     from kube_actors.cli.remote import ask
     from kube_actors.debug import REQUESTS, AskedTrace, Trace

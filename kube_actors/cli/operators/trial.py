@@ -21,37 +21,80 @@ _SEEDS = 20
 
 @click.command()
 @click.option(
-    "--operator", metavar="COMMAND", help="Any program, in real time; it has $KUBECONFIG."
+    "--operator",
+    metavar="COMMAND",
+    help="Run this command as the operator, in real time, with $KUBECONFIG set.",
 )
-@click.option("--python", type=_PATH, help="Or a kopf or asyncio file as it is, on virtual time.")
-@click.option("--setup", multiple=True, type=_INPUT, help="Manifests; custom objects are step 1.")
-@click.option("--step", "steps", multiple=True, help="Then: a manifest, or 'delete KIND/NAME'.")
-@click.option("--expect", multiple=True, type=_INPUT, help="What must come true: YAML or Python.")
-@click.option("--always", multiple=True, type=_INPUT, help="What must hold after every change.")
 @click.option(
-    "--seeds", type=click.IntRange(0), help=f"Runs with drawn faults [default: {_SEEDS}]."
+    "--python",
+    type=_PATH,
+    help="Run this unmodified kopf or asyncio file as the operator, on virtual time.",
 )
-@click.option("--explore", is_flag=True, help="Every fault at every place, one at a time.")
-@click.option("--seed", multiple=True, type=click.IntRange(0), help="This seed again.")
-@click.option("--place", multiple=True, type=_COUNT, help="This run of --explore again.")
-@click.option("--budget", default=1000, show_default=True, type=_COUNT, help="Runs at most.")
-@click.option("--findings", default=5, show_default=True, type=_COUNT, help="Stop at so many.")
-@click.option("--jobs", default=1, show_default=True, type=_COUNT, help="Runs at once.")
-@click.option("--fault", "faults", multiple=True, help="Only these; see --list.")
-@click.option("--without", multiple=True, metavar="ORACLE", help="Do not ask these; see --list.")
-@click.option("--ignore", multiple=True, metavar="FIELD", help="As in 'widgets.status.tries'.")
-@click.option("--account", metavar="NAMESPACE/NAME", help="Its service account, from --setup.")
-@click.option("--masters", type=int, help="1, 3 or 5 [default: 1].")
+@click.option(
+    "--setup",
+    multiple=True,
+    type=_INPUT,
+    help="Manifests to apply first; their custom objects are step 1.",
+)
+@click.option(
+    "--step", "steps", multiple=True, help="A further step: a manifest, or 'delete KIND/NAME'."
+)
+@click.option(
+    "--expect", multiple=True, type=_INPUT, help="State that must eventually hold: YAML or Python."
+)
+@click.option(
+    "--always", multiple=True, type=_INPUT, help="Invariant that must hold after every change."
+)
+@click.option(
+    "--seeds",
+    type=click.IntRange(0),
+    help=f"Number of runs with random faults [default: {_SEEDS}].",
+)
+@click.option(
+    "--explore", is_flag=True, help="Try every fault at every injection point, one at a time."
+)
+@click.option("--seed", multiple=True, type=click.IntRange(0), help="Rerun this seed.")
+@click.option("--place", multiple=True, type=_COUNT, help="Rerun this run of --explore.")
+@click.option(
+    "--budget", default=1000, show_default=True, type=_COUNT, help="Maximum number of runs."
+)
+@click.option(
+    "--findings", default=5, show_default=True, type=_COUNT, help="Stop after this many findings."
+)
+@click.option("--jobs", default=1, show_default=True, type=_COUNT, help="Number of parallel runs.")
+@click.option("--fault", "faults", multiple=True, help="Inject only these faults; see --list.")
+@click.option(
+    "--without", multiple=True, metavar="ORACLE", help="Disable these oracles; see --list."
+)
+@click.option(
+    "--ignore", multiple=True, metavar="FIELD", help="Field to ignore, e.g. 'widgets.status.tries'."
+)
+@click.option(
+    "--account",
+    metavar="NAMESPACE/NAME",
+    help="The operator's service account, defined in --setup.",
+)
+@click.option("--masters", type=int, help="Number of masters: 1, 3 or 5 [default: 1].")
 @click.option("--nodes", type=int, help="Simulated nodes [default: 1].")
-@click.option("--quiet", "quiet_s", type=float, help="Seconds without a write that are rest.")
-@click.option("--settle", "settle_s", type=float, help="Seconds that it has to set things right.")
-@click.option("--pace", default=1.0, help="With --operator: the cluster's time is so much faster.")
-@click.option("--report", type=click.Path(file_okay=False, path_type=Path), help="Write it here.")
-@click.option("--list", "listing", is_flag=True, help="Say which faults and oracles there are.")
+@click.option(
+    "--quiet", "quiet_s", type=float, help="Seconds without a write that count as quiescence."
+)
+@click.option(
+    "--settle", "settle_s", type=float, help="Seconds that the operator gets to converge."
+)
+@click.option(
+    "--pace", default=1.0, help="With --operator: speed up the cluster's clock by this factor."
+)
+@click.option(
+    "--report",
+    type=click.Path(file_okay=False, path_type=Path),
+    help="Write a report to this directory.",
+)
+@click.option("--list", "listing", is_flag=True, help="List the faults and oracles.")
 def test(operator: str | None, python: Path | None, listing: bool, **said: Any) -> None:
-    """Look for an operator's bugs: with faults it must end as it does without.
+    """Test an operator: with injected faults it must reach the same final state as without.
 
-    Exit codes: 0 nothing found, 1 found, 2 wrong question, 130 stopped.
+    Exit codes: 0 no bug found, 1 bug found, 2 usage error, 130 interrupted.
     """
     if python and "PYTHONHASHSEED" not in os.environ:
         # The order of an operator's sets is part of a run, and is fixed when Python starts.
@@ -70,7 +113,7 @@ def test(operator: str | None, python: Path | None, listing: bool, **said: Any) 
     pace, report, shown = said.pop("pace"), said.pop("report"), _Progress()
     if (operator is None) == (python is None) or (python and pace != 1):
         raise click.UsageError(
-            "say either --operator COMMAND, perhaps with --pace, or --python FILE"
+            "give either --operator COMMAND, perhaps with --pace, or --python FILE"
         )
     search = _search(said)
     try:

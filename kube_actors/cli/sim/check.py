@@ -23,7 +23,9 @@ MODELS = ("register", "cas-register", "key-value", "set", "append")
 
 @click.command()
 @click.argument("history", type=InputPath())
-@click.option("--model", type=click.Choice(MODELS), required=True, help="What the object is.")
+@click.option(
+    "--model", type=click.Choice(MODELS), required=True, help="The data type to check against."
+)
 @click.option(
     "--format",
     "form",
@@ -35,13 +37,13 @@ MODELS = ("register", "cas-register", "key-value", "set", "append")
 @click.option(
     "--keyed/--not-keyed",
     default=None,
-    help="Values are pairs [key value], or not; found out when not said.",
+    help="Whether values are [key value] pairs; detected by default.",
 )
-@click.option("--strict-cas", is_flag=True, help="A failed cas saw another value.")
+@click.option("--strict-cas", is_flag=True, help="Assume that a failed cas saw a different value.")
 @click.option(
     "--initial",
     metavar="VALUE",
-    help='What is there before the first write, in EDN; "" is the empty text. [default: nil]',
+    help='The value before the first write, in EDN; "" is the empty string. [default: nil]',
 )
 @click.option(
     "--timeout",
@@ -59,7 +61,7 @@ MODELS = ("register", "cas-register", "key-value", "set", "append")
     default=2048.0,
     show_default=True,
     metavar="MIB",
-    help="Give up, unknown, when this process has grown so large.",
+    help="Stop with the result unknown when this process uses this much memory.",
 )
 def check(
     history: Path,
@@ -71,13 +73,13 @@ def check(
     timeout_s: float,
     memory_mib: float,
 ) -> None:
-    """Judge whether a HISTORY of concurrent operations is linearizable.
+    """Check whether a HISTORY of concurrent operations is linearizable.
 
     A transaction (:txn with :append, :r, :w) is one operation if it stays on one key; over several
     keys it is refused. A HISTORY of - is standard input.
 
-    Exits with 0 when it is, 1 when it is not, 2 for a file that is no history and 3 when it is
-    unknown: time or memory did not suffice to decide.
+    Exit codes: 0 linearizable, 1 not linearizable, 2 invalid history file, 3
+    unknown (out of time or memory).
     """
     expired = _budget(timeout_s, memory_mib)
     specification = _specification(model, initial, strict_cas=strict_cas)
@@ -173,7 +175,7 @@ def _specification(model: str, initial: str | None, *, strict_cas: bool) -> "lin
         except linearizability.EdnError as error:
             raise click.UsageError(f"--initial: {error}") from None
         if first is not None and not isinstance(first, int | float | str | bool):
-            raise click.UsageError(f"--initial: {initial} is no scalar")
+            raise click.UsageError(f"--initial: {initial} is not a scalar")
     if model == "register":
         return linearizability.Register(first)
     if model == "cas-register":

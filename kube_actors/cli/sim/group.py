@@ -12,7 +12,7 @@ from kube_actors.cli.sim.shrink import shrink
 
 @click.group()
 def sim() -> None:
-    """Replay whole clusters from a seed, and find what is wrong with them."""
+    """Simulate whole clusters deterministically from a seed, and check their invariants."""
 
 
 for _command in (list_scenarios, run, replay, shrink, check, mutants):

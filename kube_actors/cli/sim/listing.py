@@ -10,8 +10,8 @@ from kube_actors.cli.sim.options import import_modules, import_option
 
 
 @click.command("list")
-@click.option("--properties", is_flag=True, help="The properties that are checked, too.")
-@click.option("--verbs", is_flag=True, help="The faults that a schedule may name, too.")
+@click.option("--properties", is_flag=True, help="Also list the invariants that are checked.")
+@click.option("--verbs", is_flag=True, help="Also list the faults that a schedule may use.")
 @import_option
 def list_scenarios(properties: bool, verbs: bool, modules: tuple[str, ...]) -> None:
     """List the scenarios."""
@@ -37,7 +37,7 @@ def list_scenarios(properties: bool, verbs: bool, modules: tuple[str, ...]) -> N
     if verbs:
         echo("", "raft-…: a target is a member, such as 1; a link is two, such as 1>2", "")
         _list_verbs(RULES)
-        echo("", "store…: a target is a place, such as store/1", "")
+        echo("", "store…: a target is a member slot, such as store/1", "")
         _list_verbs(STORE_VERBS)
         echo("", "cluster…: a target is a machine or an actor, such as master/1 or store/1", "")
         _list_verbs(VERBS)

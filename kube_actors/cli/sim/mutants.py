@@ -16,19 +16,19 @@ from kube_actors.cli.sim.options import FOUND_EXIT
 @click.option(
     "--world",
     type=click.Choice(["raft", "store", "cluster"]),
-    help="Only of this world. [default: all]",
+    help="Only this simulation's mutants. [default: all]",
 )
 @click.option(
     "--seeds",
     type=click.IntRange(1),
     metavar="N",
-    help="Plant each and run up to N seeds of its scenario, until a promise breaks.",
+    help="Inject each mutant and run up to N seeds of its scenario, until an invariant fails.",
 )
 @click.option("--json", "as_json", is_flag=True, help="One JSON document instead of lines.")
 def mutants(names: tuple[str, ...], world: str | None, seeds: int | None, as_json: bool) -> None:
-    """List the bugs that can be planted; with --seeds, hunt them and give the score.
+    """List the injectable bugs (mutants); with --seeds, search for each and print the score.
 
-    Each is planted in this process alone, and taken out again. One that is harmless must survive.
+    Each is injected only in this process, and removed afterwards. A harmless one must survive.
 
     Exits with 1 if one was not found, or a harmless one was.
     """

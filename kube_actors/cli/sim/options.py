@@ -20,10 +20,14 @@ INTERRUPTED_EXIT = 130
 SEED = click.IntRange(0)
 SEED.name = "seed"
 scenario_option = click.option(
-    "--scenario", default="raft-5", show_default=True, help="Which one; see `sim list`."
+    "--scenario", default="raft-5", show_default=True, help="Scenario name; see `sim list`."
 )
 import_option = click.option(
-    "--import", "modules", multiple=True, metavar="MODULE", help="Where scenarios of yours are."
+    "--import",
+    "modules",
+    multiple=True,
+    metavar="MODULE",
+    help="Import a module that registers your own scenarios.",
 )
 
 

@@ -49,7 +49,7 @@ class Progress:
         if campaign.interrupted:
             echo("stopped: what was found so far", err=True)
         elif len(campaign.found) >= self.findings_max and campaign.seeds < self.total:
-            text = f"stopped at {len(campaign.found)} findings: --findings-max lets it go on"
+            text = f"stopped at {len(campaign.found)} findings: raise --findings-max to continue"
             echo(text, err=True)
         tell_events(campaign)
         for run in campaign.found:

@@ -27,7 +27,9 @@ from kube_actors.cli.sim.options import (
 @click.option("--schedule", type=InputPath())
 @click.option("--report", type=click.Path(dir_okay=False, path_type=Path), metavar="FILE.html")
 @click.option("--trace", type=click.Path(dir_okay=False, path_type=Path), metavar="FILE.json")
-@click.option("--faults", is_flag=True, help="Print the schedule, to be changed and given again.")
+@click.option(
+    "--faults", is_flag=True, help="Print the fault schedule, to edit and pass to --schedule."
+)
 @import_option
 def replay(
     seed: int,
@@ -38,7 +40,7 @@ def replay(
     faults: bool,
     modules: tuple[str, ...],
 ) -> None:
-    """Run one SEED again, and write down what happened."""
+    """Rerun one SEED, optionally writing a report and a trace."""
     from kube_actors.simulation.report import html, perfetto
 
     import_modules(modules)

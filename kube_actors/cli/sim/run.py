@@ -22,10 +22,15 @@ from kube_actors.cli.sim.reports import write_pages
 
 @click.command()
 @click.option("--seeds", default="0..99", show_default=True, metavar="FIRST..LAST")
-@click.option("--scenario", "scenarios", multiple=True, help="[default: all of raft-…]")
+@click.option(
+    "--scenario",
+    "scenarios",
+    multiple=True,
+    help="Scenario to run; may be repeated. [default: all of raft-…]",
+)
 @click.option("--jobs", default=1, show_default=True, type=click.IntRange(1, 256))
 @click.option(
-    "--report", type=click.Path(file_okay=False, path_type=Path), help="Write HTML pages here."
+    "--report", type=click.Path(file_okay=False, path_type=Path), help="Write HTML reports here."
 )
 @click.option(
     "--limit",
@@ -33,7 +38,7 @@ from kube_actors.cli.sim.reports import write_pages
     default=120.0,
     show_default=True,
     type=Limit(),
-    help="Seconds after which a run is taken for hung.",
+    help="Seconds after which a run counts as hung.",
 )
 @click.option("--findings-max", default=20, show_default=True, type=click.IntRange(1))
 @click.option(
@@ -42,12 +47,12 @@ from kube_actors.cli.sim.reports import write_pages
     default=30.0,
     show_default=True,
     type=Limit(zero_okay=True),
-    help="Seconds for making failing schedules smaller.",
+    help="Seconds to spend shrinking failing schedules.",
 )
 @click.option(
     "--seek-rare",
     is_flag=True,
-    help="As many runs, of scenarios chosen by what has hardly happened yet.",
+    help="Keep the number of runs, but favour scenarios that reach rarely covered events.",
 )
 @import_option
 def run(
@@ -61,9 +66,9 @@ def run(
     seek_rare: bool,
     modules: tuple[str, ...],
 ) -> None:
-    """Run many seeds and say which promises were broken, and what happened how often.
+    """Run many seeds, and report invariant violations and coverage counts.
 
-    A run follows from its scenario and seed alone, also when --seek-rare chose it.
+    A run depends only on its scenario and seed, even when --seek-rare chose it.
     """
     try:
         chosen = simulation.parse_seeds(seeds)

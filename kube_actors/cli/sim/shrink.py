@@ -26,7 +26,9 @@ from kube_actors.cli.sim.options import (
 @click.argument("seed", type=SEED)
 @scenario_option
 @click.option("--schedule", type=InputPath())
-@click.option("--out", type=click.Path(dir_okay=False, path_type=Path), help="Write it here.")
+@click.option(
+    "--out", type=click.Path(dir_okay=False, path_type=Path), help="Write the shrunk schedule here."
+)
 @click.option("--time", "time_s", default=60.0, show_default=True, type=Limit())
 @import_option
 def shrink(
@@ -45,7 +47,9 @@ def shrink(
     if out is not None:
         check_writable(out)
     if not outcome.findings:
-        raise click.UsageError(f"seed {seed} of {scenario} breaks no promise: nothing to shrink")
+        raise click.UsageError(
+            f"seed {seed} of {scenario} violates no invariant: nothing to shrink"
+        )
     smaller = simulation.shrink_schedule(
         outcome,
         lambda other: found.run(seed, schedule=other),

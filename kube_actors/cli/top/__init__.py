@@ -10,7 +10,7 @@ from kube_actors.cli.default_directory import Kubeconfig, kubeconfig_option
 @click.command()
 @kubeconfig_option
 def top(kubeconfig: Kubeconfig) -> None:
-    """Follow masters, nodes and pods of a running `up`, go back in time, and break things."""
+    """Watch masters, nodes and pods of a running `up`, browse history, and inject faults."""
     if find_spec("textual") is None:
         raise click.ClickException("top needs the extra kube-actors[tui]; or try status --watch")
     from kube_actors.cli.remote import ask

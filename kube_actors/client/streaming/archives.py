@@ -64,7 +64,7 @@ def unpack(archive: IO[bytes], name: str, target: Path) -> None:
             for member, path, same in placed:
                 _write(opened, member, path, same)
     except (tarfile.TarError, RecursionError, MemoryError, OverflowError) as error:
-        raise ValueError(f"what the pod's tar sent is no archive: {error!r}") from None
+        raise ValueError(f"the output of the pod's tar is not a valid archive: {error!r}") from None
 
 
 def _listed(opened: tarfile.TarFile, archive: IO[bytes]) -> Iterator[tarfile.TarInfo]:
@@ -90,7 +90,7 @@ def _placed(
     def below(path: str) -> Path:
         first, *rest = PurePosixPath(path).parts or ("",)
         if first != name or ".." in rest:
-            raise ValueError(f"the pod sent {path!r}, which is no part of {name!r}")
+            raise ValueError(f"the pod sent {path!r}, which is not part of {name!r}")
         return target.joinpath(*rest)
 
     if not (member.isdir() or member.islnk() or member.isreg()) or member.issparse():
@@ -100,7 +100,7 @@ def _placed(
         raise ValueError(f"the pod sent a link to {member.linkname!r}, but not that file")
     for each in (path, *path.parents[: len(path.parts) - len(target.parts)]):
         if not each.is_file() and each.exists() and (each.is_symlink() or not each.is_dir()):
-            raise FileExistsError(f"{each} is there, and neither a file nor a directory itself")
+            raise FileExistsError(f"{each} exists and is neither a file nor a real directory")
     if not member.isdir():
         files.add(path)
     return member, path, same

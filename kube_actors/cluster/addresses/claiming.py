@@ -33,7 +33,7 @@ def claimed_plan(config: ClusterConfig, seed: int) -> Iterator[AddressPlan]:
     if config.data_dir is None or not (config.data_dir / "store").exists():
         keep_number(config.data_dir, "ip-version", version)
     elif (made := kept_number(config.data_dir, "ip-version") or 4) != version:
-        raise InvalidConfig(f"{config.data_dir} was made with IPv{made} first: keep to that")
+        raise InvalidConfig(f"{config.data_dir} was made with IPv{made} first: use that family")
     if all(node.runtime == "simulated" for node in config.nodes):
         yield SIMULATED_PLAN.in_family(ipv6=ipv6)
         return
@@ -44,7 +44,7 @@ def claimed_plan(config: ClusterConfig, seed: int) -> Iterator[AddressPlan]:
         kept is not None
         and (kept_number(config.data_dir, "network") or _FIRST["loopback"]) != first
     ):
-        raise InvalidConfig(f"{config.data_dir} was made with the other pod network: keep to that")
+        raise InvalidConfig(f"{config.data_dir} was made with the other pod network: use that one")
     claim = _claim(kept, seed)
     try:
         if claim.block != kept:

@@ -33,7 +33,7 @@ def dns_sockets(
     try:
         sockets = open_sockets(plan.dns_address, make)
     except OSError as error:
-        logger.warning("the cluster's names are not answered: %s: %s", plan.dns_address, error)
+        logger.warning("cluster DNS is not available: %s: %s", plan.dns_address, error)
         yield None
         return
     try:
@@ -103,9 +103,7 @@ async def insist(client: Client, wanted: Object) -> None:
                     await client.delete(await client.kind_of(wanted), name, namespace)
                 continue
             if 400 <= error.code < 500 and error.code not in (408, 409, 429):
-                logger.warning(
-                    "the cluster goes without its %s %s: %s", wanted["kind"], name, error
-                )
+                logger.warning("continuing without the %s %s: %s", wanted["kind"], name, error)
                 return
         except ActorError:
             pass

@@ -31,7 +31,7 @@ from kube_actors.proxy.policies import USER, Peer, run_network_policies
 
 _API_PORT = 6443
 _DNS_START_S = 30.0
-_NO_POLICIES = 'NetworkPolicies are not enforced here: that takes the pod network "namespaces"'
+_NO_POLICIES = 'NetworkPolicies are not enforced here: that needs the pod network "namespaces"'
 _RIGHTS = f"""
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

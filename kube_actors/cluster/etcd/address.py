@@ -68,7 +68,7 @@ class EtcdListen:
         if scheme != "https" and not insecure:
             raise InvalidConfig(
                 f"{option} {text} would let every process of this machine, pods too, read and "
-                f"write everything: use unix:PATH or https://{rest}, or say {opt_in}"
+                f"write everything: use unix:PATH or https://{rest}, or pass {opt_in}"
             )
         return cls(host.strip("[]"), int(port), scheme == "https", subjects=subjects, option=option)
 

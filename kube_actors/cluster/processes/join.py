@@ -101,7 +101,7 @@ def parse_join(given: Sequence[str]) -> Join:
             raise InvalidConfig(f"--join names {name} twice: every master has one address")
         endpoint = parse_endpoint(where, f"--join {text}")
         if endpoint[1] == 0:
-            raise InvalidConfig(f"--join {text}: the others must know the port, 0 says nothing")
+            raise InvalidConfig(f"--join {text}: the others must know the port, so it cannot be 0")
         masters[name] = endpoint
     if len(set(masters.values())) < len(masters):
         raise InvalidConfig("two masters have the same address in --join: give each its own")

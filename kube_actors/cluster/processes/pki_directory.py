@@ -69,7 +69,7 @@ class PkiDirectory:
         """
         directory = cls(path)
         if path.exists() and (not path.is_dir() or any(path.iterdir())):
-            raise PkiRefused(f"{path} is not empty: nothing is overwritten, choose another place")
+            raise PkiRefused(f"{path} is not empty: nothing is overwritten, choose another path")
         make_private_directory(path)
         # One that was there, empty, may have been made for everybody.
         path.chmod(0o700)
@@ -105,7 +105,7 @@ class PkiDirectory:
             )
         if (self.path / f"{name}.crt").exists() or (self.path / f"{name}.key").exists():
             raise PkiRefused(
-                f"{self.path / name}.crt is there already: remove it and its key to issue anew"
+                f"{self.path / name}.crt already exists: remove it and its key to reissue it"
             )
         authority = self._pair("ca")
         pair = issue_process(
@@ -233,7 +233,7 @@ class PkiDirectory:
         try:
             return x509.load_pem_x509_certificate(self._read(path.name))
         except ValueError as error:
-            raise PkiRefused(f"{path} is no certificate ({error})") from error
+            raise PkiRefused(f"{path} is not a valid certificate ({error})") from error
 
     def _check_format(self) -> None:
         if problem := format_problem(self.path):
@@ -264,7 +264,7 @@ class PkiDirectory:
         try:
             descriptor = private_opener(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL)
         except FileExistsError:
-            raise PkiRefused(f"{path} is there already: nothing is overwritten") from None
+            raise PkiRefused(f"{path} already exists: nothing is overwritten") from None
         except OSError as error:
             raise PkiRefused(f"cannot write {path}: {error.strerror}") from error
         with os.fdopen(descriptor, "wb") as file_:

@@ -23,7 +23,7 @@ def refusals(network: Network) -> list[str]:
     if any("may not have" in text for text in found.values()):
         said.append(
             "was it removed from the group, or is it missing in their --join? `kube-actors store "
-            "members` shows who belongs; whoever was removed comes back with `kube-actors store "
-            "add NAME`, under the number that this says, and an empty --data-dir"
+            "members` lists the members; a removed master rejoins with `kube-actors store "
+            "add NAME`, the number that it prints, and an empty --data-dir"
         )
     return said

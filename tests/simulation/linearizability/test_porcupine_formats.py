@@ -119,7 +119,7 @@ def test_a_register_begins_with_what_is_said(tmp_path: Path, initial: str, code:
     [
         ("set", "1", "--initial is for registers and key-value, not for set"),
         ("register", "1 2", "--initial: 1:1: 2 values, expected one"),
-        ("register", "[1]", "--initial: [1] is no scalar"),
+        ("register", "[1]", "--initial: [1] is not a scalar"),
         ("register", '"a', "--initial: 1:1: a text that never ends"),
     ],
 )
