@@ -16,8 +16,8 @@ import anyio
 from benchmarks.harness.report import Row, publish
 from kube_actors.dns import open_sockets
 from kube_actors.dns.records import ServiceRecord, SliceRecord
-from kube_actors.dns.resolver import Answering
-from kube_actors.dns.response_cache import Answers
+from kube_actors.dns.resolver import QueryHandler
+from kube_actors.dns.response_cache import ResponseCache
 from kube_actors.dns.sockets import serve_udp
 from kube_actors.dns.upstreams import Upstreams
 from kube_actors.dns.zone import Zone
@@ -77,9 +77,9 @@ async def _asked(port: int, count: int, names: int) -> tuple[float, float]:
 
 async def measure(questions: int, services: int) -> list[Row]:
     sockets = open_sockets("127.0.0.1")
-    answers = Answers(time.monotonic)
+    answers = ResponseCache(time.monotonic)
     zone = Zone("cluster.local", "127.0.0.1", Services())
-    answering = Answering(zone, answers, Upstreams((), None))  # type: ignore[arg-type]
+    answering = QueryHandler(zone, answers, Upstreams((), None))  # type: ignore[arg-type]
     sockets.udp.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 20)
     async with anyio.create_task_group() as tasks:
         serve = partial(serve_udp, sockets.udp, answers.find, answering.answer)

@@ -6,19 +6,22 @@ Every message crosses as msgpack bytes over a ``Network`` that can be broken on 
 asyncio and trio, and imports nothing else of this package.
 """
 
+from typing import TYPE_CHECKING
+
+from kube_actors._compat_hooks import old_names
 from kube_actors.actor.address import Address
 from kube_actors.actor.errors import (
     ActorCrashed,
     ActorEnded,
     ActorError,
     DeadlineExceeded,
+    ExternalError,
     MalformedMessage,
-    OutsideTrouble,
     Overloaded,
     Unreachable,
 )
-from kube_actors.actor.event_log import event_of, log_event, spell
-from kube_actors.actor.loop import Clock, Parking
+from kube_actors.actor.event_log import event_of, format_field, log_event
+from kube_actors.actor.loop import Clock, WaitQueue
 from kube_actors.actor.memory_network import MemoryNetwork
 from kube_actors.actor.message import Blob, message, register
 from kube_actors.actor.messaging import (
@@ -31,15 +34,15 @@ from kube_actors.actor.messaging import (
     decode,
     encode,
 )
-from kube_actors.actor.metrics import Histogram, Metrics, MetricsText, ReadMetrics, read_meanings
+from kube_actors.actor.metrics import Histogram, Metrics, MetricsText, ReadMetrics, read_help_texts
 from kube_actors.actor.supervision import (
     Actor,
     ActorSystem,
-    Answering,
     Child,
     ChildStatistics,
     Escalated,
     InjectedCrash,
+    OnDemandHandler,
     Restart,
     State,
     Strategy,
@@ -47,7 +50,7 @@ from kube_actors.actor.supervision import (
     SupervisorStatistics,
     Tasks,
     Workers,
-    tell_metrics,
+    serve_metrics,
 )
 from kube_actors.actor.tcp import TcpConfig, TcpNetwork, Tls, mutual_tls
 
@@ -63,7 +66,7 @@ __all__ = [
     "ActorError",
     "ActorSystem",
     "Address",
-    "Answering",
+    "OnDemandHandler",
     "Blob",
     "Child",
     "ChildStatistics",
@@ -81,10 +84,10 @@ __all__ = [
     "Network",
     "ONE_FOR_ALL",
     "ONE_FOR_ONE",
-    "OutsideTrouble",
+    "ExternalError",
     "Overflow",
     "Overloaded",
-    "Parking",
+    "WaitQueue",
     "ReadMetrics",
     "REST_FOR_ONE",
     "Restart",
@@ -105,8 +108,11 @@ __all__ = [
     "log_event",
     "message",
     "mutual_tls",
-    "read_meanings",
+    "read_help_texts",
     "register",
-    "spell",
-    "tell_metrics",
+    "format_field",
+    "serve_metrics",
 ]
+
+if not TYPE_CHECKING:
+    __getattr__ = old_names(__name__)

@@ -24,7 +24,7 @@ class ActorError(Exception):
         return ", ".join(f"{name}={getattr(self, name)!r}" for name in fields)
 
 
-class OutsideTrouble(Exception):
+class ExternalError(Exception):
     """Base of what an actor ends with when its program is not at fault: a full disk, say.
 
     Its supervisor tells it in one line, without a traceback, and once however often the next

@@ -20,7 +20,7 @@ def log_event(
 ) -> None:
     """Log one event, if anybody listens; ``event`` is a fact such as ``member-lost``."""
     if logger.isEnabledFor(level) and logger.hasHandlers():
-        words = " ".join((component, event, *map(spell, fields.items())))
+        words = " ".join((component, event, *map(format_field, fields.items())))
         # The words are no format: a field may hold anything.
         logger.log(level, "%s", words, extra=event_of(component, event, **fields))
 
@@ -30,7 +30,7 @@ def event_of(component: str, event: str, **fields: Any) -> dict[str, Any]:
     return {"component": component, "event": event, "fields": fields}
 
 
-def spell(field: tuple[str, Any]) -> str:
+def format_field(field: tuple[str, Any]) -> str:
     """Write a field as ``name=value``, in quotes where the value would be read as more."""
     name, value = field
     text = str(value)

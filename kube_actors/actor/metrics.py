@@ -136,7 +136,7 @@ class Metrics:
         return MetricsText(Blob(self.exposition().encode()))
 
 
-def read_meanings(table: str) -> dict[str, str]:
+def read_help_texts(table: str) -> dict[str, str]:
     """Read a table with a line for each name: the name, then what it says."""
     return {name: text.strip() for name, _, text in (x.partition(" ") for x in table.split("\n"))}
 

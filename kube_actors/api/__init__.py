@@ -5,8 +5,18 @@ which is read once on first use). Objects are plain JSON dictionaries and are ne
 result shares its unchanged parts with the input.
 """
 
+from typing import TYPE_CHECKING
+
+from kube_actors._compat_hooks import old_names
 from kube_actors.api import discovery, errors, names
-from kube_actors.api.addresses import CNI_LABEL, ip_family, stacked, twin, untwinned, with_port
+from kube_actors.api.addresses import (
+    CNI_LABEL,
+    ip_family,
+    ipv6_counterpart,
+    stacked,
+    untwinned,
+    with_port,
+)
 from kube_actors.api.amounts import (
     Amounts,
     in_units,
@@ -93,7 +103,7 @@ __all__ = [
     "is_simulated_pod",
     "simulated_ingress",
     "stacked",
-    "twin",
+    "ipv6_counterpart",
     "Amounts",
     "BUILTIN",
     "Cause",
@@ -151,3 +161,6 @@ __all__ = [
     "unauthorized",
     "with_resources",
 ]
+
+if not TYPE_CHECKING:
+    __getattr__ = old_names(__name__)

@@ -1,8 +1,8 @@
 """IP families, and the mapping from IPv4 to IPv6 addresses in a dual-stack cluster.
 
-Each IPv4 address and CIDR of a node or pod has an IPv6 counterpart (``twin``): the same 32 bits
-under one unique local prefix (RFC 4193). So IPv6 addresses need no allocation, release or recovery
-of their own.
+Each IPv4 address and CIDR of a node or pod has an IPv6 counterpart (``ipv6_counterpart``): the same
+32 bits under one unique local prefix (RFC 4193). So IPv6 addresses need no allocation, release or
+recovery of their own.
 """
 
 from ipaddress import IPv4Address, IPv6Address
@@ -17,7 +17,7 @@ def ip_family(address: str) -> str:
     return "IPv6" if ":" in address else "IPv4"
 
 
-def twin(address: str) -> str:
+def ipv6_counterpart(address: str) -> str:
     """Return the IPv6 counterpart of an IPv4 address or CIDR; IPv6 input is returned unchanged.
 
     Raises ValueError.
@@ -43,4 +43,4 @@ def with_port(host: str, port: int | str) -> str:
 
 def stacked(address: str, dual_stack: bool) -> tuple[str, ...]:
     """Return an address or CIDR, followed by its IPv6 counterpart if ``dual_stack``."""
-    return (address, twin(address)) if dual_stack and address else (address,)
+    return (address, ipv6_counterpart(address)) if dual_stack and address else (address,)

@@ -5,7 +5,7 @@ Values are formatted as in Go, because people compare the messages.
 """
 
 import json
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
 from attrs import frozen
@@ -160,3 +160,10 @@ def aggregate(messages: Iterable[str]) -> str:
     """Join as Go's aggregate error does: ``a`` alone, ``[a, b]`` for several, no repetitions."""
     unique = list(dict.fromkeys(messages))
     return unique[0] if len(unique) == 1 else f"[{', '.join(unique)}]"
+
+
+Tree = dict[str, Any]
+"""A JSON object under validation."""
+
+Causes = Iterator[Cause]
+"""The field errors that a validator yields."""

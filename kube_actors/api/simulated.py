@@ -8,7 +8,7 @@ from collections.abc import Container, Mapping
 from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network
 from typing import Any
 
-from kube_actors.api.addresses import CNI_LABEL, twin
+from kube_actors.api.addresses import CNI_LABEL, ipv6_counterpart
 
 SIMULATE_PREFIX = "simulate.kube-actors.dev/"
 """The prefix of every annotation that scripts simulated behaviour."""
@@ -17,7 +17,9 @@ RUNTIME_LABEL = "kube-actors.dev/runtime"
 KWOK_NODE = ("kwok.x-k8s.io/node", "fake")
 """The annotation of a Node that has no kubelet and is played by KWOK's stages."""
 
-_LOCAL = tuple(map(ip_network, ("127.0.0.0/8", "::1", "240.0.0.0/8", twin("240.0.0.0/8"))))
+_LOCAL = tuple(
+    map(ip_network, ("127.0.0.0/8", "::1", "240.0.0.0/8", ipv6_counterpart("240.0.0.0/8")))
+)
 """Loopback, and the reserved block from which network namespaces take their addresses."""
 _INGRESS_V4, _INGRESS_V6 = IPv4Address("241.0.0.0"), IPv6Address("2001:db8::")
 

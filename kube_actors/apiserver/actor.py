@@ -34,7 +34,7 @@ from kube_actors.apiserver.bootstrap import (
 from kube_actors.apiserver.cache import ReadIndex, WatchCache, run_feed
 from kube_actors.apiserver.config import ApiServerConfig
 from kube_actors.apiserver.custom import ServedKinds
-from kube_actors.apiserver.endpoints import Door
+from kube_actors.apiserver.endpoints import ChannelServer
 from kube_actors.apiserver.housekeeping import run_bookmarks, run_compaction
 from kube_actors.apiserver.metrics import MEANINGS, MeasuredStore, RequestCounts
 from kube_actors.apiserver.oidc import id_tokens
@@ -79,7 +79,7 @@ async def run_apiserver(
         actor.spawn(run_api_services, server, name="api-services")
     if serving is not None:
         serving(server)
-    door = Door(actor, server)
+    door = ChannelServer(actor, server)
     actor.spawn(door.run_sweep, name="sweep")
     with guard_addresses(SimulatedAddresses(server.cache).owner):
         while True:

@@ -19,7 +19,7 @@ def digest(body: bytes, *terms: str) -> bytes:
     return blake2b(body, digest_size=16, key=blake2b("\0".join(terms).encode()).digest()).digest()
 
 
-class Intents:
+class NoOpApplyCache:
     """An apiserver's last ``INTENTS_MAX`` no-op applies, each with the state that it matched."""
 
     def __init__(self) -> None:

@@ -18,30 +18,30 @@ from kube_actors.api import errors
 from kube_actors.api.manifest import decode_json_body, decode_yaml
 from kube_actors.apiserver import protobuf
 from kube_actors.apiserver.audit import (
-    Asked,
+    AuditAttributes,
+    AuditEventBuilder,
     AuditWriter,
     Decision,
     Stage,
-    Trail,
     decide,
     holds_secrets,
 )
 from kube_actors.apiserver.auth import Attributes
 from kube_actors.apiserver.decoding import decode_body, is_heavy_body
 from kube_actors.apiserver.request import (
-    Answer,
     AnyAnswer,
-    PiecesAnswer,
-    ProxyAnswer,
+    ApiServerResponse,
+    ChunkedResponse,
+    ProxyResponse,
     Request,
-    StreamAnswer,
-    TalkAnswer,
+    SessionResponse,
+    StreamResponse,
     User,
-    WatchAnswer,
+    WatchResponse,
 )
 from kube_actors.apiserver.server import Server
-from kube_actors.apiserver.side_thread import LIGHT_BYTES
 from kube_actors.apiserver.target import Target
+from kube_actors.apiserver.worker_thread import LIGHT_BYTES
 
 T = TypeVar("T")
 _DECISION = "authorization.k8s.io/decision"
@@ -79,7 +79,7 @@ class Audit:
         self._target = target
         self._id = request.audit_id or server.uid()
         self._received_at = server.clock.micro_timestamp()
-        self._trail: Trail | None = None
+        self._trail: AuditEventBuilder | None = None
         self._user: User | None = None
         self._panicked = False
         self._finished = False
@@ -135,7 +135,7 @@ class Audit:
         if self._trail.wants_request or self._target.verb == "create":
             await self._note_request(self._trail)
         await self._note_answer(self._trail, answer)
-        if isinstance(answer, Answer | PiecesAnswer):
+        if isinstance(answer, ApiServerResponse | ChunkedResponse):
             if self._target.is_long_running:
                 await self._log("ResponseStarted")
             await self._complete()
@@ -143,15 +143,15 @@ class Audit:
         return await self._streamed(answer)
 
     async def _streamed(
-        self, answer: WatchAnswer | StreamAnswer | TalkAnswer | ProxyAnswer
+        self, answer: WatchResponse | StreamResponse | SessionResponse | ProxyResponse
     ) -> AnyAnswer:
-        if isinstance(answer, StreamAnswer):
+        if isinstance(answer, StreamResponse):
             await self._log("ResponseStarted")
             return attrs.evolve(answer, chunks=self._followed(answer.chunks))
-        if isinstance(answer, TalkAnswer):
+        if isinstance(answer, SessionResponse):
             await self._log("ResponseStarted")
             return attrs.evolve(answer, talk=self._followed(answer.talk))
-        if isinstance(answer, ProxyAnswer):
+        if isinstance(answer, ProxyResponse):
             await self._log("ResponseStarted")
             return attrs.evolve(answer, relayed=self._followed(answer.relayed))
         answer = attrs.evolve(answer, ended=self._finish)
@@ -178,15 +178,15 @@ class Audit:
     async def _unauthenticated(self, answer: AnyAnswer) -> None:
         """Log a credential that was shown and refused, as kube-apiserver does: in one stage."""
         self._trail = self._begin(None)
-        if self._trail is None or not isinstance(answer, Answer):
+        if self._trail is None or not isinstance(answer, ApiServerResponse):
             return
         self._finished = True
         await self._note_answer(self._trail, answer)
         await self._log("ResponseStarted")
 
-    def _begin(self, user: User | None) -> Trail | None:
+    def _begin(self, user: User | None) -> AuditEventBuilder | None:
         target = self._target
-        asked = Asked(
+        asked = AuditAttributes(
             verb=target.verb,
             path=target.path,
             user=user.name if user else "",
@@ -200,7 +200,7 @@ class Audit:
         decision: Decision = decide(self._writer.policy, asked)
         if decision.level == "None":
             return None
-        return Trail(decision, self._event(user), secretive=is_secret(target))
+        return AuditEventBuilder(decision, self._event(user), secretive=is_secret(target))
 
     def _event(self, user: User | None) -> dict[str, Any]:
         request, target = self._request, self._target
@@ -236,7 +236,7 @@ class Audit:
         except (ValueError, MemoryError, errors.StatusError):
             return None
 
-    async def _note_request(self, trail: Trail) -> None:
+    async def _note_request(self, trail: AuditEventBuilder) -> None:
         if not self._request.body or not self._target.is_resource:
             return
         body = await self._read(partial(_asked, self._request), heavy=is_heavy_body(self._request))
@@ -251,13 +251,13 @@ class Audit:
         if trail.wants_request and not _is_astray(body):
             trail.asked_for(body)
 
-    async def _note_answer(self, trail: Trail, answer: AnyAnswer) -> None:
+    async def _note_answer(self, trail: AuditEventBuilder, answer: AnyAnswer) -> None:
         if trail.wants_response and _is_long_list(self._target, answer):
             trail.annotate(_TRUNCATED, "true")
             trail.answered(200)
             return
-        if not isinstance(answer, Answer):
-            trail.answered(101 if isinstance(answer, TalkAnswer) else 200)
+        if not isinstance(answer, ApiServerResponse):
+            trail.answered(101 if isinstance(answer, SessionResponse) else 200)
             return
         body: Any = None
         if self._target.is_resource or answer.status >= 400:
@@ -304,9 +304,9 @@ def _info(user: User) -> dict[str, Any]:
 
 def _is_long_list(target: Target, answer: AnyAnswer) -> bool:
     """Say whether an answer is too long for the log. One object never is: padding hides nothing."""
-    if isinstance(answer, Answer) and target.verb in ("list", "deletecollection"):
+    if isinstance(answer, ApiServerResponse) and target.verb in ("list", "deletecollection"):
         return answer.status == 200 and len(answer.body) > _LIST_BYTES_MAX
-    return isinstance(answer, PiecesAnswer)
+    return isinstance(answer, ChunkedResponse)
 
 
 def _is_astray(body: Any) -> bool:
@@ -323,7 +323,7 @@ def _asked(request: Request) -> Any:
     return decode_json_body(request.body, find_duplicates=False).value
 
 
-def _tree(answer: Answer) -> Any:
+def _tree(answer: ApiServerResponse) -> Any:
     if answer.content_type == protobuf.MEDIA_TYPE:
         return protobuf.decode(answer.body)
     if "yaml" in answer.content_type:

@@ -9,14 +9,14 @@ from kube_actors.api import Kind, Object, errors
 from kube_actors.api.cel import Lengthy, in_one_piece
 from kube_actors.apiserver.cache import Form, ResourceCache, as_of
 from kube_actors.apiserver.custom import Conversion
-from kube_actors.apiserver.metrics import Waited
+from kube_actors.apiserver.metrics import WaitTimer
 from kube_actors.apiserver.objects import encode_value, to_served, to_stored
 from kube_actors.apiserver.output import PROTOBUF, Output, binary_form, form, recorded
-from kube_actors.apiserver.request import Answer, Request, User
+from kube_actors.apiserver.request import ApiServerResponse, Request, User
 from kube_actors.apiserver.server import Server
-from kube_actors.apiserver.side_thread import is_heavy
 from kube_actors.apiserver.target import Target
 from kube_actors.apiserver.transaction import KindChanged, Stored, unchanged
+from kube_actors.apiserver.worker_thread import is_heavy
 from kube_actors.store.messages import Compare
 
 T = TypeVar("T")
@@ -49,7 +49,7 @@ class Call:
     output: Output
     dry_run: bool
     warnings: list[str]
-    waited: Waited = attrs.field(factory=Waited)
+    waited: WaitTimer = attrs.field(factory=WaitTimer)
     heavy: bool = False
     conversion: Conversion | None = None
     pins: tuple[Compare, ...] = ()
@@ -142,13 +142,13 @@ class Call:
             lambda: encode_value(to_stored(self.kind, self.storage, obj)), stored
         )
 
-    def answer(self, stored: Stored, status: int = 200) -> Answer:
+    def answer(self, stored: Stored, status: int = 200) -> ApiServerResponse:
         """Answer with one stored object in the caller's form."""
         return self.answer_body(self.form().encode(stored.value, stored.revision), status)
 
-    def answer_body(self, body: bytes, status: int = 200) -> Answer:
+    def answer_body(self, body: bytes, status: int = 200) -> ApiServerResponse:
         """Answer JSON bytes; the pipeline makes YAML of them if that was asked for."""
-        return Answer(status, body, warnings=recorded(self.warnings))
+        return ApiServerResponse(status, body, warnings=recorded(self.warnings))
 
     async def aside(self, work: Callable[[], T], stored: bytes = b"") -> T:
         """Run pure ``work``, in the worker thread if the body or ``stored`` is large.

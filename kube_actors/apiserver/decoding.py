@@ -20,7 +20,7 @@ from kube_actors.api.schema import (
 )
 from kube_actors.apiserver import protobuf
 from kube_actors.apiserver.request import JSON, YAML, Request
-from kube_actors.apiserver.side_thread import HEAVY_BYTES, is_heavy
+from kube_actors.apiserver.worker_thread import HEAVY_BYTES, is_heavy
 
 ACCEPTED = (JSON, YAML, protobuf.MEDIA_TYPE)
 _YAML_TYPES = frozenset((YAML, "text/yaml", "application/x-yaml"))

@@ -24,21 +24,20 @@ from kube_actors.apiserver.auditing import Audit, begin_audit, is_secret
 from kube_actors.apiserver.auth import Attributes, authenticate, impersonate
 from kube_actors.apiserver.call import Call, unheard
 from kube_actors.apiserver.decoding import check_size, is_heavy_body, media_type
-from kube_actors.apiserver.metrics import Waited
+from kube_actors.apiserver.metrics import WaitTimer
 from kube_actors.apiserver.non_resource import routes
 from kube_actors.apiserver.output import encode, negotiate, plain_type, recorded
 from kube_actors.apiserver.request import (
     JSON,
-    Answer,
     AnyAnswer,
-    PiecesAnswer,
+    ApiServerResponse,
+    ChunkedResponse,
     Query,
     Request,
     User,
-    answer_error,
+    error_response,
 )
 from kube_actors.apiserver.server import Server
-from kube_actors.apiserver.side_thread import is_heavy
 from kube_actors.apiserver.subresources import bind, find_review, find_subresource
 from kube_actors.apiserver.target import Target, check_served, parse_target
 from kube_actors.apiserver.transaction import KindChanged, is_too_large, unchanged
@@ -60,6 +59,7 @@ from kube_actors.apiserver.verbs import (
     update,
     watch,
 )
+from kube_actors.apiserver.worker_thread import is_heavy
 from kube_actors.store.messages import (
     Compacted,
     Corrupt,
@@ -117,7 +117,7 @@ async def handle(server: Server, request: Request, bring: Bring | None = None) -
 async def _answer(
     server: Server, request: Request, target: Target, audit: Audit | None, bring: Bring | None
 ) -> AnyAnswer:
-    started_s, waited = server.clock.monotonic(), Waited()
+    started_s, waited = server.clock.monotonic(), WaitTimer()
     server.requests.begin(target)
     try:
         answer = await _serve(server, request, target, audit, bring, waited)
@@ -130,15 +130,15 @@ async def _answer(
         fault = _fault(request, target, error)
         if audit is not None:
             audit.panicked()
-        answer = answer_error(fault)
+        answer = error_response(fault)
     finally:
         server.requests.end(target)
     dry_run, code = request.query.has("dryRun"), getattr(answer, "status", 200)
     elapsed_s = server.clock.monotonic() - started_s
     sizes = server.requests.answered(target, code, elapsed_s, waited, dry_run=dry_run)
-    if sizes is not None and isinstance(answer, Answer):
+    if sizes is not None and isinstance(answer, ApiServerResponse):
         sizes.observe(len(answer.body))
-    elif sizes is not None and isinstance(answer, PiecesAnswer):
+    elif sizes is not None and isinstance(answer, ChunkedResponse):
         return attrs.evolve(answer, pieces=_measured(answer.pieces, sizes))
     return answer
 
@@ -172,9 +172,9 @@ def _tell(request: Request, target: Target, error: Exception) -> None:
     _log.error("%s %s failed: %s\n%s", request.method, request.path, name, where)
 
 
-def _refusal(request: Request, error: errors.StatusError) -> Answer:
+def _refusal(request: Request, error: errors.StatusError) -> ApiServerResponse:
     """Return the Status, in JSON for those who understand nothing else."""
-    answer = answer_error(error)
+    answer = error_response(error)
     body, written = encode(plain_type(request.accept), answer.body)
     return attrs.evolve(answer, body=body, content_type=written)
 
@@ -190,7 +190,7 @@ async def _serve(
     target: Target,
     audit: Audit | None,
     bring: Bring | None,
-    waited: Waited,
+    waited: WaitTimer,
 ) -> AnyAnswer:
     user = await authenticate(
         request.credentials, server.tokens, server.clock.now(), server.read_index.wait
@@ -238,7 +238,7 @@ async def _act(
     target: Target,
     user: User,
     audit: Audit | None,
-    waited: Waited,
+    waited: WaitTimer,
 ) -> AnyAnswer:
     """Run an authorized request's handler; raises ``KindChanged`` if it must be retried."""
     kind = check_served(target, request.method)
@@ -292,9 +292,9 @@ async def _in_time(handler: Handler, call: Call, limit_s: float) -> AnyAnswer:
 
 async def _written(call: Call, answer: AnyAnswer) -> AnyAnswer:
     """Return an answer that is JSON as YAML or protobuf, as the caller wants it."""
-    if isinstance(answer, PiecesAnswer) and answer.content_type == JSON:
+    if isinstance(answer, ChunkedResponse) and answer.content_type == JSON:
         answer = await answer.whole()
-    if not isinstance(answer, Answer) or answer.content_type != JSON:
+    if not isinstance(answer, ApiServerResponse) or answer.content_type != JSON:
         return answer
     work = partial(encode, call.output.media, answer.body)
     heavy = is_heavy(answer.body)

@@ -19,7 +19,7 @@ import attrs
 import orjson
 
 from kube_actors.api import Object, errors, quote, readonly
-from kube_actors.apiserver.cache import Refusal, Watcher
+from kube_actors.apiserver.cache import ErrorWatcher, Watcher
 
 JSON = "application/json"
 YAML = "application/yaml"
@@ -172,7 +172,7 @@ class Request:
 
 
 @readonly
-class Answer:
+class ApiServerResponse:
     """A whole response."""
 
     status: int
@@ -183,7 +183,7 @@ class Answer:
 
 
 @attrs.frozen
-class PiecesAnswer:
+class ChunkedResponse:
     """A long 200 response whose chunks are generated lazily, once.
 
     ``held_bytes`` estimates the memory that it alone holds until then. ``rewrite`` transforms each
@@ -197,18 +197,20 @@ class PiecesAnswer:
     headers: tuple[tuple[str, str], ...] = ()
     rewrite: Callable[[bytes], Awaitable[bytes]] | None = None
 
-    async def whole(self) -> Answer:
+    async def whole(self) -> ApiServerResponse:
         """Return it in one piece, for who takes nothing else; others run while it is made."""
         pieces = []
         for piece in self.pieces:
             pieces.append(await self.rewrite(piece) if self.rewrite else piece)
             if len(pieces) % PIECES_PER_STEP == 0:
                 await anyio.lowlevel.checkpoint()
-        return Answer(200, b"".join(pieces), self.content_type, self.warnings, self.headers)
+        return ApiServerResponse(
+            200, b"".join(pieces), self.content_type, self.warnings, self.headers
+        )
 
 
 @attrs.define(eq=False)
-class KeptPieces:
+class BufferedChunks:
     """Chunks that were encoded in advance, and their total size."""
 
     pieces: deque[bytes] = attrs.field(factory=deque, repr=False)
@@ -216,10 +218,10 @@ class KeptPieces:
 
 
 @attrs.frozen
-class WatchAnswer:
+class WatchResponse:
     """An open watch; the transport must call ``end`` when it is done."""
 
-    watcher: Watcher | Refusal
+    watcher: Watcher | ErrorWatcher
     timeout_s: float
     content_type: str = JSON
     warnings: tuple[str, ...] = ()
@@ -234,7 +236,7 @@ class WatchAnswer:
 
 
 @attrs.frozen
-class StreamAnswer:
+class StreamResponse:
     """Bytes as they come, from a stream that is opened by entering ``chunks``."""
 
     chunks: AbstractAsyncContextManager[AsyncIterator[bytes]]
@@ -242,7 +244,7 @@ class StreamAnswer:
     headers: tuple[tuple[str, str], ...] = ()
 
 
-class Talk(Protocol):
+class StreamingSession(Protocol):
     """An exec, attach or port-forward session with a process in a pod."""
 
     def output(self) -> AsyncGenerator[tuple[str, bytes], None]:
@@ -265,7 +267,7 @@ class Talk(Protocol):
 
 
 @attrs.frozen
-class TalkAnswer:
+class SessionResponse:
     """A streaming session that starts when ``talk`` is entered, which may raise ``StatusError``.
 
     It needs a connection upgrade. For a client without one, entering ``look`` reports any other
@@ -273,10 +275,10 @@ class TalkAnswer:
     port-forward, ``dial`` opens one session per connection, and ``ports`` come from the query.
     """
 
-    talk: AbstractAsyncContextManager[Talk]
-    look: AbstractAsyncContextManager[Talk]
+    talk: AbstractAsyncContextManager[StreamingSession]
+    look: AbstractAsyncContextManager[StreamingSession]
     streams: tuple[str, ...] = ()
-    dial: Callable[[str], AbstractAsyncContextManager[Talk]] | None = None
+    dial: Callable[[str], AbstractAsyncContextManager[StreamingSession]] | None = None
     ports: tuple[int, ...] = ()
     content_type: str = JSON
     warnings: tuple[str, ...] = ()
@@ -297,7 +299,7 @@ class Relayed:
 
 
 @attrs.frozen
-class ProxyAnswer:
+class ProxyResponse:
     """A response from a backend, fetched by entering ``relayed``, which may raise
     ``StatusError``.
     """
@@ -308,23 +310,30 @@ class ProxyAnswer:
     headers: tuple[tuple[str, str], ...] = ()
 
 
-AnyAnswer = Answer | PiecesAnswer | WatchAnswer | StreamAnswer | TalkAnswer | ProxyAnswer
+AnyAnswer = (
+    ApiServerResponse
+    | ChunkedResponse
+    | WatchResponse
+    | StreamResponse
+    | SessionResponse
+    | ProxyResponse
+)
 
 
-def answer_object(obj: Any, status: int = 200) -> Answer:
+def object_response(obj: Any, status: int = 200) -> ApiServerResponse:
     """Answer with a JSON tree."""
-    return Answer(status, orjson.dumps(obj))
+    return ApiServerResponse(status, orjson.dumps(obj))
 
 
-def answer_error(error: errors.StatusError) -> Answer:
+def error_response(error: errors.StatusError) -> ApiServerResponse:
     """Return an error's Status as a response, with Retry-After if the error has one."""
     headers: tuple[tuple[str, str], ...] = ()
     if error.retry_after_s:
         headers = (("retry-after", str(error.retry_after_s)),)
-    return Answer(error.code, orjson.dumps(error.status()), headers=headers)
+    return ApiServerResponse(error.code, orjson.dumps(error.status()), headers=headers)
 
 
-def answer_success(details: dict[str, Any] | None = None, *, code: int = 0) -> Answer:
+def success_response(details: dict[str, Any] | None = None, *, code: int = 0) -> ApiServerResponse:
     """Answer with a Status that says Success, and ``details`` or a ``code``."""
     status: dict[str, Any] = {
         "kind": "Status",
@@ -336,4 +345,4 @@ def answer_success(details: dict[str, Any] | None = None, *, code: int = 0) -> A
         status["details"] = details
     if code:
         status["code"] = code
-    return answer_object(status)
+    return object_response(status)

@@ -9,20 +9,20 @@ import attrs
 
 from kube_actors.actor import Clock, Metrics, StreamReader
 from kube_actors.api import Kind, Kinds
-from kube_actors.apiserver.admission import Turns
+from kube_actors.apiserver.admission import KeyedLock
 from kube_actors.apiserver.admission.policies import Policies
 from kube_actors.apiserver.admission.webhooks import AdmissionWebhooks
 from kube_actors.apiserver.aggregation import ApiServices, Forwarder
-from kube_actors.apiserver.apply_cache import Intents
+from kube_actors.apiserver.apply_cache import NoOpApplyCache
 from kube_actors.apiserver.audit import AuditWriter
 from kube_actors.apiserver.auth import NodeAuthorizer, Tokens
 from kube_actors.apiserver.cache import ReadIndex, ResourceCache, WatchCache
 from kube_actors.apiserver.config import ApiServerConfig
 from kube_actors.apiserver.custom import Conversion, ServedKinds
 from kube_actors.apiserver.metrics import RequestCounts
-from kube_actors.apiserver.request import KeptPieces
-from kube_actors.apiserver.side_thread import SideThread
+from kube_actors.apiserver.request import BufferedChunks
 from kube_actors.apiserver.webhooks import WebhookClient
+from kube_actors.apiserver.worker_thread import WorkerThread
 from kube_actors.store import Store
 
 OpenStream = Callable[[str, Any], StreamReader]
@@ -66,13 +66,13 @@ class Server:
     open_stream: OpenStream
     ask: Ask
     webhooks: WebhookClient
-    side_thread: SideThread = attrs.field(factory=SideThread)
+    side_thread: WorkerThread = attrs.field(factory=WorkerThread)
     policies: Policies = attrs.field(factory=Policies)
     admission_webhooks: AdmissionWebhooks = attrs.field(factory=AdmissionWebhooks)
     audit: AuditWriter | None = None
-    turns: Turns = attrs.field(factory=Turns)
-    intents: Intents = attrs.field(factory=Intents)
-    kept_lists: WeakSet[KeptPieces] = attrs.field(factory=WeakSet)
+    turns: KeyedLock = attrs.field(factory=KeyedLock)
+    intents: NoOpApplyCache = attrs.field(factory=NoOpApplyCache)
+    kept_lists: WeakSet[BufferedChunks] = attrs.field(factory=WeakSet)
 
     @property
     def kinds(self) -> Kinds:

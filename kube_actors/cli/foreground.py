@@ -12,8 +12,8 @@ from kube_actors.actor.loop import short_collections
 from kube_actors.cli.memory_guard import end_without_memory
 from kube_actors.cli.output import echo
 from kube_actors.cli.signals import until_signal
-from kube_actors.cluster import DirectoryRefused, InvalidConfig
-from kube_actors.cluster.processes import PkiRefused
+from kube_actors.cluster import DataDirectoryError, InvalidConfig
+from kube_actors.cluster.processes import PkiError
 
 NOTICE_S = 5.0
 """Interval between the checks that report what startup is waiting for."""
@@ -40,7 +40,7 @@ def run_until_signal(run: Callable[[], Awaitable[None]], *, backend: str, hint: 
         raise click.UsageError(_first(refused)) from None
     except* click.ClickException as failed:
         raise click.ClickException(_first(failed)) from None
-    except* (PkiRefused, DirectoryRefused) as failed:
+    except* (PkiError, DataDirectoryError) as failed:
         raise click.ClickException(_first(failed)) from None
     except* Escalated as failed:
         raise click.ClickException(_first(failed)) from None

@@ -11,7 +11,7 @@ import click
 from attrs import field, frozen
 
 from kube_actors.node.images import Image
-from kube_actors.serialization import Boundary, InputError, Malformed, read_document, shown
+from kube_actors.serialization import InputError, Malformed, StrictConverter, read_document, shown
 
 
 @frozen
@@ -24,7 +24,7 @@ class _Entry:
     stop_signal: int | str = "SIGTERM"
 
 
-_ENTRIES = Boundary(camel=True)
+_ENTRIES = StrictConverter(camel=True)
 
 
 def read_images(path: Path | None) -> dict[str, Image]:

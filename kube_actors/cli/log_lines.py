@@ -10,7 +10,7 @@ import logging
 from datetime import UTC, datetime
 from typing import Any
 
-from kube_actors.actor import spell
+from kube_actors.actor import format_field
 from kube_actors.serialization import printable
 
 
@@ -43,7 +43,7 @@ class TextLines(logging.Formatter):
         """Write one record."""
         component, event, fields = _event(record)
         line = " ".join(
-            (_time(record), record.levelname, component, event, *map(spell, fields.items()))
+            (_time(record), record.levelname, component, event, *map(format_field, fields.items()))
         )
         # Indented, so that an exception's message cannot pass for an event.
         trace = self.formatException(record.exc_info).split("\n") if record.exc_info else []

@@ -10,7 +10,7 @@ import click
 
 from kube_actors.cli.output import echo
 from kube_actors.cluster import NoFreeBlock, claim_block
-from kube_actors.cluster.processes import PkiDirectory, PkiRefused
+from kube_actors.cluster.processes import PkiDirectory, PkiError
 
 DAY_S = 86_400.0
 
@@ -21,7 +21,7 @@ def run_init(directory: Path) -> None:
         claim = claim_block(Random(os.urandom(8)).randrange(200))
         claim.close()
         PkiDirectory.create(directory, block=claim.block, now_s=time.time(), entropy=os.urandom)
-    except (PkiRefused, NoFreeBlock) as refused:
+    except (PkiError, NoFreeBlock) as refused:
         raise click.ClickException(str(refused)) from None
     echo(f"made the authority of a new cluster in {directory}: keep its keys secret")
     echo(f"pods and services will have addresses in 127.{claim.block}.0.0/16")
@@ -51,7 +51,7 @@ def run_issue(
                 issued = pki.issue(
                     name, hosts, now_s=now_s, entropy=chance, valid_s=valid_s, node=node
                 )
-        except (PkiRefused, ValueError) as refused:
+        except (PkiError, ValueError) as refused:
             raise click.ClickException(str(refused)) from None
         echo(
             f"issued {issued.name}.crt and {issued.name}.key, good until {issued.expires:%Y-%m-%d}"
@@ -62,7 +62,7 @@ def run_show(directory: Path) -> None:
     """List the certificates and when they expire."""
     try:
         found = PkiDirectory(directory).show()
-    except PkiRefused as refused:
+    except PkiError as refused:
         raise click.ClickException(str(refused)) from None
     now = datetime.fromtimestamp(time.time(), UTC)
     echo(f"{'NAME':<16} {'EXPIRES':<12} {'DAYS LEFT':<10} HOSTS")

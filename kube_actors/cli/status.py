@@ -39,12 +39,12 @@ def render_pods(listed: dict[str, Any]) -> list[str]:
     # A command that only asks does not wait for the client's import unless it must.
     if not listed["items"]:
         return []
-    from kube_actors.client import pod_trouble
+    from kube_actors.client import pod_unready_reason
 
     troubles = [
         f"{pod['metadata']['namespace']}/{pod['metadata']['name']}: {why}"
         for pod in listed["items"]
-        if (why := pod_trouble(pod))
+        if (why := pod_unready_reason(pod))
     ]
     if not troubles:
         return []

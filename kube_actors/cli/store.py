@@ -252,7 +252,7 @@ def restore(file: Path, data_dir: Path, masters: int, **options: Any) -> None:
     """
     import anyio
 
-    from kube_actors.cluster import keep_masters
+    from kube_actors.cluster import record_master_count
     from kube_actors.serialization import make_private_directory
     from kube_actors.store import DiskError, restore_directories
 
@@ -269,7 +269,7 @@ def restore(file: Path, data_dir: Path, masters: int, **options: Any) -> None:
 
     try:
         make_private_directory(data_dir)
-        keep_masters(data_dir, masters)
+        record_master_count(data_dir, masters)
         anyio.run(run)
     except (DiskError, OSError, ValueError) as error:
         raise click.ClickException(str(error)) from None

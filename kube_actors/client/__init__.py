@@ -5,10 +5,13 @@ Requests go to the API servers as ``ApiRequest`` actor messages; nothing here ac
 ``LeaderElector`` picks one active replica.
 """
 
+from typing import TYPE_CHECKING
+
+from kube_actors._compat_hooks import old_names
 from kube_actors.client import messages
 from kube_actors.client.apply import objects_of, read_manifest
 from kube_actors.client.client import Client
-from kube_actors.client.conditions import parse_condition, pod_trouble
+from kube_actors.client.conditions import parse_condition, pod_unready_reason
 from kube_actors.client.election import ElectionTimes, LeaderElector
 from kube_actors.client.event_recorder import EventRecorder
 from kube_actors.client.informer import Informer, Record
@@ -37,17 +40,17 @@ from kube_actors.client.messages import (
 from kube_actors.client.streaming import (
     OpenSession,
     PodStream,
-    PodTalks,
+    PodStreaming,
     ProxyResponse,
     SessionEnded,
     SessionInput,
     SessionOpened,
     SessionOutput,
     SessionSize,
-    say,
+    send_to_session,
 )
 from kube_actors.client.transport import MEANINGS as REQUEST_MEANINGS
-from kube_actors.client.transport import Door, status_of
+from kube_actors.client.transport import FailoverTransport, status_of
 from kube_actors.client.waiting import wait_for
 from kube_actors.client.watch import INITIAL_EVENTS_END, Watch
 from kube_actors.client.work_queue import MEANINGS as QUEUE_MEANINGS
@@ -62,12 +65,12 @@ __all__ = [
     "AssignAddress",
     "Client",
     "ContainerUsage",
-    "Door",
+    "FailoverTransport",
     "ElectionTimes",
     "EventRecorder",
     "INITIAL_EVENTS_END",
     "Informer",
-    "say",
+    "send_to_session",
     "KubeletRefused",
     "LeaderElector",
     "LogChunk",
@@ -75,7 +78,7 @@ __all__ = [
     "NodeUsage",
     "OpenSession",
     "PodStream",
-    "PodTalks",
+    "PodStreaming",
     "PodUsage",
     "ProxyResponse",
     "QUEUE_MEANINGS",
@@ -100,7 +103,10 @@ __all__ = [
     "objects_of",
     "read_manifest",
     "parse_condition",
-    "pod_trouble",
+    "pod_unready_reason",
     "status_of",
     "wait_for",
 ]
+
+if not TYPE_CHECKING:
+    __getattr__ = old_names(__name__)

@@ -11,15 +11,15 @@ from kube_actors.api import BUILTIN, Kind, Kinds, Object
 from kube_actors.client.apply import apply_all
 from kube_actors.client.conditions import Predicate
 from kube_actors.client.paths import object_path
-from kube_actors.client.streaming import PodTalks
-from kube_actors.client.transport import Door
+from kube_actors.client.streaming import PodStreaming
+from kube_actors.client.transport import FailoverTransport
 from kube_actors.client.verbs import Verbs, delete_options
 from kube_actors.client.waiting import wait_for
 
 Objects = list[Object]
 
 
-class Client(Verbs, PodTalks):
+class Client(Verbs, PodStreaming):
     """A Kubernetes API client for one user, with failover between API servers.
 
     Requests raise ``StatusError`` when the server returns an error, and ``ActorError`` when no
@@ -44,12 +44,12 @@ class Client(Verbs, PodTalks):
         user: str = "system:admin",
         groups: Sequence[str] = ("system:masters",),
         kinds: Kinds = BUILTIN,
-        door: Door | None = None,
+        door: FailoverTransport | None = None,
         metrics: Metrics | None = None,
         namespace: str = "default",
     ) -> None:
         addresses = tuple(Address(each) for each in apiservers)
-        door = door or Door(actor, addresses, user, tuple(groups), metrics=metrics)
+        door = door or FailoverTransport(actor, addresses, user, tuple(groups), metrics=metrics)
         super().__init__(door, kinds, namespace)
 
     @property

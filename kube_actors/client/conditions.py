@@ -155,7 +155,7 @@ def parse_condition(condition: str | Predicate | Condition) -> Condition:
         raise ValueError(f"invalid condition {condition!r}: {error}") from None
 
 
-def pods_of(obj: Object) -> str | None:
+def pod_selector_of(obj: Object) -> str | None:
     """Return the label selector of a workload's or Service's pods, or None if it has none."""
     selector = (obj.get("spec") or {}).get("selector")
     if not isinstance(selector, dict):
@@ -166,7 +166,7 @@ def pods_of(obj: Object) -> str | None:
     return ",".join(f"{key}={value}" for key, value in labels.items())
 
 
-def pod_trouble(pod: Object) -> str:
+def pod_unready_reason(pod: Object) -> str:
     """Return why a pod is not Ready, from its container or scheduling status; "" if it is Ready."""
     status = pod.get("status") or {}
     ready = _find_condition(pod, "Ready") or {}

@@ -36,7 +36,7 @@ _Value = TypeVar("_Value")
 
 
 @frozen
-class _Said:
+class _QueuedEvent:
     about: Reference
     type: str
     reason: str
@@ -47,7 +47,7 @@ class _Said:
 
 
 @define
-class _Remembered:
+class _WrittenEvent:
     """The name and count of an Event that has been written."""
 
     namespace: str
@@ -87,9 +87,9 @@ class EventRecorder:
         self._component = component
         self._clock = clock
         self._host = host
-        self._queue: list[_Said] = []
+        self._queue: list[_QueuedEvent] = []
         self._wake: anyio.Event | None = None
-        self._known: OrderedDict[_Key, _Remembered] = OrderedDict()
+        self._known: OrderedDict[_Key, _WrittenEvent] = OrderedDict()
         self._buckets: OrderedDict[_Key, _Bucket] = OrderedDict()
         self._similar: OrderedDict[_Key, _Similar] = OrderedDict()
         self.dropped = 0
@@ -112,7 +112,9 @@ class EventRecorder:
             message = f"(combined from similar events): {message}"[:_MESSAGE_MAX]
         else:
             key += (about.get("fieldPath", ""), message)
-        self._queue.append(_Said(dict(about), type, reason, message, self._clock.timestamp(), key))
+        self._queue.append(
+            _QueuedEvent(dict(about), type, reason, message, self._clock.timestamp(), key)
+        )
         if self._wake is not None:
             self._wake.set()
 
@@ -147,7 +149,7 @@ class EventRecorder:
             await wake.wait()
             await anyio.sleep(LINGER_S)
 
-    async def _write(self, said: _Said) -> None:
+    async def _write(self, said: _QueuedEvent) -> None:
         for _ in range(_TRIES_MAX):
             try:
                 await self._write_once(said)
@@ -161,7 +163,7 @@ class EventRecorder:
                 await anyio.sleep(_RETRY_S * (1 + self._client.actor.random.random()))
         self.dropped += 1
 
-    async def _write_once(self, said: _Said) -> None:
+    async def _write_once(self, said: _QueuedEvent) -> None:
         known = self._known.get(said.key)
         if known is not None:
             self._known.move_to_end(said.key)
@@ -182,9 +184,9 @@ class EventRecorder:
         event = self._event(said)
         await self._client.create(event)
         meta = event["metadata"]
-        _used(self._known, said.key, _Remembered(meta["namespace"], meta["name"]))
+        _used(self._known, said.key, _WrittenEvent(meta["namespace"], meta["name"]))
 
-    def _event(self, said: _Said) -> Object:
+    def _event(self, said: _QueuedEvent) -> Object:
         about = dict(said.about)
         namespace = about.get("namespace") or "default"
         hexadecimal = f"{self._client.actor.random.getrandbits(64):016x}"

@@ -15,7 +15,7 @@ SILENT_S = 30.0
 """How long to skip a server that timed out; it is probably partitioned."""
 
 
-class Servers:
+class ServerSelector:
     """A client's order of preference among API servers. Times are local clock seconds."""
 
     def __init__(self, addresses: Sequence[Address], name: str) -> None:

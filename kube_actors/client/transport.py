@@ -26,7 +26,7 @@ from kube_actors.actor import (
 from kube_actors.api import StatusError, from_status
 from kube_actors.client.backoff import Backoff
 from kube_actors.client.messages import ApiRequest, ApiResponse
-from kube_actors.client.servers import GONE_S, SILENT_S, Servers
+from kube_actors.client.servers import GONE_S, SILENT_S, ServerSelector
 
 _NOT_RECEIVED = (Unreachable, Overloaded)
 _UNKNOWN = (ActorCrashed, DeadlineExceeded)
@@ -44,7 +44,7 @@ def status_of(response: ApiResponse) -> StatusError:
     return from_status(body, response.status)
 
 
-class Door:
+class FailoverTransport:
     """One actor's transport to the API servers.
 
     ``attempt_s`` is the timeout of one read attempt, ``write_s`` that of a write. ``patience_s`` is
@@ -71,11 +71,13 @@ class Door:
         self.write_s = write_s
         self.patience_s = patience_s
         self._metrics = metrics
-        self._servers = Servers(apiservers, actor.address if actor else "")
+        self._servers = ServerSelector(apiservers, actor.address if actor else "")
 
     @property
     def apiservers(self) -> tuple[Address, ...]:
-        """All API servers in the order given; ``Servers`` decides the order of preference."""
+        """All API servers in the order given; ``ServerSelector`` decides the order of
+        preference.
+        """
         return self._servers.addresses
 
     @property
@@ -92,9 +94,9 @@ class Door:
             doubt_s = GONE_S
         self._servers.avoid(apiserver, self.actor.clock.monotonic(), doubt_s)
 
-    def hurried(self, *, attempt_s: float, patience_s: float) -> "Door":
+    def hurried(self, *, attempt_s: float, patience_s: float) -> "FailoverTransport":
         """Return a transport to the same servers with other timeouts, to fail fast."""
-        return Door(
+        return FailoverTransport(
             self.actor,
             self.apiservers,
             self.user,
@@ -105,7 +107,7 @@ class Door:
             metrics=self._metrics,
         )
 
-    def acting_as(self, user: str, groups: Sequence[str]) -> "Door":
+    def acting_as(self, user: str, groups: Sequence[str]) -> "FailoverTransport":
         """Return a copy for another user; both share what they learn about server health."""
         door = copy.copy(self)
         door.user, door.groups = user, tuple(groups)

@@ -16,7 +16,7 @@ from kube_actors.client.discovery import discover
 from kube_actors.client.messages import ApiRequest, ApiResponse
 from kube_actors.client.pager import PAGE_SIZE, list_pages, with_item_types
 from kube_actors.client.paths import object_path, path_of
-from kube_actors.client.transport import Door, status_of
+from kube_actors.client.transport import FailoverTransport, status_of
 from kube_actors.client.watch import Watch
 
 PatchType = Literal["merge", "json", "strategic", "apply"]
@@ -43,7 +43,7 @@ def query_of(**options: str | int | bool | None) -> Query:
 class Verbs:
     """The API verbs for one user over one transport. Discovery extends ``kinds``."""
 
-    def __init__(self, door: Door, kinds: Kinds, namespace: str = "default") -> None:
+    def __init__(self, door: FailoverTransport, kinds: Kinds, namespace: str = "default") -> None:
         self.namespace = namespace
         self.door = door
         self.kinds = kinds

@@ -14,8 +14,8 @@ from kube_actors.client.conditions import (
     Condition,
     Predicate,
     parse_condition,
-    pod_trouble,
-    pods_of,
+    pod_selector_of,
+    pod_unready_reason,
     summary,
 )
 from kube_actors.client.verbs import Verbs
@@ -108,14 +108,14 @@ async def _pods_troubles(client: Verbs, waiting: _Waiting, told: str) -> str:
     """Describe the problems of the object's pods that ``told`` does not mention yet."""
     obj = waiting.last
     pods = [obj] if obj is not None and waiting.kind.plural == "pods" else []
-    selector = pods_of(obj) if obj is not None else None
+    selector = pod_selector_of(obj) if obj is not None else None
     if obj is not None and selector is not None:
         with suppress(StatusError, ActorError), anyio.move_on_after(REASONS_S):
             place = obj["metadata"].get("namespace")
             pods = (await client.list("pods", place, label_selector=selector))["items"]
     troubles: dict[str, str] = {}
     for pod in pods:
-        trouble = pod_trouble(pod)
+        trouble = pod_unready_reason(pod)
         if trouble and trouble not in told:
             troubles.setdefault(trouble, pod["metadata"]["name"])
     reasons = [f"; pod {name}: {trouble}" for trouble, name in troubles.items()]

@@ -12,7 +12,7 @@ import orjson
 from kube_actors.actor import ActorError
 from kube_actors.api import from_status
 from kube_actors.client.messages import ApiRefused, ApiRequest, WatchBatch, WatchEvent
-from kube_actors.client.transport import Door
+from kube_actors.client.transport import FailoverTransport
 
 INITIAL_EVENTS_END = "k8s.io/initial-events-end"
 
@@ -24,7 +24,7 @@ class Watch:
     event, and ``ActorError`` when the server is gone.
     """
 
-    def __init__(self, door: Door, request: ApiRequest, *, credit: int = 64) -> None:
+    def __init__(self, door: FailoverTransport, request: ApiRequest, *, credit: int = 64) -> None:
         self.apiserver = door.apiserver
         self._door = door
         self.stream = door.actor.stream(self.apiserver, door.signed(request), credit=credit)

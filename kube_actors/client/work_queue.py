@@ -14,12 +14,12 @@ from typing import Any
 import anyio
 from attrs import frozen
 
-from kube_actors.actor import Clock, Histogram, Metrics, read_meanings
+from kube_actors.actor import Clock, Histogram, Metrics, read_help_texts
 
 BACKOFF_FIRST_S = 0.005
 BACKOFF_MAX_S = 1000.0
 SECONDS = (1e-8, 1e-7, 1e-6, 1e-5, 1e-4, 1e-3, 1e-2, 0.1, 1.0, 10.0)
-MEANINGS = read_meanings("""\
+MEANINGS = read_help_texts("""\
 workqueue_adds_total Keys that were queued.
 workqueue_depth Keys that wait.
 workqueue_longest_running_processor_seconds How long the oldest key is being worked on.

@@ -4,14 +4,17 @@
 health checks and fault injection.
 """
 
+from typing import TYPE_CHECKING
+
+from kube_actors._compat_hooks import old_names
 from kube_actors.cluster.addresses import NoFreeBlock, claim_block
 from kube_actors.cluster.cluster import Cluster
 from kube_actors.cluster.config import ClusterConfig, InvalidConfig, NodeSpec, Timings
-from kube_actors.cluster.directory import DirectoryRefused, keep_masters, sweep_scratch
+from kube_actors.cluster.directory import DataDirectoryError, record_master_count, sweep_scratch
 from kube_actors.cluster.faults import Faults, UnknownTarget
 from kube_actors.cluster.host_loop import FORKED
 from kube_actors.cluster.keys import ADMIN_GROUP, ADMIN_USER, cluster_number, write_kubeconfig
-from kube_actors.cluster.lifecycle import NotRunning, RunsAlready
+from kube_actors.cluster.lifecycle import AlreadyRunning, NotRunning
 from kube_actors.cluster.master import Engine
 from kube_actors.cluster.readiness import NotReady
 from kube_actors.debug import FaultRule
@@ -23,7 +26,7 @@ __all__ = [
     "ADMIN_USER",
     "Cluster",
     "ClusterConfig",
-    "DirectoryRefused",
+    "DataDirectoryError",
     "Engine",
     "FaultRule",
     "Faults",
@@ -33,12 +36,15 @@ __all__ = [
     "NodeSpec",
     "NotReady",
     "NotRunning",
-    "RunsAlready",
+    "AlreadyRunning",
     "Timings",
     "UnknownTarget",
     "claim_block",
     "cluster_number",
-    "keep_masters",
+    "record_master_count",
     "sweep_scratch",
     "write_kubeconfig",
 ]
+
+if not TYPE_CHECKING:
+    __getattr__ = old_names(__name__)

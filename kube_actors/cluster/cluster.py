@@ -24,18 +24,18 @@ from kube_actors.apiserver.auth import kubeconfig, server_context
 from kube_actors.apiserver.http import serve
 from kube_actors.apiserver.oidc import TokenIssuer
 from kube_actors.client import Client, wait_for
-from kube_actors.cluster.addresses import Wiring, dns_place, wired
+from kube_actors.cluster.addresses import PodNetwork, dns_endpoint, open_pod_network
 from kube_actors.cluster.config import (
     QUOTA_BYTES,
     ClusterConfig,
     InvalidConfig,
     NodeSpec,
     Timings,
+    check_argument,
     node_specs,
-    taken,
 )
-from kube_actors.cluster.dashboard import Lookout, Page
-from kube_actors.cluster.directory import cluster_directory, keep_masters
+from kube_actors.cluster.dashboard import DashboardApp, InspectionHandler
+from kube_actors.cluster.directory import cluster_directory, record_master_count
 from kube_actors.cluster.disks import StoreDisks
 from kube_actors.cluster.faults import Faults, Machine
 from kube_actors.cluster.health import Health
@@ -47,14 +47,14 @@ from kube_actors.cluster.keys import (
     keys_for,
     write_kubeconfig,
 )
-from kube_actors.cluster.lifecycle import Life
-from kube_actors.cluster.load_balancer import FrontDoor, listen, reached_at
+from kube_actors.cluster.lifecycle import Lifecycle
+from kube_actors.cluster.load_balancer import ApiLoadBalancer, advertised_address, listen
 from kube_actors.cluster.master import Engine, MasterPlan, api_config, run_master
-from kube_actors.cluster.node import plan_node, run_node, stage_player
-from kube_actors.cluster.readiness import in_waves, master_states, node_states, wait_ready
+from kube_actors.cluster.node import kwok_child, plan_node, run_node
+from kube_actors.cluster.readiness import master_states, node_states, start_in_batches, wait_ready
 from kube_actors.cluster.store_administration import StoreAdministration
-from kube_actors.cluster.store_status import ChaosDone, plain
-from kube_actors.cluster.streaming import Talking
+from kube_actors.cluster.store_status import ChaosDone, to_json_data
+from kube_actors.cluster.streaming import ClusterPodStreaming
 from kube_actors.debug import REQUESTS, ChaosVerb, ClusterStatus, Nothing
 from kube_actors.dns import Resolve
 from kube_actors.node import HEARTBEAT_SLOTS
@@ -67,7 +67,7 @@ RESTARTS_MAX = 1000
 """High enough that a crashing machine keeps being restarted and never stops the others."""
 
 
-class Cluster(Life, Talking):
+class Cluster(Lifecycle, ClusterPodStreaming):
     """A Kubernetes cluster in the caller's event loop.
 
     Use it with ``async with``, or call ``start`` and ``stop``.
@@ -115,9 +115,9 @@ class Cluster(Life, Talking):
     health: Health
     keys: ClusterKeys
     system: ActorSystem
-    app: FrontDoor
-    page: Page
-    wiring: Wiring
+    app: ApiLoadBalancer
+    page: DashboardApp
+    wiring: PodNetwork
     _files: Path
 
     def __init__(
@@ -166,15 +166,19 @@ class Cluster(Life, Talking):
             ip_family=ip_family,
         )
         waits = isinstance(ready_timeout_s, int | float)
-        taken(waits, "ready_timeout_s", "a number of seconds", ready_timeout_s)
-        taken(
+        check_argument(waits, "ready_timeout_s", "a number of seconds", ready_timeout_s)
+        check_argument(
             isinstance(snapshot, bytes | None),
             "snapshot",
             "the bytes returned by snapshot()",
             snapshot,
         )
-        taken(engine is None or callable(engine), "engine", "a function of an actor", engine)
-        taken(disk is None or callable(disk), "disk", "a function of a member's number", disk)
+        check_argument(
+            engine is None or callable(engine), "engine", "a function of an actor", engine
+        )
+        check_argument(
+            disk is None or callable(disk), "disk", "a function of a member's number", disk
+        )
         self._ready_timeout_s = ready_timeout_s
         self._seed = seed if seed is not None else int.from_bytes(os.urandom(8))
         self._network = network
@@ -188,7 +192,7 @@ class Cluster(Life, Talking):
         self._keeps_store = engine is None and disk is None
         self._disks = StoreDisks(self.config.data_dir, disk, restored)
         self._engine = engine
-        self._kwok = stages and stage_player(stages, self._every("apiserver"), self.config.timings)
+        self._kwok = stages and kwok_child(stages, self._every("apiserver"), self.config.timings)
 
     # Public API.
 
@@ -267,7 +271,7 @@ class Cluster(Life, Talking):
             self.health.describe(),
             masters,
             nodes,
-            dns_place(self.wiring.dns),
+            dns_endpoint(self.wiring.dns),
             self.faults.partitions,
         ).plain()
 
@@ -284,7 +288,7 @@ class Cluster(Life, Talking):
             serving(at_once),
         ):
             if self._keeps_store:
-                keep_masters(self.config.data_dir, self.config.masters)
+                record_master_count(self.config.data_dir, self.config.masters)
             listener, host, port = await listen(self.config.listen)
             async with listener or nullcontext(), self._serving(listener, host, port):
                 yield self
@@ -294,11 +298,11 @@ class Cluster(Life, Talking):
         clock = self._clock or HostClock()
         network = self._network or MemoryNetwork(self._seed)
         self.url = f"https://{with_port(host, port)}" if listener is not None else ""
-        api_at = (host, port) if listener is None else reached_at(listener)
-        async with wired(self.config, self._seed, api_at) as self.wiring:
+        api_at = (host, port) if listener is None else advertised_address(listener)
+        async with open_pod_network(self.config, self._seed, api_at) as self.wiring:
             self.keys = self._keys((host, self.wiring.plan.api_address), clock)
-            self.app = FrontDoor(ADMIN_GROUP, self.keys.admin_token, self._debug)
-            self.page = Page(self.app, self.keys.admin_token)
+            self.app = ApiLoadBalancer(ADMIN_GROUP, self.keys.admin_token, self._debug)
+            self.page = DashboardApp(self.app, self.keys.admin_token)
             async with (
                 ActorSystem(network, clock, self._seed) as system,
                 Supervisor(system, name="cluster", intensity=RESTARTS_MAX) as root,
@@ -317,7 +321,7 @@ class Cluster(Life, Talking):
                 engine = self._engine(embedder) if self._engine else None
                 self.store = engine or StoreClient(embedder, self._every("store"))
                 self.health = Health(embedder, self.config.masters, self.app, engine)
-                self._lookout = Lookout(embedder, self.app, engine)
+                self._lookout = InspectionHandler(embedder, self.app, engine)
                 for each in filter(None, (listener, self.wiring.listener)):
                     tls = server_context(self.keys.server, self.keys.authority.certificate_pem)
                     tasks.start_soon(partial(serve, self.app, each, tls=tls))
@@ -349,7 +353,7 @@ class Cluster(Life, Talking):
         for number in range(1, self.config.masters + 1):
             self._start_master(system, root, number, api)
         nodes = enumerate(self.config.nodes, 1)
-        waves = in_waves([partial(self._start_node, system, root, *each) for each in nodes])
+        waves = start_in_batches([partial(self._start_node, system, root, *each) for each in nodes])
         next(waves, None)
         if self._kwok:
             root.start(self._kwok)
@@ -421,7 +425,7 @@ class Cluster(Life, Talking):
         if what == "status":
             REQUESTS.read(Nothing, asked)
             return await self.status()
-        if what in Lookout.QUESTIONS:
+        if what in InspectionHandler.QUESTIONS:
             return await self._lookout.answer(what, asked)
         if what == "chaos":
             said = REQUESTS.read(ChaosVerb, asked)
@@ -451,7 +455,7 @@ class Cluster(Life, Talking):
             for target in targets
         ]
         self.faults.carry_out(verb, groups)
-        return plain(ChaosDone(verb, tuple(",".join(group) for group in groups)))
+        return to_json_data(ChaosDone(verb, tuple(",".join(group) for group in groups)))
 
     def _leader(self) -> str:
         leader = self.health.leader

@@ -29,7 +29,7 @@ class InvalidConfig(ValueError):
     """The cluster cannot be built as asked; the message says what to change."""
 
 
-def taken(right: bool, name: str, words: str, value: object) -> None:
+def check_argument(right: bool, name: str, words: str, value: object) -> None:
     """Raise InvalidConfig unless ``right``; ``words`` describes the values ``name`` accepts."""
     if not right:
         raise InvalidConfig(f"{name} takes {words}, not {value!r}")
@@ -41,7 +41,7 @@ def _is(words: str, *kinds: type) -> Any:
 
     def check(_: object, attribute: "attrs.Attribute[Any]", value: object) -> None:
         right = isinstance(value, kinds) and (flag or not isinstance(value, bool))
-        taken(right, attribute.name, words, value)
+        check_argument(right, attribute.name, words, value)
 
     return check
 
@@ -51,17 +51,21 @@ def _each(words: str, right: Callable[[Any], bool]) -> Any:
 
     def check(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> None:
         fine = isinstance(value, tuple) and all(right(item) for item in value)
-        taken(fine, attribute.name, words, value)
+        check_argument(fine, attribute.name, words, value)
 
     return check
 
 
 def _quantity(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> None:
-    taken(is_quantity(value), attribute.name, "a quantity such as '4', '500m' or '8Gi'", value)
+    check_argument(
+        is_quantity(value), attribute.name, "a quantity such as '4', '500m' or '8Gi'", value
+    )
 
 
 def _thresholds(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> None:
-    taken(isinstance(value, str), attribute.name, "a string such as 'nodefs.available<1Gi'", value)
+    check_argument(
+        isinstance(value, str), attribute.name, "a string such as 'nodefs.available<1Gi'", value
+    )
     try:
         read_thresholds(value)
     except ValueError as error:
@@ -69,7 +73,7 @@ def _thresholds(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> Non
 
 
 def _labels(_: object, attribute: "attrs.Attribute[Any]", value: Any) -> None:
-    taken(_maps_texts(value, str), attribute.name, "a dict of strings", value)
+    check_argument(_maps_texts(value, str), attribute.name, "a dict of strings", value)
 
 
 def _maps_texts(value: Any, *to: type) -> bool:
@@ -81,14 +85,18 @@ def _maps_texts(value: Any, *to: type) -> bool:
 def _commands(value: Any) -> dict[str, Image | tuple[str, ...]]:
     """Validate the image catalogue. A command is a sequence of strings: no shell splits it."""
     words = "a dict of image names and their commands, such as {'mine': ('python', '-m', 'mine')}"
-    taken(isinstance(value, Mapping), "images", words, value)
+    check_argument(isinstance(value, Mapping), "images", words, value)
     for name, each in value.items():
         image = each if isinstance(each, Image) else Image(each)
         for argv in ((name, image.working_dir), image.entrypoint, image.arguments):
             right = isinstance(argv, Sequence) and not isinstance(argv, str | bytes)
-            taken(right and all(isinstance(one, str) for one in argv), "images", words, value)
+            check_argument(
+                right and all(isinstance(one, str) for one in argv), "images", words, value
+            )
         right = _maps_texts(image.env, str) and _maps_texts(image.directories, str, Path)
-        taken(right, "images", f"{words}, with env and directories as dicts of strings", name)
+        check_argument(
+            right, "images", f"{words}, with env and directories as dicts of strings", name
+        )
     return {name: each if isinstance(each, Image) else tuple(each) for name, each in value.items()}
 
 
@@ -97,7 +105,7 @@ def _tuple(value: Any) -> Any:
 
 
 def _path(value: Any) -> Path | None:
-    taken(value is None or isinstance(value, str | Path), "data_dir", "a path", value)
+    check_argument(value is None or isinstance(value, str | Path), "data_dir", "a path", value)
     return None if value is None else Path(value).resolve()
 
 
@@ -208,7 +216,7 @@ class NodeSpec:
     def thresholds(self) -> tuple[Threshold, ...]:
         """Return the eviction thresholds, hard ones first; raises InvalidConfig."""
         periods, pod_grace_s = self.eviction_soft_grace_period, self.eviction_max_pod_grace_period
-        taken(pod_grace_s >= 0, "eviction_max_pod_grace_period", "seconds", pod_grace_s)
+        check_argument(pod_grace_s >= 0, "eviction_max_pod_grace_period", "seconds", pod_grace_s)
         try:
             soft = read_soft_thresholds(self.eviction_soft, periods, pod_grace_s)
         except ValueError as error:
@@ -283,7 +291,7 @@ class ClusterConfig:
 
     def __attrs_post_init__(self) -> None:
         apart = self.pod_network == "namespaces"
-        taken(
+        check_argument(
             apart or self.pod_network == "loopback",
             "pod_network",
             "loopback or namespaces",
@@ -293,11 +301,11 @@ class ClusterConfig:
         if apart and (not real or any(n.runtime == "cri" or n.isolation == "none" for n in real)):
             raise InvalidConfig("the pod network namespaces is for isolated process and oci nodes")
         known = self.ip_family in ("ipv4", "ipv6", "dual")
-        taken(known, "ip_family", "ipv4, ipv6 or dual", self.ip_family)
+        check_argument(known, "ip_family", "ipv4, ipv6 or dual", self.ip_family)
         if self.ip_family != "ipv4" and real and not apart:
             raise InvalidConfig("IPv6 needs the pod network namespaces, or simulated nodes")
         if self.masters not in MASTER_COUNTS:
-            raise InvalidConfig(masters_refused(self.masters))
+            raise InvalidConfig(master_count_error(self.masters))
         check_election(self.masters, self.scheduler)
         if self.listen is not None:
             _, colon, port = self.listen.rpartition(":")
@@ -334,7 +342,7 @@ def check_election(masters: int, scheduler: SchedulerConfiguration) -> None:
         )
 
 
-def masters_refused(masters: int) -> str:
+def master_count_error(masters: int) -> str:
     """Return the error message for an unsupported number of masters."""
     if masters > 0 and masters % 2 == 0:
         return (
@@ -353,7 +361,7 @@ def node_specs(
             raise InvalidConfig(f"a cluster has 0 or more nodes, not {nodes}")
         nodes = [NodeSpec(runtime=runtime, isolation=isolation) for _ in range(nodes)]
     right = isinstance(nodes, list | tuple) and all(isinstance(node, NodeSpec) for node in nodes)
-    taken(right, "nodes", "a count, or a list of NodeSpec", nodes)
+    check_argument(right, "nodes", "a count, or a list of NodeSpec", nodes)
     return tuple(
         attrs.evolve(node, name=node.name or f"node-{number}")
         for number, node in enumerate(nodes, 1)

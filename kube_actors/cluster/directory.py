@@ -20,7 +20,7 @@ MARK = "scratch"
 """Name of the lock file in a temporary directory; persistent directories use another name."""
 
 
-class DirectoryRefused(OSError):
+class DataDirectoryError(OSError):
     """The directory cannot be used; the message says why and what to do."""
 
 
@@ -28,7 +28,7 @@ class DirectoryRefused(OSError):
 def cluster_directory(data_dir: Path | None) -> Iterator[Path]:
     """Lock and yield the data directory, or a temporary one that is removed afterwards.
 
-    Raises DirectoryRefused if another cluster holds it, its format is newer, or it is unusable.
+    Raises DataDirectoryError if another cluster holds it, its format is newer, or it is unusable.
     """
     if data_dir is None:
         scratch = Path(tempfile.mkdtemp(prefix=SCRATCH))
@@ -42,11 +42,11 @@ def cluster_directory(data_dir: Path | None) -> Iterator[Path]:
                 remove_tree(scratch)
         return
     if problem := format_problem(data_dir):
-        raise DirectoryRefused(problem)
+        raise DataDirectoryError(problem)
     lock = _hold(data_dir)
     try:
-        if kept_number(data_dir, FORMAT_FILE) != FORMAT_VERSION:
-            keep_number(data_dir, FORMAT_FILE, FORMAT_VERSION)
+        if read_stored_number(data_dir, FORMAT_FILE) != FORMAT_VERSION:
+            store_number(data_dir, FORMAT_FILE, FORMAT_VERSION)
         yield data_dir
     finally:
         unlock_file(lock)
@@ -75,7 +75,7 @@ def _hold_scratch(scratch: Path) -> int:
     return held
 
 
-def kept_number(directory: Path | None, name: str) -> int | None:
+def read_stored_number(directory: Path | None, name: str) -> int | None:
     """Read a number stored by an earlier run; raises DirectoryRefused if the file is damaged."""
     path = (directory or Path()) / name
     if directory is None or not path.exists():
@@ -83,28 +83,28 @@ def kept_number(directory: Path | None, name: str) -> int | None:
     try:
         return int(path.read_text())
     except (OSError, ValueError) as error:
-        raise DirectoryRefused(
+        raise DataDirectoryError(
             f"{path} does not hold a number ({error}): restore its content, or start with an "
             "empty directory"
         ) from error
 
 
-def keep_number(directory: Path | None, name: str, number: int) -> None:
+def store_number(directory: Path | None, name: str, number: int) -> None:
     """Store a number atomically for later runs."""
     if directory is not None:
         write_private(directory / name, f"{number}\n".encode())
 
 
-def keep_masters(directory: Path | None, masters: int) -> None:
+def record_master_count(directory: Path | None, masters: int) -> None:
     """Record the number of voting masters; raises DirectoryRefused if it has changed.
 
     Fewer masters could acknowledge writes that the others never see, and later be outvoted.
     """
-    kept = kept_number(directory, "masters")
+    kept = read_stored_number(directory, "masters")
     if kept is None:
-        keep_number(directory, "masters", masters)
+        store_number(directory, "masters", masters)
     elif kept != masters:
-        raise DirectoryRefused(
+        raise DataDirectoryError(
             f"{directory} holds a cluster of {kept} masters, not {masters}: start it with {kept}"
         )
 
@@ -114,11 +114,11 @@ def _hold(directory: Path) -> int:
         make_private_directory(directory)
         return lock_file(directory / "lock")
     except BlockingIOError:
-        raise DirectoryRefused(
+        raise DataDirectoryError(
             f"{directory} is in use by another running cluster: stop that one first"
         ) from None
     except OSError as error:
-        raise DirectoryRefused(
+        raise DataDirectoryError(
             f"cannot use {directory} as data directory ({error.strerror}): it must be one that "
             "can be written to; choose another --data-dir, or fix this one"
         ) from error

@@ -12,7 +12,7 @@ from functools import partial
 import attrs
 
 from kube_actors.actor import MemoryNetwork, State, Supervisor
-from kube_actors.apiserver.faults import RuleBook
+from kube_actors.apiserver.faults import FaultRuleSet
 from kube_actors.debug import FaultHit, FaultRule
 
 TARGETED_VERBS = ("kill", "revive", "crash", "pause", "resume", "shutdown")
@@ -60,7 +60,7 @@ class Machine:
 class AddedRules:
     """Rules at the API's door that stand until ``heal``, or until the block that they open ends."""
 
-    def __init__(self, book: RuleBook, names: tuple[str, ...]) -> None:
+    def __init__(self, book: FaultRuleSet, names: tuple[str, ...]) -> None:
         self._book = book
         self.names = names
 
@@ -85,7 +85,7 @@ class Faults:
     ``shutdown`` is immediate.
     """
 
-    def __init__(self, root: Supervisor, network: MemoryNetwork, api: RuleBook) -> None:
+    def __init__(self, root: Supervisor, network: MemoryNetwork, api: FaultRuleSet) -> None:
         self._root = root
         self._network = network
         self._api = api

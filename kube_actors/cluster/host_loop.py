@@ -13,7 +13,7 @@ from typing import Any, NoReturn
 
 import sniffio
 
-from kube_actors.actor.loop import Library, Parking, Slot
+from kube_actors.actor.loop import Library, Slot, WaitQueue
 from kube_actors.host import exit_child, keep_on_fork, on_fork, real_monotonic
 
 FORKED = (
@@ -199,7 +199,7 @@ class CheckedLibrary:
         self._check()
         return self._library.slot()
 
-    def parking(self) -> Parking:
+    def parking(self) -> WaitQueue:
         """Make the wait queue of a stream; raises RuntimeError."""
         self._check()
         return self._library.parking()

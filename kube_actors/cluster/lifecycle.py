@@ -22,18 +22,18 @@ class NotRunning(RuntimeError):
     """The operation needs a running cluster; the message says how to start it."""
 
 
-class RunsAlready(RuntimeError):
+class AlreadyRunning(RuntimeError):
     """The cluster is already running; it can be started again only after it has stopped."""
 
 
-class Life:
+class Lifecycle:
     """Base class that starts and stops the context manager returned by ``_live``.
 
     Annotated attributes exist only after startup; reading one earlier raises NotRunning.
     """
 
     _block: "_DetachedBlock | _InlineBlock | None" = None
-    _aside: "_Aside | None" = None
+    _aside: "_BackgroundContext | None" = None
     _loop: HostLoop
 
     def _live(self) -> AbstractAsyncContextManager[Any]:
@@ -71,13 +71,13 @@ class Life:
         it.
 
         Raises:
-            RunsAlready: It is already running.
+            AlreadyRunning: It is already running.
             NotReady: A ``Cluster`` did not become ready in time. Other startup errors propagate
                 too.
         """
         self._check_idle()
         self._loop = HostLoop()
-        self._aside = _Aside(self._live())
+        self._aside = _BackgroundContext(self._live())
         try:
             await self._aside.begin()
         except BaseException:
@@ -106,7 +106,9 @@ class Life:
 
     def _check_idle(self) -> None:
         if self._block is not None or self._aside is not None:
-            raise RunsAlready("this cluster is already running: use it, or create another Cluster")
+            raise AlreadyRunning(
+                "this cluster is already running: use it, or create another Cluster"
+            )
 
     if not TYPE_CHECKING:
 
@@ -120,7 +122,7 @@ class Life:
             raise AttributeError(f"{type(self).__name__!r} object has no attribute {name!r}")
 
 
-class _Aside:
+class _BackgroundContext:
     """Runs a context manager in its own task; calls ``failed`` if it fails after startup."""
 
     def __init__(
@@ -191,7 +193,7 @@ class _DetachedBlock(AbstractAsyncContextManager[None]):
     """
 
     def __init__(self, block: AbstractAsyncContextManager[Any]) -> None:
-        self._aside = _Aside(block, self._interrupt)
+        self._aside = _BackgroundContext(block, self._interrupt)
         self._host = asyncio.current_task()
         self._interrupted = False
 

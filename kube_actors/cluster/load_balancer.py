@@ -19,7 +19,7 @@ from anyio.streams.stapled import MultiListener
 
 from kube_actors.actor import ActorError
 from kube_actors.api import StatusError, forbidden, service_unavailable, unauthorized
-from kube_actors.apiserver.faults import RuleBook
+from kube_actors.apiserver.faults import FaultRuleSet
 from kube_actors.apiserver.http import ASGI, as_request
 from kube_actors.cluster.mounted import HostServers, is_endless
 from kube_actors.debug import REQUEST_BYTES_MAX
@@ -46,7 +46,7 @@ class _Master:
         self.scopes: dict[int, anyio.CancelScope] = {}
 
 
-class FrontDoor:
+class ApiLoadBalancer:
     """The cluster's load balancer. Masters are added with ``opened`` and removed with ``closed``.
 
     ``faults`` holds the API fault rules of all masters and survives their restarts. ``token`` is an
@@ -62,7 +62,7 @@ class FrontDoor:
         self._administrators = administrators
         self._token = token
         self._debug = debug
-        self.faults = RuleBook(anyio.current_time)
+        self.faults = FaultRuleSet(anyio.current_time)
         self._hosts = HostServers()
         self.forwarded = 0
         self._coming: anyio.Event | None = None
@@ -123,7 +123,7 @@ class FrontDoor:
             if self._is_administrator(scope):
                 await self.answer_debug(what, receive, send)
             else:
-                await refuse(send, self._refusal(what, scope))
+                await send_error(send, self._refusal(what, scope))
             return
         for number in self.masters()[:1]:
             if scope.get("asgi") is not ASGI and _is_endless(scope, path):
@@ -131,7 +131,7 @@ class FrontDoor:
             else:
                 await self._forward(self._masters[number], scope, receive, send)
             return
-        await refuse(send, service_unavailable("no master is alive", retry_after_s=1))
+        await send_error(send, service_unavailable("no master is alive", retry_after_s=1))
 
     async def _forward_endless(
         self, master: _Master, scope: Scope, receive: Receive, send: Send
@@ -148,7 +148,9 @@ class FrontDoor:
         if not await self._hosts.run_until_shutdown(scope.get("server"), forward):
             return
         if not last:
-            await refuse(send, service_unavailable("the server is shutting down", retry_after_s=1))
+            await send_error(
+                send, service_unavailable("the server is shutting down", retry_after_s=1)
+            )
         elif last["type"] == "http.response.start" or last.get("more_body"):
             await send({"type": "http.response.body", "body": b""})
 
@@ -178,7 +180,7 @@ class FrontDoor:
         text = "the master died before it answered"
         if not harmless:
             text += "; whether the write happened is unknown"
-        await refuse(send, service_unavailable(text, retry_after_s=1 if harmless else 0))
+        await send_error(send, service_unavailable(text, retry_after_s=1 if harmless else 0))
 
     async def answer_debug(self, what: str, receive: Receive, send: Send) -> None:
         """Handle a debug API request. The caller must already have authorized it."""
@@ -212,11 +214,11 @@ class FrontDoor:
         certificate = (scope.get("extensions") or {}).get("kube_actors.client_certificate")
         if certificate and self._administrators in certificate.get("organizations", ()):
             return True
-        token = bearer_of(scope)
+        token = bearer_token(scope)
         return bool(token) and hmac.compare_digest(token or b"", self._token.encode())
 
     def _refusal(self, what: str, scope: Scope) -> StatusError:
-        if bearer_of(scope) == b"":
+        if bearer_token(scope) == b"":
             return unauthorized()
         detail = f"{DEBUG_PREFIX}{what} is for administrators only"
         if _impersonates(scope):
@@ -233,7 +235,7 @@ def _impersonates(scope: Scope) -> bool:
     return any(name.startswith(b"impersonate-") for name, _ in scope["headers"])
 
 
-def bearer_of(scope: Scope) -> bytes | None:
+def bearer_token(scope: Scope) -> bytes | None:
     """Return the token of the Authorization header, None without one."""
     for name, value in scope["headers"]:
         kind, _, token = value.partition(b" ")
@@ -276,7 +278,7 @@ async def respond(
     await send({"type": "http.response.body", "body": data})
 
 
-async def refuse(send: Send, error: StatusError) -> None:
+async def send_error(send: Send, error: StatusError) -> None:
     """Respond with the error's Status, and Retry-After if it has one."""
     status = error.status()
     after = (status.get("details") or {}).get("retryAfterSeconds")
@@ -303,16 +305,16 @@ async def listen(address: str | None) -> tuple[Any, str, int]:
         ) from None
     for each in listener.listeners:
         close_on_fork(each.extra(SocketAttribute.raw_socket))
-    return listener, dialled(host), reached_at(listener)[1]
+    return listener, connect_host(host), advertised_address(listener)[1]
 
 
-def reached_at(listener: MultiListener[Any]) -> tuple[str, int]:
+def advertised_address(listener: MultiListener[Any]) -> tuple[str, int]:
     """Return the listener's IP and port for Endpoints objects, preferring IPv4."""
     bound: list[Any] = [each.extra(SocketAttribute.local_address) for each in listener.listeners]
     address, port = min(bound, key=lambda each: ":" in each[0])
-    return dialled(address), port
+    return connect_host(address), port
 
 
-def dialled(host: str) -> str:
+def connect_host(host: str) -> str:
     """Return the address to connect to locally: loopback if ``host`` is a wildcard."""
     return {"": "127.0.0.1", "0.0.0.0": "127.0.0.1", "::": "::1"}.get(host, host)

@@ -12,11 +12,11 @@ from kube_actors.actor import Actor, ActorSystem, Address, Child, Restart, Super
 from kube_actors.apiserver import ApiServerConfig, Server, StaticToken, create_app, run_apiserver
 from kube_actors.apiserver.auth import KeyPair, Signer, load_key, sign_request, sign_secret_token
 from kube_actors.client import ElectionTimes
-from kube_actors.cluster.addresses import Wiring
+from kube_actors.cluster.addresses import PodNetwork
 from kube_actors.cluster.config import QUOTA_BYTES, ClusterConfig, Timings
 from kube_actors.cluster.faults import Machine
 from kube_actors.cluster.keys import ADMIN_GROUP, ADMIN_USER, ClusterKeys
-from kube_actors.cluster.load_balancer import FrontDoor
+from kube_actors.cluster.load_balancer import ApiLoadBalancer
 from kube_actors.controllers import ControllersConfig, SignToken, run_controllers
 from kube_actors.raft import SafetyViolation
 from kube_actors.scheduler import SchedulerConfig, SchedulerConfiguration, run_scheduler
@@ -90,7 +90,7 @@ class MasterPlan:
         return tuple(Address(f"{component}/{number}") for number in (self.number, *others))
 
 
-def api_config(config: ClusterConfig, wiring: Wiring, keys: ClusterKeys) -> ApiServerConfig:
+def api_config(config: ClusterConfig, wiring: PodNetwork, keys: ClusterKeys) -> ApiServerConfig:
     """Return the configuration shared by all API servers of a single-process cluster."""
     return ApiServerConfig(
         stores=(Address("store/1"),),
@@ -115,7 +115,7 @@ def api_config(config: ClusterConfig, wiring: Wiring, keys: ClusterKeys) -> ApiS
 
 
 async def run_master(
-    system: ActorSystem, plan: MasterPlan, machine: Machine, door: FrontDoor
+    system: ActorSystem, plan: MasterPlan, machine: Machine, door: ApiLoadBalancer
 ) -> None:
     """Run the master's actors until cancelled; raises Escalated when they crash in a loop."""
     async with Supervisor(system, name=plan.name, intensity=20, window_s=30.0) as supervisor:
@@ -212,7 +212,7 @@ async def _schedule(actor: Actor, plan: MasterPlan) -> None:
         logger.warning("%s: another master has joined, so leader election is now on", actor.address)
 
 
-def _children(plan: MasterPlan, machine: Machine, door: FrontDoor) -> list[Child]:
+def _children(plan: MasterPlan, machine: Machine, door: ApiLoadBalancer) -> list[Child]:
     number, timings, scheduling = plan.number, plan.timings, _scheduler_config(plan)
 
     async def store(actor: Actor) -> None:

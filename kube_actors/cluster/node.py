@@ -14,7 +14,7 @@ import attrs
 from kube_actors.actor import Actor, ActorError, ActorSystem, Address, Child, Supervisor, log_event
 from kube_actors.api import CNI_LABEL, StatusError
 from kube_actors.client import ShutDown, read_manifest
-from kube_actors.cluster.addresses import Wiring, pods_dns
+from kube_actors.cluster.addresses import PodNetwork, pods_dns
 from kube_actors.cluster.config import InvalidConfig, NodeSpec, Timings
 from kube_actors.cluster.faults import Machine
 from kube_actors.network import NodeNetwork
@@ -56,7 +56,7 @@ class NodePlan:
 def plan_node(
     spec: NodeSpec,
     number: int,
-    wiring: Wiring,
+    wiring: PodNetwork,
     apiservers: tuple[Address, ...],
     timings: Timings,
 ) -> NodePlan:
@@ -193,7 +193,7 @@ async def _run_kubelet(plan: NodePlan, runtime: ContainerRuntime, actor: Actor) 
     await run_kubelet(actor, config)
 
 
-def stage_player(manifest: Any, apiservers: Sequence[Address], timings: Timings) -> Child:
+def kwok_child(manifest: Any, apiservers: Sequence[Address], timings: Timings) -> Child:
     """Return the actor that runs KWOK Stages for nodes without a kubelet; raises InvalidConfig."""
     try:
         from kube_actors import kwok

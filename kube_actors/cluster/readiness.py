@@ -17,7 +17,7 @@ from kube_actors.client import STORED, Client
 from kube_actors.cluster.config import ClusterConfig
 from kube_actors.cluster.faults import Faults
 from kube_actors.cluster.health import Health
-from kube_actors.cluster.load_balancer import FrontDoor
+from kube_actors.cluster.load_balancer import ApiLoadBalancer
 from kube_actors.debug import MasterState, NodeState
 
 READY_POLL_S = 0.02
@@ -33,7 +33,7 @@ class NotReady(TimeoutError):
     """The cluster did not come up in time; the message says what was missing."""
 
 
-def in_waves(starts: Sequence[Callable[[], None]]) -> Iterator[None]:
+def start_in_batches(starts: Sequence[Callable[[], None]]) -> Iterator[None]:
     """Start the nodes in batches, one batch per iteration.
 
     A registering node briefly needs twice its steady-state memory. If all register at once, the
@@ -51,7 +51,7 @@ async def wait_ready(
     client: Client,
     health: Health,
     faults: Faults,
-    door: FrontDoor,
+    door: ApiLoadBalancer,
     waves: Iterator[None],
     *,
     timeout_s: float,
@@ -113,7 +113,7 @@ def _describe(crashes: dict[str, str]) -> list[str]:
 
 
 async def _masters_missing(
-    config: ClusterConfig, health: Health, door: FrontDoor, engine: bool
+    config: ClusterConfig, health: Health, door: ApiLoadBalancer, engine: bool
 ) -> str:
     await health.refresh()
     if not health.leader:

@@ -21,7 +21,7 @@ from kube_actors.cluster.store_status import (
     Members,
     MemberSizes,
     Rebuilt,
-    plain,
+    to_json_data,
 )
 from kube_actors.debug import (
     REQUESTS,
@@ -84,22 +84,22 @@ class StoreAdministration:
     async def _answer(self, verb: str, asked: object) -> dict[str, Any] | AsyncIterator[bytes]:
         client = self._client()
         if verb in CHANGES:
-            return plain(Members(await self._change(client, verb, asked)))
+            return to_json_data(Members(await self._change(client, verb, asked)))
         if verb == "disarm":
             kind = AlarmKind(REQUESTS.read(DisarmedAlarm, asked).kind)
-            return plain(Alarms(await client.disarm_alarm(0, kind)))
+            return to_json_data(Alarms(await client.disarm_alarm(0, kind)))
         if verb == "move-leader":
             number = REQUESTS.read(AskedMember, asked).member
-            return plain(MemberSizes.of(await client.move_leader(number)))
+            return to_json_data(MemberSizes.of(await client.move_leader(number)))
         if verb == "rebuild":
             return await self._rebuilt(REQUESTS.read(RebuiltStore, asked).master)
         if verb not in VERBS:
             raise ValueError(f"unknown verb {verb!r}: use one of {', '.join(VERBS)}")
         REQUESTS.read(Nothing, asked)
         if verb == "members":
-            return plain(Members(await client.members()))
+            return to_json_data(Members(await client.members()))
         if verb == "alarms":
-            return plain(Alarms(await client.alarms()))
+            return to_json_data(Alarms(await client.alarms()))
         if verb == "defrag":
             return await self._defragment()
         return self._snapshot(client)
@@ -130,7 +130,7 @@ class StoreAdministration:
         if place not in self._places:
             raise ValueError(f"there is no master {place}: there are {_listed(self._places)}")
         await self._check_others(place)
-        return plain(Rebuilt(place, await self._rebuild(place)))
+        return to_json_data(Rebuilt(place, await self._rebuild(place)))
 
     async def _check_others(self, place: int) -> None:
         """Raise ValueError unless the other members have the quorum to rebuild this one."""
@@ -159,7 +159,7 @@ class StoreAdministration:
             before = await client.status()
             after = await client.defragment()
             found[str(place)] = Defragmented(MemberSizes.of(before), MemberSizes.of(after))
-        return plain(DefragmentedStore(found))
+        return to_json_data(DefragmentedStore(found))
 
     async def _snapshot(self, client: StoreClient) -> AsyncIterator[bytes]:
         async with client.snapshot() as parts:

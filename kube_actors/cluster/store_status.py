@@ -5,11 +5,11 @@ from typing import Any, Final
 
 from attrs import frozen
 
-from kube_actors.serialization import Boundary
+from kube_actors.serialization import StrictConverter
 from kube_actors.store import Alarm, MemberInfo, MemberStatus
 
-_ANSWERS: Final = Boundary(camel=True)
-_MESSAGES: Final = Boundary()
+_ANSWERS: Final = StrictConverter(camel=True)
+_MESSAGES: Final = StrictConverter()
 """Serializes the store's own messages, whose field names are not converted to camel case."""
 
 
@@ -80,7 +80,7 @@ class ChaosDone:
     targets: tuple[str, ...]
 
 
-def plain(answer: Any) -> dict[str, Any]:
+def to_json_data(answer: Any) -> dict[str, Any]:
     """Convert a response to plain JSON data."""
     boundary = _MESSAGES if isinstance(answer, Members | Alarms) else _ANSWERS
     written: dict[str, Any] = boundary.write(answer)

@@ -10,7 +10,7 @@ from typing import Any
 
 import anyio
 
-from kube_actors.actor import Actor, Child, Metrics, Supervisor, tell_metrics
+from kube_actors.actor import Actor, Child, Metrics, Supervisor, serve_metrics
 from kube_actors.client import QUEUE_MEANINGS, REQUEST_MEANINGS, Client, LeaderElector
 from kube_actors.controllers.config import GROUPS, USER, ControllersConfig
 from kube_actors.controllers.loop import Controller, run_controller
@@ -37,7 +37,7 @@ async def run_controllers(actor: Actor, config: ControllersConfig) -> None:
         times=config.election,
     )
 
-    actor.spawn(tell_metrics, actor, metrics, name="metrics")
+    actor.spawn(serve_metrics, actor, metrics, name="metrics")
 
     async def lead() -> None:
         try:

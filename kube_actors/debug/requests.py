@@ -8,9 +8,9 @@ from typing import Any, Final, Literal
 
 from attrs import Attribute, field, frozen
 
-from kube_actors.serialization import Boundary, Malformed
+from kube_actors.serialization import Malformed, StrictConverter
 
-REQUESTS: Final = Boundary(camel=True)
+REQUESTS: Final = StrictConverter(camel=True)
 
 REQUEST_BYTES_MAX = 65536
 NUMBER_MAX = 2**64 - 1

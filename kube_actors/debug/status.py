@@ -5,9 +5,9 @@ from typing import Any, Final
 
 from attrs import frozen
 
-from kube_actors.serialization import Boundary
+from kube_actors.serialization import StrictConverter
 
-_STATUS: Final = Boundary(camel=True, omit_defaults=True)
+_STATUS: Final = StrictConverter(camel=True, omit_defaults=True)
 
 
 @frozen

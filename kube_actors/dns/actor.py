@@ -13,12 +13,12 @@ from kube_actors.actor import (
     Metrics,
     ReadMetrics,
     message,
-    read_meanings,
+    read_help_texts,
 )
 from kube_actors.actor.loop import run_aside
 from kube_actors.client import REQUEST_MEANINGS, Client, Informer
 from kube_actors.dns.records import ServiceRecord, SliceRecord, record_service, record_slice
-from kube_actors.dns.response_cache import Answers
+from kube_actors.dns.response_cache import ResponseCache
 from kube_actors.dns.sockets import Answerer, DnsSockets, serve_tcp, serve_udp
 from kube_actors.dns.upstreams import Upstreams
 from kube_actors.dns.zone import Zone
@@ -27,7 +27,7 @@ USER = "system:serviceaccount:kube-system:coredns"
 _ASKED, _FOUND, _KEPT = (
     f"coredns_cache_{each}" for each in ("requests_total", "hits_total", "entries")
 )
-MEANINGS = read_meanings(f"""\
+MEANINGS = read_help_texts(f"""\
 {_ASKED} Questions that came over UDP.
 {_FOUND} Questions whose answer was known.
 {_KEPT} Answers that are known.""")
@@ -59,7 +59,7 @@ class DnsConfig:
     upstreams: tuple[tuple[str, int], ...] = field(default=())
 
 
-class Views:
+class InformerRecords:
     """An implementation of ``Records`` backed by informers."""
 
     def __init__(self, client: Client) -> None:
@@ -105,9 +105,9 @@ async def run_dns(actor: Actor, config: DnsConfig) -> None:
     """Serve DNS until cancelled; early queries wait until the informers have synced."""
     metrics = Metrics({**MEANINGS, **REQUEST_MEANINGS})
     client = Client(actor, config.apiservers, user=USER, groups=GROUPS, metrics=metrics)
-    views = Views(client)
+    views = InformerRecords(client)
     zone = Zone(config.domain, config.sockets.address if config.sockets else "0.0.0.0", views)
-    answers = Answers(actor.clock.monotonic)
+    answers = ResponseCache(actor.clock.monotonic)
     upstreams = Upstreams(config.upstreams, actor.random)
 
     def service_changed(old: ServiceRecord | None, new: ServiceRecord | None) -> None:
@@ -135,7 +135,7 @@ async def run_dns(actor: Actor, config: DnsConfig) -> None:
     views.by_slice.subscribe(slice_changed)
     views.namespaces.subscribe(namespace_changed)
 
-    answering = _Answering(zone, answers, upstreams)
+    answering = _LazyQueryHandler(zone, answers, upstreams)
     async with anyio.create_task_group() as tasks:
         for view in (views.namespaces, views.by_service, views.by_slice):
             tasks.start_soon(view.run)
@@ -158,13 +158,13 @@ async def _answer_actors(actor: Actor, zone: Zone, metrics: Metrics) -> None:
                 delivery.reply(metrics.message())
 
 
-class _Answering:
-    """Loads ``Answering`` lazily, on the first query.
+class _LazyQueryHandler:
+    """Loads ``QueryHandler`` lazily, on the first query.
 
     Most clusters get no queries, and dnspython is slow to import, so a thread imports it.
     """
 
-    def __init__(self, zone: Zone, answers: Answers, upstreams: Upstreams) -> None:
+    def __init__(self, zone: Zone, answers: ResponseCache, upstreams: Upstreams) -> None:
         self._parts = (zone, answers, upstreams)
         self._loading = anyio.Lock()
         self._loaded: Answerer | None = None
@@ -174,7 +174,7 @@ class _Answering:
         if self._loaded is None:
             async with self._loading:
                 await run_aside(partial(import_module, "kube_actors.dns.resolver"))
-                from kube_actors.dns.resolver import Answering
+                from kube_actors.dns.resolver import QueryHandler
 
-                self._loaded = self._loaded or Answering(*self._parts).answer
+                self._loaded = self._loaded or QueryHandler(*self._parts).answer
         return await self._loaded(packet, tcp=tcp)

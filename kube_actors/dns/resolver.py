@@ -11,7 +11,7 @@ from kube_actors.dns.messages import (
     refused,
     write_answer,
 )
-from kube_actors.dns.response_cache import ORDERS_MAX, Answers
+from kube_actors.dns.response_cache import ORDERS_MAX, ResponseCache
 from kube_actors.dns.upstreams import Upstreams
 from kube_actors.dns.zone import Answer, Record, Zone
 
@@ -21,10 +21,10 @@ FOREIGN_S = 30
 """The longest time for which an upstream response is cached."""
 
 
-class Answering:
+class QueryHandler:
     """Handles DNS queries; UDP responses are cached in ``answers``."""
 
-    def __init__(self, zone: Zone, answers: Answers, upstreams: Upstreams) -> None:
+    def __init__(self, zone: Zone, answers: ResponseCache, upstreams: Upstreams) -> None:
         self._zone = zone
         self._answers = answers
         self._upstreams = upstreams

@@ -23,7 +23,7 @@ class _Known:
         self.wires: list[bytes] = []
 
 
-class Answers:
+class ResponseCache:
     """A bounded cache of encoded responses; the oldest entries are evicted first."""
 
     def __init__(self, clock: Callable[[], float]) -> None:

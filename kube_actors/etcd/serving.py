@@ -15,6 +15,7 @@ from kube_actors.etcd.gateway import Gateway
 from kube_actors.etcd.services import (
     CLUSTER_ID,
     Administration,
+    Authenticator,
     AuthService,
     ClusterService,
     ConcurrencyService,
@@ -25,7 +26,6 @@ from kube_actors.etcd.services import (
     LeaseService,
     MaintenanceService,
     Origin,
-    Visitors,
     WatchService,
 )
 from kube_actors.grpc import GrpcServer
@@ -73,7 +73,7 @@ def etcd_server(
     """Put the services together."""
     store = StoreClient(actor, members, learn=True)
     administration = Administration(actor, store)
-    visitors = Visitors(store)
+    visitors = Authenticator(store)
     origin = Origin(store, actor.clock, cluster_id)
     methods = {
         **KvService(visitors, origin).methods(),

@@ -5,6 +5,9 @@ in-memory streams, and every wait can be cancelled. Messages are bytes; ``health
 know protobuf. Wire format: https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md
 """
 
+from typing import TYPE_CHECKING
+
+from kube_actors._compat_hooks import old_names
 from kube_actors._dependencies import require_extra
 
 require_extra("grpc", "gRPC", "h2")
@@ -14,11 +17,11 @@ from kube_actors.grpc.call import Call
 from kube_actors.grpc.channel import Channel, Dial, Endpoint, Spawn, Subchannel, dial_tcp
 from kube_actors.grpc.server import (
     MESSAGE_BYTES_MAX,
-    Answers,
     Certificate,
     GrpcServer,
     Methods,
     Peer,
+    ResponseWriter,
     Streaming,
     Unary,
     common_name,
@@ -30,7 +33,7 @@ from kube_actors.grpc.tables import messages_of
 __all__ = [
     "link",
     "Signal",
-    "Answers",
+    "ResponseWriter",
     "Call",
     "Certificate",
     "Channel",
@@ -52,3 +55,6 @@ __all__ = [
     "health",
     "messages_of",
 ]
+
+if not TYPE_CHECKING:
+    __getattr__ = old_names(__name__)

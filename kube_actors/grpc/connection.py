@@ -9,13 +9,13 @@ from h2.errors import ErrorCodes
 from kube_actors.grpc.call import Call
 from kube_actors.grpc.link import (
     Arrived,
-    Began,
     Ended,
+    GoAwayReceived,
     Happening,
-    Leaving,
+    HeadersReceived,
     Link,
     LinkBroken,
-    Ponged,
+    PingAcknowledged,
     Trailed,
     WasReset,
 )
@@ -207,7 +207,7 @@ class Connection:
                     call.arrived(happening.data, happening.weight)
                 except GrpcError as error:
                     self._refuse(call, error)
-            case Began():
+            case HeadersReceived():
                 self._begin(happening)
             case Trailed():
                 call = self._calls.get(happening.stream)
@@ -217,12 +217,12 @@ class Connection:
                 self._end(happening.stream)
             case WasReset():
                 self._was_reset(happening)
-            case Leaving():
+            case GoAwayReceived():
                 self._leave_with(happening)
-            case Ponged():
+            case PingAcknowledged():
                 return
 
-    def _begin(self, began: Began) -> None:
+    def _begin(self, began: HeadersReceived) -> None:
         if self._client:
             call = self._calls.get(began.stream)
             if call is not None:
@@ -274,7 +274,7 @@ class Connection:
             )
         )
 
-    def _leave_with(self, leaving: Leaving) -> None:
+    def _leave_with(self, leaving: GoAwayReceived) -> None:
         self.retire()
         self.fault = f"the peer is leaving (HTTP/2 code {leaving.code})"
         error = GrpcError(Code.UNAVAILABLE, self.fault, received=False)

@@ -51,7 +51,7 @@ class LinkBroken(Exception):
 
 
 @frozen
-class Began:
+class HeadersReceived:
     """Headers: a request, or the answer to one."""
 
     stream: int
@@ -91,7 +91,7 @@ class WasReset:
 
 
 @frozen
-class Leaving:
+class GoAwayReceived:
     """GOAWAY: streams above ``last_stream`` were not and will not be looked at."""
 
     last_stream: int
@@ -99,11 +99,13 @@ class Leaving:
 
 
 @frozen
-class Ponged:
+class PingAcknowledged:
     """A ping was answered."""
 
 
-Happening = Began | Arrived | Trailed | Ended | WasReset | Leaving | Ponged
+Happening = (
+    HeadersReceived | Arrived | Trailed | Ended | WasReset | GoAwayReceived | PingAcknowledged
+)
 
 
 @define(eq=False)
@@ -178,7 +180,7 @@ class Link:
                 case DataReceived():
                     found.append(Arrived(event.stream_id, event.data, event.flow_controlled_length))
                 case RequestReceived() | ResponseReceived():
-                    found.append(Began(event.stream_id, event.headers))
+                    found.append(HeadersReceived(event.stream_id, event.headers))
                 case TrailersReceived():
                     found.append(Trailed(event.stream_id, event.headers))
                 case StreamEnded():
@@ -188,9 +190,9 @@ class Link:
                     found.append(WasReset(event.stream_id, int(event.error_code or 0)))
                 case ConnectionTerminated():
                     code = int(event.error_code or 0)
-                    found.append(Leaving(event.last_stream_id or 0, code))
+                    found.append(GoAwayReceived(event.last_stream_id or 0, code))
                 case PingAckReceived():
-                    found.append(Ponged())
+                    found.append(PingAcknowledged())
                 case RemoteSettingsChanged():
                     self._judge_settings(event)
                     self._pump()
@@ -277,7 +279,7 @@ class Link:
             self.reset(stream, ErrorCodes.NO_ERROR)
 
     def ping(self) -> None:
-        """Ask for a sign of life; a ``Ponged`` follows (RFC 9113, 6.7)."""
+        """Ask for a sign of life; a ``PingAcknowledged`` follows (RFC 9113, 6.7)."""
         try:
             self._h2.ping(b"alive??\0")
         except H2Error:

@@ -65,7 +65,7 @@ class Streaming:
     """Requests as they come, answers through ``send``; ends when the handler returns."""
 
     request: Parser
-    handler: "Callable[[AsyncIterator[Any], Answers, Peer], Awaitable[None]]"
+    handler: "Callable[[AsyncIterator[Any], ResponseWriter, Peer], Awaitable[None]]"
 
 
 Certificate = Mapping[str, Any]
@@ -110,7 +110,7 @@ Http1 = Callable[[ByteStream], Awaitable[None]]
 """Serves a connection that does not begin with HTTP/2's preface."""
 
 
-class Answers:
+class ResponseWriter:
     """The answers of a streaming call."""
 
     def __init__(self, call: ResponseSink) -> None:
@@ -266,7 +266,7 @@ class GrpcServer:
             handle = partial(self._run_unary, call, method, peer)
         else:
             requests = _Requests(call, method.request)
-            handle = partial[Awaitable[None]](method.handler, requests, Answers(call), peer)
+            handle = partial[Awaitable[None]](method.handler, requests, ResponseWriter(call), peer)
         error = await self.invoke(call.headers, handle, lasting=isinstance(method, Streaming))
         if error is None:
             call.answer_headers()

@@ -16,7 +16,7 @@ from kube_actors.client import Client, EventRecorder, Informer, WorkQueue
 from kube_actors.kwok.spec import ResourceRef, StageSpec
 from kube_actors.kwok.stage import Stage, choose
 from kube_actors.kwok.steps import MANAGER, play, reference_to
-from kube_actors.kwok.template_functions import FAKE, Scene
+from kube_actors.kwok.template_functions import FAKE, TemplateFunctions
 
 WORKERS = 32
 _NODES, _PODS = ResourceRef("Node"), ResourceRef("Pod")
@@ -40,7 +40,7 @@ class _Seen:
 
 
 @frozen
-class _Cue:
+class _PendingStage:
     """The pending stage of an object up to ``version``, and its due time."""
 
     version: int
@@ -74,7 +74,7 @@ class _Player:
         self._client, self._actor, self._clock = client, client.actor, client.actor.clock
         self._heartbeat_s = heartbeat_s
         self._views: dict[ResourceRef, Informer[_Seen]] = {}
-        self._scene = Scene(
+        self._scene = TemplateFunctions(
             self._clock.now, self._actor.random, lambda name: self._views[_NODES].stored("", name)
         )
         self._stages: dict[ResourceRef, list[Stage]] = {_NODES: [], _PODS: []}
@@ -82,7 +82,7 @@ class _Player:
             self._stages.setdefault(spec.resource_ref, []).append(Stage(name, spec, self._scene))
         self._queue = WorkQueue(self._clock, backoff_first_s=0.1, backoff_max_s=heartbeat_s)
         self._events = EventRecorder(client, MANAGER, self._clock)
-        self._cues: dict[Key, _Cue] = {}
+        self._cues: dict[Key, _PendingStage] = {}
 
     async def run(self) -> None:
         # Pods first: no address is given before it is known which are taken.
@@ -166,7 +166,7 @@ class _Player:
         if cue is None or cue.version < seen.version:
             stage = choose(self._stages[about], obj, random)
             delay_s = stage.delay_s(obj, self._clock.now(), random) if stage else math.inf
-            cue = self._cues[key] = _Cue(seen.version, stage, now_s + delay_s)
+            cue = self._cues[key] = _PendingStage(seen.version, stage, now_s + delay_s)
         if cue.stage is None:
             return
         if cue.due_s > now_s + 1e-6:
@@ -174,7 +174,9 @@ class _Player:
             return
         left = await play(self._client, self._events, cue.stage, obj)
         # Intermediate versions trigger no stage; the last step's result does.
-        self._cues[key] = _Cue(max(seen.version, int(left["metadata"]["resourceVersion"]) - 1))
+        self._cues[key] = _PendingStage(
+            max(seen.version, int(left["metadata"]["resourceVersion"]) - 1)
+        )
 
     async def _renew(self, key: Key) -> None:
         if (node := self._fake(key[2])) is None:

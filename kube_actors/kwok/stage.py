@@ -16,14 +16,14 @@ from kube_actors.api.cel import DYN, Environment, Variable
 from kube_actors.api.cel.admission import Expression
 from kube_actors.api.manifest import InvalidConfiguration, decode_yaml
 from kube_actors.kwok.spec import Match, Patch, StageSpec, ValueFrom
-from kube_actors.kwok.template_functions import Scene
-from kube_actors.serialization import Boundary
+from kube_actors.kwok.template_functions import TemplateFunctions
+from kube_actors.serialization import StrictConverter
 
 Query = Callable[[Object], list[Any]]
 """Returns the non-null results; none if the object lacks the path."""
 
 _TYPE = ("kwok.x-k8s.io/v1alpha1", "Stage")
-_BOUNDARY = Boundary(camel=True)
+_BOUNDARY = StrictConverter(camel=True)
 _ENVIRONMENT = Environment({"self": Variable(DYN)})
 _COST_MAX = 1_000_000
 _UNITS = {"ns": 1e-9, "us": 1e-6, "µs": 1e-6, "ms": 1e-3, "s": 1.0, "m": 60.0, "h": 3600.0}
@@ -35,7 +35,7 @@ def read_stages(objects: Iterable[Object]) -> dict[str, StageSpec]:
 
     Other kinds are passed over, as kwok does with those that it does not know.
     """
-    found, scene = {}, Scene(float, Random(0), lambda _: None)
+    found, scene = {}, TemplateFunctions(float, Random(0), lambda _: None)
     for obj in objects:
         name = (obj.get("metadata") or {}).get("name", "")
         if obj["kind"] != _TYPE[1]:
@@ -53,7 +53,7 @@ def read_stages(objects: Iterable[Object]) -> dict[str, StageSpec]:
 class Stage:
     """A compiled stage; raises ValueError or TemplateError if it does not compile."""
 
-    def __init__(self, name: str, spec: StageSpec, scene: Scene) -> None:
+    def __init__(self, name: str, spec: StageSpec, scene: TemplateFunctions) -> None:
         self.name = name
         self.steps = spec.steps or spec.next.steps()
         self._spec = spec

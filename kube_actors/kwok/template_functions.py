@@ -25,7 +25,7 @@ _CONDITIONS = [
 ]
 
 
-class Scene:
+class TemplateFunctions:
     """Template functions; the caller keeps ``addresses`` (by node, then pod uid) up to date."""
 
     def __init__(

@@ -1,18 +1,21 @@
 """Pod networking with one network namespace per node and per pod, with or without root.
 
-Pods connect to their node by a veth pair, and nodes to the ``Fabric``, where the API and DNS
-listen. Everything is routed, so every packet passes its node's nftables. The host's network is
+Pods connect to their node by a veth pair, and nodes to the ``ClusterNetwork``, where the API and
+DNS listen. Everything is routed, so every packet passes its node's nftables. The host's network is
 untouched, and everything disappears with its last process. This process stays outside:
 ``connect_tcp`` gets its socket from inside a namespace when the address is there. ``tether`` links
 the namespaces of a CRI engine. The ``connect_*`` functions never connect to the fake address of a
 simulated pod, node or Service. ``HttpConnection`` is the HTTP client built on them.
 """
 
+from typing import TYPE_CHECKING
+
+from kube_actors._compat_hooks import old_names
+from kube_actors.network.cluster_network import ClusterNetwork, family_of, socket_family, table
 from kube_actors.network.delays import carry_late
 from kube_actors.network.guard import SimulatedAddress, guard_addresses
 from kube_actors.network.http import HttpConnection, MalformedResponse, StaleConnection
 from kube_actors.network.node import HostPort, NodeNetwork
-from kube_actors.network.node_network import Fabric, family_of, socket_family, table
 from kube_actors.network.routes import connect_tcp, connect_udp, connect_within, reason_of
 from kube_actors.network.tools import NoNetwork
 from kube_actors.network.veth_link import tether
@@ -21,7 +24,7 @@ __all__ = [
     "socket_family",
     "carry_late",
     "family_of",
-    "Fabric",
+    "ClusterNetwork",
     "HostPort",
     "HttpConnection",
     "MalformedResponse",
@@ -37,3 +40,6 @@ __all__ = [
     "table",
     "tether",
 ]
+
+if not TYPE_CHECKING:
+    __getattr__ = old_names(__name__)

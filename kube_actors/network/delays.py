@@ -13,8 +13,8 @@ from ipaddress import IPv4Address, IPv4Network
 import anyio
 
 from kube_actors.api import untwinned
+from kube_actors.network.cluster_network import ClusterNetwork
 from kube_actors.network.node import MAC, NodeNetwork
-from kube_actors.network.node_network import Fabric
 
 HELD_MAX = 1000
 """Limit of delayed packets; further ones are dropped, as in netem."""
@@ -26,7 +26,7 @@ _MAC = bytes.fromhex(MAC.replace(":", ""))
 
 
 async def carry_late(
-    fabric: Fabric, nodes: Sequence[NodeNetwork], delay_s: Callable[[str, str], float]
+    fabric: ClusterNetwork, nodes: Sequence[NodeNetwork], delay_s: Callable[[str, str], float]
 ) -> None:
     """Forward delayed packets until cancelled; raises OSError.
 

@@ -2,7 +2,7 @@
 
 A multi-threaded process cannot enter a user namespace, and without root, network namespaces exist
 only inside one. A socket stays in the namespace where it was created, whichever process holds it.
-``Fabric`` is the client of this script.
+``ClusterNetwork`` is the client of this script.
 """
 
 import ctypes

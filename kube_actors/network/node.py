@@ -8,8 +8,8 @@ from typing import NamedTuple
 
 import anyio
 
-from kube_actors.api import stacked, twin, with_port
-from kube_actors.network.node_network import Fabric, family_of, table
+from kube_actors.api import ipv6_counterpart, stacked, with_port
+from kube_actors.network.cluster_network import ClusterNetwork, family_of, table
 
 MAC = "02:00:00:00:00:02"
 """The MAC address of the inner end (``eth0``) of every veth pair."""
@@ -74,7 +74,7 @@ class NodeNetwork:
     Services.
     """
 
-    def __init__(self, fabric: Fabric, address: str, pod_cidr: str, balancers: str) -> None:
+    def __init__(self, fabric: ClusterNetwork, address: str, pod_cidr: str, balancers: str) -> None:
         self._balancers = balancers
         self.fabric, self.address, self.pod_cidr = fabric, address, pod_cidr
         self.pod_cidrs = self._both(pod_cidr)
@@ -164,7 +164,7 @@ class NodeNetwork:
                 f"route add {self._balancers} via {above[1]} src {below[1]} table local",
             )
         if self.fabric.has_ipv6:
-            own = twin(below[1])
+            own = ipv6_counterpart(below[1])
             outside += (
                 f"address add {_GATEWAY}/64 dev {link} nodad",
                 f"route replace {own} dev {link}",

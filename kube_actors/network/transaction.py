@@ -1,4 +1,5 @@
-"""Replacement for ``nft -f -`` with the largest unprivileged send buffer; run by ``Fabric``.
+"""Replacement for ``nft -f -`` with the largest unprivileged send buffer; run by
+``ClusterNetwork``.
 
 A transaction is one netlink message. nft before 1.0.8 enlarges its buffer only in a way that needs
 root, so it stays at 208 kB even where ``net.core.wmem_max`` allows megabytes.

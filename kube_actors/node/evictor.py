@@ -17,8 +17,8 @@ from kube_actors.node.confinement import segment
 from kube_actors.node.lifecycle import (
     CRITICAL,
     STORAGE,
+    DiskUsage,
     Eviction,
-    Written,
     eviction_rank,
     exceeded_limit,
 )
@@ -120,7 +120,7 @@ class Evictor:
             self._expel(victim, text, threshold.pod_grace_s)
         return [victim] if victim else []
 
-    async def _written(self, pods: list[PodEntry], root: Path) -> dict[str, Written]:
+    async def _written(self, pods: list[PodEntry], root: Path) -> dict[str, DiskUsage]:
         uids = [each.uid for each in pods if not each.over]
         stats = self._usage.stats() if uids else {}
         return {

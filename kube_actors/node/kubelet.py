@@ -8,7 +8,7 @@ is work. It handles ``ReadLog``, ``ReadPods``, ``ReadUsage``, ``ReadMetrics`` an
 from collections.abc import Awaitable
 from functools import cached_property
 
-from kube_actors.actor import Actor, Answering, Delivery, Metrics, MetricsText
+from kube_actors.actor import Actor, Delivery, Metrics, MetricsText, OnDemandHandler
 from kube_actors.api import Object
 from kube_actors.client import Client, Informer, Record, ShutDown
 from kube_actors.node.addresses import Addresses
@@ -22,11 +22,11 @@ from kube_actors.node.pods import (
     Events,
     NodeContext,
     PodEntry,
-    PodNumbers,
     PodQueue,
     PodWorker,
+    PodWorkerMetrics,
 )
-from kube_actors.node.runtimes import Stocked
+from kube_actors.node.runtimes import ImageLister
 from kube_actors.node.serving import LogServer, UsageMeter
 
 
@@ -71,7 +71,7 @@ class Kubelet:
             self._pods,
             self._queue,
             self._events,
-            PodNumbers(self._metrics),
+            PodWorkerMetrics(self._metrics),
             self._troubles,
         )
         self._allocator = Allocator(context)
@@ -105,9 +105,9 @@ class Kubelet:
         """Make the node's pods happen, and answer what is asked meanwhile."""
         self._runtime.attach(self._queue.look, self._clock.now)
         self._tasks.start_soon(self._runtime.run)
-        if self._runtime.uses_files and isinstance(self._runtime, Stocked):
+        if self._runtime.uses_files and isinstance(self._runtime, ImageLister):
             self._tasks.start_soon(self._reporter.follow_images, self._runtime)
-        with Answering(self._actor, self._answer):
+        with OnDemandHandler(self._actor, self._answer):
             await self._register()
             self._view.subscribe(self._seen)
             await self._view.run(self._synced, self._actor.resting)

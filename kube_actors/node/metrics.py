@@ -3,14 +3,14 @@
 from collections import Counter
 from collections.abc import Mapping
 
-from kube_actors.actor import Metrics, read_meanings
+from kube_actors.actor import Metrics, read_help_texts
 from kube_actors.client import REQUEST_MEANINGS
 from kube_actors.node.pods import POD_MEANINGS, PodEntry
 from kube_actors.node.runtimes import ContainerRuntime, ContainerState, SandboxState
 
 _CPU, _MEMORY = "container_cpu_usage_seconds_total", "container_memory_working_set_bytes"
 _CONTAINERS = "kubelet_running_containers"
-_SEEN = read_meanings(f"""\
+_SEEN = read_help_texts(f"""\
 {_CPU} CPU time that a container's processes have used.
 {_MEMORY} What a container's processes have resident.
 kubelet_node_name The node's name; always 1.

@@ -24,7 +24,7 @@ from kube_actors.node.registration import (
     outage_of,
     slot_after,
 )
-from kube_actors.node.runtimes import Distant, Stocked
+from kube_actors.node.runtimes import ExternalRuntime, ImageLister
 
 logger = logging.getLogger(__name__)
 
@@ -49,7 +49,7 @@ class NodeReporter:
     ) -> None:
         self._troubles, self._told = troubles, frozenset[str]()
         self._seen, self._version = seen, ""
-        self._is_distant, self._is_down = isinstance(config.runtime, Distant), False
+        self._is_distant, self._is_down = isinstance(config.runtime, ExternalRuntime), False
         self._config = config
         # An API server that is cut off must not hold a heartbeat until the lease has expired.
         attempt_s = min(10.0, config.lease_renew_s / 2)
@@ -104,7 +104,7 @@ class NodeReporter:
         if not self._uid and restored_between(int(self._version or 0), revision):
             self._registered = False
 
-    async def follow_images(self, runtime: Stocked) -> None:
+    async def follow_images(self, runtime: ImageLister) -> None:
         """Poll the runtime's images for the next heartbeat to report, until cancelled."""
         while True:
             with suppress(OSError):

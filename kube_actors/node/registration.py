@@ -12,7 +12,7 @@ from zlib import crc32
 from kube_actors.api import HEALTHY_CONDITIONS, Object, stacked
 from kube_actors.node.config import KUBELET_VERSION, KubeletConfig
 from kube_actors.node.images import ARCHITECTURE, HeldImage
-from kube_actors.node.runtimes import Distant
+from kube_actors.node.runtimes import ExternalRuntime
 from kube_actors.node.timestamps import format_micro_timestamp, format_timestamp
 
 LEASE_NAMESPACE = "kube-node-lease"
@@ -38,7 +38,7 @@ def _architecture(config: KubeletConfig) -> str:
 
 def outage_of(config: KubeletConfig) -> str:
     """Return why the node's runtime is of no use now, in a kubelet's words; "" if it is."""
-    why = config.runtime.outage if isinstance(config.runtime, Distant) else ""
+    why = config.runtime.outage if isinstance(config.runtime, ExternalRuntime) else ""
     return why and f"container runtime is down: {why}"
 
 

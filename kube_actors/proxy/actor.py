@@ -26,7 +26,7 @@ from kube_actors.client import (
 )
 from kube_actors.network import NodeNetwork, socket_family
 from kube_actors.proxy.addresses import AddressesExhausted, PodAddresses
-from kube_actors.proxy.frontends import Frontends, tell_refused
+from kube_actors.proxy.frontends import Frontends, report_bind_failure
 from kube_actors.proxy.health import HealthPorts
 from kube_actors.proxy.limits import Limits
 from kube_actors.proxy.nftables import Nftables
@@ -129,7 +129,7 @@ class _Proxy:
                 tasks,
                 self._actor.random,
                 self._actor.clock.monotonic,
-                partial(tell_refused, events),
+                partial(report_bind_failure, events),
                 self._config.limits,
             )
             tasks.start_soon(self._rebind, frontends)

@@ -23,7 +23,9 @@ from kube_actors.proxy.udp import serve_udp
 Refused = Callable[[Frontend, Route, OSError], None]
 
 
-def tell_refused(events: EventRecorder, frontend: Frontend, route: Route, error: OSError) -> None:
+def report_bind_failure(
+    events: EventRecorder, frontend: Frontend, route: Route, error: OSError
+) -> None:
     """Report that a Service's port cannot be bound; no Event for the API's, which needs root."""
     text = (
         f"cannot open {frontend.protocol} {with_port(frontend.address, frontend.port)} "

@@ -20,12 +20,12 @@ from kube_actors.api import (
     Object,
     StatusError,
     ip_family,
+    ipv6_counterpart,
     simulated_ingress,
-    twin,
     untwinned,
 )
 from kube_actors.client import Client, EventRecorder, Informer
-from kube_actors.proxy.frontends import Frontends, tell_refused
+from kube_actors.proxy.frontends import Frontends, report_bind_failure
 from kube_actors.proxy.limits import Limits
 from kube_actors.proxy.routing import Frontend, Route
 
@@ -58,7 +58,7 @@ def _is_ours(service: Object) -> bool:
 def _routes(service: Object, nodes: Sequence[str]) -> Iterator[tuple[Frontend, Route]]:
     spec, name = service["spec"], "{namespace}/{name}".format_map(service["metadata"])
     address = _address(spec)
-    nodes = list(map(twin, nodes)) if ip_family(address) == "IPv6" else nodes
+    nodes = list(map(ipv6_counterpart, nodes)) if ip_family(address) == "IPv6" else nodes
     for port in spec.get("ports", ()):
         ways = [(node, port["nodePort"]) for node in nodes if port.get("nodePort")]
         fronts: dict[Any, Any] = {(on_loopback(way[0]), way[1]): (way,) for way in ways}
@@ -82,7 +82,7 @@ async def run_load_balancer(
     async with anyio.create_task_group() as tasks:
         tasks.start_soon(services.run)
         tasks.start_soon(events.run)
-        refused = partial(tell_refused, events)
+        refused = partial(report_bind_failure, events)
         frontends = Frontends(tasks, actor.random, actor.clock.monotonic, refused, Limits())
         while True:
             with anyio.move_on_after(_AGAIN_S):

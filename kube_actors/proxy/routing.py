@@ -11,7 +11,7 @@ from operator import attrgetter
 
 import attrs
 
-from kube_actors.api import Object, ip_family, is_remote, twin
+from kube_actors.api import Object, ip_family, ipv6_counterpart, is_remote
 
 
 @attrs.frozen
@@ -219,7 +219,7 @@ def make_routes(
             # Only the cluster itself asks for these, and kube-proxy gives that every endpoint.
             ways += [(each, port.port, False) for each in outer]
             for family in families if port.node_port and node_address else ():
-                own = twin(node_address) if family == "IPv6" else node_address
+                own = ipv6_counterpart(node_address) if family == "IPv6" else node_address
                 ways.append((own, port.node_port, service.external_local))
             for address, number, local in ways:
                 backends = _backends(port, slices, node, zone, ip_family(address), local=local)

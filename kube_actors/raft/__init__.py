@@ -87,10 +87,10 @@ from kube_actors.raft.errors import (
     SafetyViolation,
     SessionFull,
     SessionUnknown,
-    TransferRefused,
+    TransferRejected,
     UnknownMessage,
 )
-from kube_actors.raft.fast_init import quickly
+from kube_actors.raft.fast_init import with_fast_init
 from kube_actors.raft.handover import has_ready
 from kube_actors.raft.log import LogStorage, MemoryLog
 from kube_actors.raft.messages import (
@@ -135,12 +135,12 @@ from kube_actors.raft.rules import (
 )
 from kube_actors.raft.sessions import ClientRequest, Sessions
 from kube_actors.raft.snapshots import (
-    ChunkRefusal,
+    ChunkRejection,
+    ReceivedChunk,
     SendingState,
     SnapshotBlocks,
     SnapshotChunk,
     SnapshotChunkReply,
-    SnapshotPiece,
     SnapshotReceiving,
     SnapshotSending,
     SnapshotSource,
@@ -155,7 +155,7 @@ __all__ = [
     "BadChunk",
     "BadSessions",
     "ChangeType",
-    "ChunkRefusal",
+    "ChunkRejection",
     "ClientRequest",
     "ConfigChange",
     "ConfigState",
@@ -206,7 +206,7 @@ __all__ = [
     "SnapshotChunk",
     "SnapshotChunkReply",
     "SnapshotMetadata",
-    "SnapshotPiece",
+    "ReceivedChunk",
     "SnapshotReceiving",
     "SnapshotSending",
     "SnapshotSource",
@@ -215,7 +215,7 @@ __all__ = [
     "Term",
     "TimeoutNow",
     "TransferLeader",
-    "TransferRefused",
+    "TransferRejected",
     "Transition",
     "UnknownMessage",
     "Vote",
@@ -224,7 +224,7 @@ __all__ = [
     "changed",
     "decode_config",
     "has_ready",
-    "quickly",
+    "with_fast_init",
 ]
 
 if not TYPE_CHECKING:

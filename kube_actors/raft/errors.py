@@ -42,7 +42,7 @@ class ReadDropped(RaftError):
         self.reason = reason
 
 
-class TransferRefused(RaftError):
+class TransferRejected(RaftError):
     """Leadership cannot be transferred to ``target`` now."""
 
     def __init__(self, target: int, reason: str) -> None:

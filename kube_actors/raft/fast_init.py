@@ -1,7 +1,7 @@
 """Frozen attrs classes with slots that are as cheap to make as ones that can be changed.
 
 The ``__init__`` that attrs writes for a frozen class calls ``object.__setattr__`` once per field.
-Messages and Readys are made by the hundred thousand, so ``quickly`` writes another: the new
+Messages and Readys are made by the hundred thousand, so ``with_fast_init`` writes another: the new
 object is of a twin class without the guard while its fields are stored, and of its own class from
 then on. Nobody else can hold it in between. Everything but ``__init__`` stays as attrs made it.
 """
@@ -15,7 +15,7 @@ C = TypeVar("C", bound=type)
 _SET_CLASS: Final = vars(object)["__class__"].__set__
 
 
-def quickly(cls: C) -> C:
+def with_fast_init(cls: C) -> C:
     """Give a frozen attrs class with slots a quick ``__init__`` of the same signature.
 
     Worth it from four fields on. Raises TypeError for a class whose fields need more than to be

@@ -12,7 +12,7 @@ from typing import Final, NewType, Union, get_args
 
 from attrs import frozen
 
-from kube_actors.raft.fast_init import quickly
+from kube_actors.raft.fast_init import with_fast_init
 
 Term = NewType("Term", int)
 Index = NewType("Index", int)
@@ -29,7 +29,7 @@ class EntryType(IntEnum):
     CONFIG = 1
 
 
-@quickly
+@with_fast_init
 @frozen
 class Entry:
     """One log entry. Empty NORMAL data marks the beginning of a leader's term."""
@@ -77,7 +77,7 @@ class Snapshot:
     data: bytes = b""
 
 
-@quickly
+@with_fast_init
 @frozen
 class Vote:
     """RequestVote. ``force`` is set by leadership transfer and overrides the voters' lease."""
@@ -90,7 +90,7 @@ class Vote:
     force: bool = False
 
 
-@quickly
+@with_fast_init
 @frozen
 class VoteReply:
     """Whether ``source`` voted for ``target`` in ``term`` (paper, figure 2).
@@ -104,7 +104,7 @@ class VoteReply:
     granted: bool
 
 
-@quickly
+@with_fast_init
 @frozen
 class PreVote:
     """Would you vote for me in ``term``? Changes nothing at the receiver (thesis 9.6)."""
@@ -116,7 +116,7 @@ class PreVote:
     last_term: int
 
 
-@quickly
+@with_fast_init
 @frozen
 class PreVoteReply:
     """Whether ``source`` would vote for ``target``; binds nobody (thesis 9.6).
@@ -130,7 +130,7 @@ class PreVoteReply:
     granted: bool
 
 
-@quickly
+@with_fast_init
 @frozen
 class Append:
     """AppendEntries; without entries it probes or carries a newer ``commit``."""
@@ -144,7 +144,7 @@ class Append:
     commit: int
 
 
-@quickly
+@with_fast_init
 @frozen
 class AppendReply:
     """``index``: what now matches, or the refused ``previous_index`` when ``rejected``.
@@ -161,7 +161,7 @@ class AppendReply:
     hint_term: int = 0
 
 
-@quickly
+@with_fast_init
 @frozen
 class Heartbeat:
     """``round`` numbers the leader's read rounds within its term; the reply echoes it."""
@@ -173,7 +173,7 @@ class Heartbeat:
     round: int
 
 
-@quickly
+@with_fast_init
 @frozen
 class HeartbeatReply:
     """``source`` still followed in ``term`` when the heartbeat of ``round`` came (thesis 6.4).
@@ -188,7 +188,7 @@ class HeartbeatReply:
     round: int
 
 
-@quickly
+@with_fast_init
 @frozen
 class InstallSnapshot:
     """Answered by an ``AppendReply`` for the snapshot's index."""
@@ -199,7 +199,7 @@ class InstallSnapshot:
     snapshot: Snapshot
 
 
-@quickly
+@with_fast_init
 @frozen
 class ReadIndex:
     """A follower asks the leader for a read index; ``incarnation`` fends off old replies."""
@@ -211,7 +211,7 @@ class ReadIndex:
     contexts: tuple[bytes, ...]
 
 
-@quickly
+@with_fast_init
 @frozen
 class ReadIndexReply:
     """These reads are linearizable once ``index`` is applied at the follower (thesis 6.4).
@@ -246,7 +246,7 @@ class TimeoutNow:
     term: int
 
 
-@quickly
+@with_fast_init
 @frozen
 class Propose:
     """Proposals that a follower passes on to the leader, in order."""

@@ -9,7 +9,7 @@ from random import Random
 from typing import Any, Final
 
 from kube_actors.raft.config import RaftConfig
-from kube_actors.raft.errors import LogCompacted, TransferRefused, UnknownMessage
+from kube_actors.raft.errors import LogCompacted, TransferRejected, UnknownMessage
 from kube_actors.raft.handover import acknowledge, has_ready, take_ready
 from kube_actors.raft.log import MemoryLog
 from kube_actors.raft.messages import (
@@ -188,14 +188,14 @@ class Raft:
 
     def transfer_leadership(self, target: int) -> None:
         """Hand leadership to a voter, once its log is complete; given up after an election
-        timeout. A follower asks its leader. Raises TransferRefused."""
+        timeout. A follower asks its leader. Raises TransferRejected."""
         state = self._state
         if state.is_leader:
             transfer.transfer(state, target)
         elif state.leader:
             state.messages.append(TransferLeader(state.id, state.leader, state.term, target))
         else:
-            raise TransferRefused(target, "no leader is known")
+            raise TransferRejected(target, "no leader is known")
 
     def forget_leader(self) -> bool:
         """Take the leader for gone, so that this follower may vote for another at once: for a

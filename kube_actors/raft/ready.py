@@ -11,7 +11,7 @@ from enum import Enum
 
 from attrs import frozen
 
-from kube_actors.raft.fast_init import quickly
+from kube_actors.raft.fast_init import with_fast_init
 from kube_actors.raft.messages import Entry, HardState, Message, Snapshot
 
 
@@ -49,7 +49,7 @@ class ReadState:
     context: bytes
 
 
-@quickly
+@with_fast_init
 @frozen
 class Ready:
     """One hand-over; ``number`` grows by one each time. Lists are the caller's to keep.

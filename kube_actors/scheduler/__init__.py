@@ -17,14 +17,14 @@ from kube_actors.scheduler.configuration import (
 from kube_actors.scheduler.cycle import Placement, Unschedulable, schedule
 from kube_actors.scheduler.plugins import Profile
 from kube_actors.scheduler.pods import project_pod
-from kube_actors.scheduler.queue import QueueTimes, Refusal, SchedulingQueue
+from kube_actors.scheduler.queue import QueueTimes, SchedulingFailure, SchedulingQueue
 
 __all__ = [
     "NodeState",
     "Placement",
     "Profile",
     "QueueTimes",
-    "Refusal",
+    "SchedulingFailure",
     "SchedulerConfig",
     "SchedulerConfiguration",
     "SchedulingQueue",

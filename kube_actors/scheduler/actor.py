@@ -12,9 +12,9 @@ import anyio
 import attrs
 from anyio.streams.memory import MemoryObjectReceiveStream, MemoryObjectSendStream
 
-from kube_actors.actor import Actor, Address, Metrics, tell_metrics
+from kube_actors.actor import Actor, Address, Metrics, serve_metrics
 from kube_actors.client import Client, ElectionTimes, EventRecorder, LeaderElector
-from kube_actors.scheduler.cache import Misfit, Snapshot
+from kube_actors.scheduler.cache import FilterFailure, Snapshot
 from kube_actors.scheduler.configuration import Rate
 from kube_actors.scheduler.cycle import (
     Placement,
@@ -25,7 +25,7 @@ from kube_actors.scheduler.cycle import (
     still_fits,
 )
 from kube_actors.scheduler.device_writer import DeviceWriter
-from kube_actors.scheduler.event_handlers import Watching
+from kube_actors.scheduler.event_handlers import EventHandlers
 from kube_actors.scheduler.extenders import ExtenderFailed, Extenders, open_extenders
 from kube_actors.scheduler.metrics import MEANINGS, Attempts, Result
 from kube_actors.scheduler.plugins import (
@@ -41,7 +41,7 @@ from kube_actors.scheduler.plugins import (
 from kube_actors.scheduler.pod_writer import FAILED, Binding, PodWriter
 from kube_actors.scheduler.pods import PodInfo
 from kube_actors.scheduler.preemption import NoPreemption, Preemption, best_of, preempt
-from kube_actors.scheduler.queue import QueueTimes, Refusal, SchedulingQueue
+from kube_actors.scheduler.queue import QueueTimes, SchedulingFailure, SchedulingQueue
 from kube_actors.scheduler.rate_limiter import paced
 from kube_actors.scheduler.volume_writer import VolumeWriter
 
@@ -84,7 +84,7 @@ async def run_scheduler(actor: Actor, config: SchedulerConfig) -> None:
     """Run leader election and schedule pods while leading; never returns."""
     metrics = Metrics(MEANINGS)
     client = Client(actor, config.apiservers, user=USER, groups=GROUPS, metrics=metrics)
-    actor.spawn(tell_metrics, actor, metrics, name="metrics")
+    actor.spawn(serve_metrics, actor, metrics, name="metrics")
 
     async def lead() -> None:
         async with open_extenders(config.extenders) as extenders:
@@ -120,7 +120,7 @@ class _Scheduling:
         self._events = EventRecorder(paced(client, config.rate, metrics), name, actor.clock)
         client = paced(client, config.rate, metrics)
         self._writer = PodWriter(actor, client, self._events, name)
-        self._watching = Watching(
+        self._watching = EventHandlers(
             client,
             actor.clock,
             self._profiles,
@@ -216,10 +216,10 @@ class _Scheduling:
         node = self._snapshot.nodes[node_name]
         if pod.volumes.claims:
             chosen = choose_volumes(pod, self._snapshot, node)
-            if chosen and not isinstance(chosen, Misfit):
+            if chosen and not isinstance(chosen, FilterFailure):
                 return self._claim(pod, node_name, chosen)
         devices = choose_devices(pod, self._snapshot, node) if pod.devices else []
-        assert not isinstance(devices, Misfit), "the node has just been found to fit"
+        assert not isinstance(devices, FilterFailure), "the node has just been found to fit"
         self._devices.promise(devices)
         self._snapshot.assume(pod, node_name)
         self._queue.placed(pod.uid)
@@ -233,7 +233,7 @@ class _Scheduling:
 
         async def write() -> None:
             await self._volumes.write(chosen, node_name)
-            refusal = Refusal(pod, pod.uid, frozenset(VOLUME_PLUGINS))
+            refusal = SchedulingFailure(pod, pod.uid, frozenset(VOLUME_PLUGINS))
             self._queue.failed(pod.uid, self._actor.clock.monotonic(), refusal)
             self._watching.wake()
 
@@ -263,7 +263,7 @@ class _Scheduling:
                 if not preemption.keep:
                     self._snapshot.nominate(pod, "")
         # No cluster event signals that an extender would now decide differently.
-        refusal = None if asked else Refusal(pod, alike, decision.plugins)
+        refusal = None if asked else SchedulingFailure(pod, alike, decision.plugins)
         return partial(self._say, pod, refusal, message, victims)
 
     async def _extend_preemption(
@@ -280,7 +280,11 @@ class _Scheduling:
         return best_of(left) if wanted else NoPreemption("no candidate node for preemption")
 
     async def _say(
-        self, pod: PodInfo, refusal: Refusal | None, message: str, victims: tuple[PodInfo, ...]
+        self,
+        pod: PodInfo,
+        refusal: SchedulingFailure | None,
+        message: str,
+        victims: tuple[PodInfo, ...],
     ) -> Result:
         """Evict victims and report why the pod is unschedulable; only then requeue it."""
         await self._writer.evict(pod, victims)

@@ -12,7 +12,7 @@ from random import Random
 
 import attrs
 
-from kube_actors.scheduler.cache import Answers, Misfit, NodeState, Snapshot
+from kube_actors.scheduler.cache import FilterFailure, NodeResults, NodeState, Snapshot
 from kube_actors.scheduler.plugins import (
     AROUND,
     DEFAULT_PROFILE,
@@ -32,8 +32,8 @@ from kube_actors.scheduler.pods import NO_VOLUMES, PodInfo
 
 MIN_FEASIBLE_NODES = 100
 NO_NODES = "no nodes"
-UNSAID = Misfit("Extender", ())
-NOT_THIS = Misfit("NodeName", ("node(s) didn't match the requested node name",))
+UNSAID = FilterFailure("Extender", ())
+NOT_THIS = FilterFailure("NodeName", ("node(s) didn't match the requested node name",))
 
 
 @attrs.frozen
@@ -58,7 +58,7 @@ class Unschedulable:
     """
 
     message: str
-    misfits: Mapping[str, Misfit]
+    misfits: Mapping[str, FilterFailure]
     alike: Hashable = None
 
     @property
@@ -106,7 +106,7 @@ def schedule(
     answers = (
         snapshot.answers.of(profile.name, needs)
         if everywhere
-        else Answers(slots, len(snapshot.slots))
+        else NodeResults(slots, len(snapshot.slots))
     )
     wanted = feasible_nodes_wanted(len(snapshot.order), profile.percentage_of_nodes_to_score)
     fitting: list[int] = []
@@ -141,7 +141,7 @@ def schedule(
     return Placement(_node(snapshot, chosen).info.name, evaluated, len(fitting), fitting, totals)
 
 
-def hindrance(pod: PodInfo, snapshot: Snapshot) -> Misfit | None:
+def hindrance(pod: PodInfo, snapshot: Snapshot) -> FilterFailure | None:
     """Return the failure that rules out every node for a pod (as PreFilter does), or None."""
     return unclaimed(pod, snapshot) or (obstacle(pod, snapshot) if pod.volumes.claims else None)
 
@@ -186,7 +186,7 @@ def _cut(slots: Iterator[int], length: int) -> Iterator[list[int]]:
         yield run
 
 
-def _unasked(answers: Answers, run: list[int]) -> list[int]:
+def _unasked(answers: NodeResults, run: list[int]) -> list[int]:
     unasked = answers.unasked
     if len(unasked) < len(run):
         # Few nodes changed since the last equivalent pod: evaluate all of them, in any batch.
@@ -213,7 +213,7 @@ def _fits(pod: PodInfo, snapshot: Snapshot, slot: int) -> bool:
 
 
 def _totals(
-    pod: PodInfo, snapshot: Snapshot, slots: list[int], answers: Answers, profile: Profile
+    pod: PodInfo, snapshot: Snapshot, slots: list[int], answers: NodeResults, profile: Profile
 ) -> list[int]:
     totals = list(map(answers.points.__getitem__, slots))
     weighed = scores_around(pod, snapshot, slots, profile)
@@ -232,7 +232,7 @@ def _totals(
     return totals
 
 
-def misfit_of(pod: PodInfo, snapshot: Snapshot, node: NodeState) -> Misfit | None:
+def misfit_of(pod: PodInfo, snapshot: Snapshot, node: NodeState) -> FilterFailure | None:
     """Run the filters on one node, both with and without the pods nominated to it."""
     beside = list(snapshot.nominated_beside(pod, node.info.name))
     if beside:
@@ -245,7 +245,7 @@ def misfit_of(pod: PodInfo, snapshot: Snapshot, node: NodeState) -> Misfit | Non
     return _misfit(pod, snapshot, node)
 
 
-def _misfit(pod: PodInfo, snapshot: Snapshot, node: NodeState) -> Misfit | None:
+def _misfit(pod: PodInfo, snapshot: Snapshot, node: NodeState) -> FilterFailure | None:
     name, names = node.info.name, pod.needs.names
     if pod.node_name and pod.node_name != name:
         return NOT_THIS
@@ -260,7 +260,7 @@ def _misfit(pod: PodInfo, snapshot: Snapshot, node: NodeState) -> Misfit | None:
     return misfit
 
 
-def _nowhere(pod: PodInfo, snapshot: Snapshot, misfit: Misfit) -> Unschedulable:
+def _nowhere(pod: PodInfo, snapshot: Snapshot, misfit: FilterFailure) -> Unschedulable:
     """Reject all nodes at once; like kube-scheduler, give the reason without a node count."""
     misfits = dict.fromkeys(snapshot.nodes, misfit)
     message = f"0/{len(misfits)} nodes are available: {', '.join(misfit.reasons)}."
@@ -268,16 +268,16 @@ def _nowhere(pod: PodInfo, snapshot: Snapshot, misfit: Misfit) -> Unschedulable:
 
 
 def _refusal(
-    pod: PodInfo, snapshot: Snapshot, answers: Answers, rules: Sequence[Rule]
+    pod: PodInfo, snapshot: Snapshot, answers: NodeResults, rules: Sequence[Rule]
 ) -> Unschedulable:
     """Build the ``Unschedulable`` result from every node's filter failure."""
     elsewhere = NOT_THIS if pod.node_name else UNNAMED
     asked = dict.fromkeys(_candidates(pod, snapshot))
-    misfits: dict[str, Misfit] = {}
+    misfits: dict[str, FilterFailure] = {}
     for name, node in snapshot.nodes.items():
         slot = node.slot
         said = None if slot in answers.unasked else answers.said[slot]
-        misfit: Misfit | None = elsewhere
+        misfit: FilterFailure | None = elsewhere
         if slot in asked:
             misfit = said.misfit if said else refuse(pod.needs, node)
         for rule in rules:
@@ -291,7 +291,9 @@ def _refusal(
     return Unschedulable(count_reasons(reasons, len(misfits)), misfits, alike)
 
 
-def refused_by(pod: PodInfo, snapshot: Snapshot, others: Mapping[str, Misfit]) -> Unschedulable:
+def refused_by(
+    pod: PodInfo, snapshot: Snapshot, others: Mapping[str, FilterFailure]
+) -> Unschedulable:
     """Build the result for a pod that extenders rejected (``others``, by node name).
 
     The pod must have no ``hindrance``.

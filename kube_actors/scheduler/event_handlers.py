@@ -27,7 +27,7 @@ from kube_actors.scheduler.devices import DeviceClaim, project_claim, project_sl
 from kube_actors.scheduler.plugins import DEVICE_PLUGIN, VOLUME_PLUGINS, Extender, Profile
 from kube_actors.scheduler.pods import PodInfo, project_pod
 from kube_actors.scheduler.queue import SchedulingQueue
-from kube_actors.scheduler.queueing_hints import News
+from kube_actors.scheduler.queueing_hints import QueueingHints
 from kube_actors.scheduler.storage_views import StorageViews
 
 Labels = dict[str, str]
@@ -37,7 +37,7 @@ _PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
 _MATCHES = ("matchExpressions", "matchFields")
 
 
-class Watching:
+class EventHandlers:
     """Informers of one leadership term; ``mine`` has the profiles whose pods are queued.
 
     ``forget`` is called with the uid of every pod that no longer needs a node. With ``extenders``,
@@ -59,7 +59,7 @@ class Watching:
         self._snapshot = snapshot
         self._queue = queue
         self._forget = forget
-        self._news = News(snapshot)
+        self._news = QueueingHints(snapshot)
         self._changed = anyio.Event()
         uncounted = frozenset(name for each in extenders for name in each.counts_alone)
         self._pods = Informer(
@@ -108,7 +108,7 @@ class Watching:
             await view.wait_synced()
 
     @property
-    def news(self) -> News:
+    def news(self) -> QueueingHints:
         """The events collected since the last ``pass_on``, for callers to add to."""
         self._changed.set()
         return self._news
@@ -118,7 +118,7 @@ class Watching:
         self._changed = anyio.Event()
         if self._news:
             self._queue.wake(self._news)
-            self._news = News(self._snapshot)
+            self._news = QueueingHints(self._snapshot)
 
     def wake(self) -> None:
         """Wake up ``changed`` after the queue was modified."""

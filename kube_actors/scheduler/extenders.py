@@ -14,7 +14,7 @@ import orjson
 
 from kube_actors.api import Object
 from kube_actors.api.manifest import load_json
-from kube_actors.scheduler.cache import Misfit, Snapshot
+from kube_actors.scheduler.cache import FilterFailure, Snapshot
 from kube_actors.scheduler.plugins import Extender
 from kube_actors.scheduler.pods import PodInfo
 from kube_actors.scheduler.preemption import Candidate
@@ -39,12 +39,12 @@ class Extenders:
 
     async def judge(
         self, pod: Object, scores: dict[str, int], node: Callable[[str], Object | None]
-    ) -> dict[str, Misfit]:
+    ) -> dict[str, FilterFailure]:
         """Call filter and prioritize, updating ``scores`` in place; return the rejections.
 
         Raises ExtenderFailed.
         """
-        refused: dict[str, Misfit] = {}
+        refused: dict[str, FilterFailure] = {}
         asked = [each for each in self._clients if each.cares_for(pod)]
         for extender in (each for each in asked if each.filter_verb and scores):
             question = _question(extender, pod, scores, node)
@@ -170,11 +170,11 @@ def _fields(answer: Any) -> Object:
     return fields
 
 
-def _filtered(answer: Any) -> tuple[set[str], dict[str, Misfit]]:
+def _filtered(answer: Any) -> tuple[set[str], dict[str, FilterFailure]]:
     fields = _fields(answer)
     whole = (each["metadata"]["name"] for each in fields.get("nodes", {}).get("items") or ())
     why = {
-        name: Misfit("Extender", (str(text),), resolvable=field == "failednodes")
+        name: FilterFailure("Extender", (str(text),), resolvable=field == "failednodes")
         for field in ("failednodes", "failedandunresolvablenodes")
         for name, text in fields.get(field, {}).items()
     }

@@ -2,7 +2,7 @@
 
 from typing import Literal
 
-from kube_actors.actor import Clock, Metrics, read_meanings
+from kube_actors.actor import Clock, Metrics, read_help_texts
 from kube_actors.client import REQUEST_MEANINGS
 from kube_actors.scheduler.queue import SchedulingQueue
 
@@ -12,7 +12,7 @@ _ATTEMPT = "scheduler_scheduling_attempt_duration_seconds"
 _QUEUE = "queue"
 MEANINGS = {
     **REQUEST_MEANINGS,
-    **read_meanings(f"""\
+    **read_help_texts(f"""\
 {_PENDING} Pods that wait for a node, by the queue in which they do.
 {_ATTEMPTS} Attempts to schedule a pod, by their result.
 {_ALGORITHM} Time to choose a node.

@@ -11,7 +11,7 @@ from functools import reduce
 
 import attrs
 
-from kube_actors.scheduler.cache import Misfit, NodeState, Snapshot
+from kube_actors.scheduler.cache import FilterFailure, NodeState, Snapshot
 from kube_actors.scheduler.cycle import Unschedulable, count_reasons, misfit_of
 from kube_actors.scheduler.plugins import DEFAULT_PROFILE, Profile
 from kube_actors.scheduler.pods import PodInfo
@@ -156,7 +156,7 @@ def _importance(pod: PodInfo) -> tuple[int, str, str]:
     return -pod.priority, pod.started or "~", pod.uid
 
 
-def _not_eligible(pod: PodInfo, snapshot: Snapshot, misfits: Mapping[str, Misfit]) -> str:
+def _not_eligible(pod: PodInfo, snapshot: Snapshot, misfits: Mapping[str, FilterFailure]) -> str:
     if pod.preemption_policy == "Never":
         return NEVER
     nominated = snapshot.nomination(pod.uid) or pod.nominated_node

@@ -27,7 +27,7 @@ class QueueTimes:
 
 
 @attrs.frozen
-class Refusal:
+class SchedulingFailure:
     """The plugins that rejected a pod.
 
     Pods with an equal ``alike`` key are rejected too, as long as nothing changes.
@@ -45,7 +45,7 @@ class Hint(Protocol):
         """Check whether the events may help any pod rejected by exactly these plugins."""
         ...
 
-    def helps(self, refusal: Refusal) -> bool:
+    def helps(self, refusal: SchedulingFailure) -> bool:
         """Check whether the events may help this rejected pod."""
         ...
 
@@ -54,7 +54,7 @@ class Hint(Protocol):
 class _Group:
     """Equivalent unschedulable pods; ``trial`` is the uid being retried for all, or ""."""
 
-    refusal: Refusal
+    refusal: SchedulingFailure
     members: dict[str, "_Waiting"] = attrs.field(factory=dict)
     trial: str = ""
     flush_s: float = 0.0
@@ -154,7 +154,7 @@ class SchedulingQueue:
         if uid in self._waiting:
             self._leave(self._waiting[uid])
 
-    def failed(self, uid: str, now_s: float, refusal: Refusal | None = None) -> None:
+    def failed(self, uid: str, now_s: float, refusal: SchedulingFailure | None = None) -> None:
         """Requeue a pod: as unschedulable if there is a ``refusal``, otherwise for backoff.
 
         Events that arrived during the attempt count, or the pod would wait for the flush.
@@ -210,7 +210,7 @@ class SchedulingQueue:
     def _flush_s(self, now_s: float) -> float:
         return now_s + self._times.unschedulable_flush_s
 
-    def _has_missed_news(self, waiting: _Waiting, refusal: Refusal) -> bool:
+    def _has_missed_news(self, waiting: _Waiting, refusal: SchedulingFailure) -> bool:
         seen = waiting.news_seen
         missed = seen < 0 or any(
             hint.helps(refusal) for number, hint in self._news if number > seen
@@ -256,7 +256,7 @@ class SchedulingQueue:
             del self._groups[group.refusal.alike]
             self._unfile(group)
 
-    def _file(self, group: _Group, refusal: Refusal) -> None:
+    def _file(self, group: _Group, refusal: SchedulingFailure) -> None:
         if group.refusal.plugins != refusal.plugins:
             self._unfile(group)
         group.refusal = refusal

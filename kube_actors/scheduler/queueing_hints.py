@@ -9,21 +9,21 @@ from collections.abc import Iterator
 
 from kube_actors.scheduler.cache import Snapshot
 from kube_actors.scheduler.plugins import AROUND, DEVICE_PLUGIN, VOLUME_PLUGINS, refuse
-from kube_actors.scheduler.pods import Company, PodInfo, Scope
-from kube_actors.scheduler.queue import Refusal
+from kube_actors.scheduler.pods import InterPodConstraints, PodInfo, Scope
+from kube_actors.scheduler.queue import SchedulingFailure
 
 ROOM = frozenset({"NodePorts", "NodeResourcesFit", "NodeVolumeLimits", "VolumeRestrictions"})
 """Plugins that reject a node because of what its pods already use."""
 
 
-class News:
+class QueueingHints:
     """Cluster events since the queue was last notified; falsy while there are none."""
 
     def __init__(self, snapshot: Snapshot) -> None:
         self._snapshot = snapshot
         self._nodes: dict[str, None] = {}
         self._room: dict[str, None] = {}
-        self._companies: dict[Company, None] = {}
+        self._companies: dict[InterPodConstraints, None] = {}
         self._claims: set[tuple[str, str]] = set()
         self._plugins: set[str] = set()
 
@@ -67,7 +67,7 @@ class News:
             or not self._plugins.isdisjoint(plugins)
         )
 
-    def helps(self, refusal: Refusal) -> bool:
+    def helps(self, refusal: SchedulingFailure) -> bool:
         """Check whether the events may make this rejected pod schedulable."""
         if not self._plugins.isdisjoint(refusal.plugins):
             return True
@@ -89,7 +89,7 @@ class News:
         return any(name in nodes and refuse(needs, nodes[name]) is None for name in names)
 
 
-def _scopes(company: Company, snapshot: Snapshot) -> Iterator[Scope]:
+def _scopes(company: InterPodConstraints, snapshot: Snapshot) -> Iterator[Scope]:
     """Yield the scopes of a pod's required affinity, anti-affinity and spread rules."""
     yield from (term.scope for term in company.affinity)
     yield from (term.scope for term in company.anti_affinity)

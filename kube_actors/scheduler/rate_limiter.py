@@ -5,12 +5,12 @@ import math
 import anyio
 
 from kube_actors.actor import Metrics
-from kube_actors.client import ApiRequest, ApiResponse, Client, Door
+from kube_actors.client import ApiRequest, ApiResponse, Client, FailoverTransport
 from kube_actors.scheduler.configuration import Rate
 
 
-class _PacedDoor(Door):
-    def __init__(self, door: Door, rate: Rate, metrics: Metrics) -> None:
+class _PacedDoor(FailoverTransport):
+    def __init__(self, door: FailoverTransport, rate: Rate, metrics: Metrics) -> None:
         super().__init__(door.actor, door.apiservers, door.user, door.groups, metrics=metrics)
         self._rate = rate
         self._full_s = -math.inf

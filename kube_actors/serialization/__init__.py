@@ -1,14 +1,17 @@
 """Serialization and strict decoding: conversion between frozen attrs classes and plain JSON data.
 
-Each entry point for data (a file, a request, a response) has one ``Boundary``. Decoding is strict:
-an unknown field, a missing field or a value of the wrong type is rejected with a one-line message
-that names the path as the user wrote it; nothing is coerced. Messages between actors are encoded by
-``kube_actors.actor`` instead, and Kubernetes objects stay plain data. Files kept on disk are
-readable only by their owner (``private_files``). Every file that users write is read here
+Each entry point for data (a file, a request, a response) has one ``StrictConverter``. Decoding is
+strict: an unknown field, a missing field or a value of the wrong type is rejected with a one-line
+message that names the path as the user wrote it; nothing is coerced. Messages between actors are
+encoded by ``kube_actors.actor`` instead, and Kubernetes objects stay plain data. Files kept on disk
+are readable only by their owner (``private_files``). Every file that users write is read here
 (``user_files``, ``documents``), and an error in one names the file and the line.
 """
 
-from kube_actors.serialization.converter import Boundary
+from typing import TYPE_CHECKING
+
+from kube_actors._compat_hooks import old_names
+from kube_actors.serialization.converter import StrictConverter
 from kube_actors.serialization.documents import (
     FILE_VALUES_MAX,
     Document,
@@ -48,7 +51,7 @@ __all__ = [
     "LOG_BYTES_MAX",
     "SECRET_BYTES_MAX",
     "STDIN",
-    "Boundary",
+    "StrictConverter",
     "Document",
     "InputError",
     "Malformed",
@@ -74,3 +77,6 @@ __all__ = [
     "trusting",
     "write_private",
 ]
+
+if not TYPE_CHECKING:
+    __getattr__ = old_names(__name__)

@@ -17,7 +17,9 @@ from kube_actors.serialization.errors import unexpected
 
 
 def register_checks(converter: Converter) -> None:
-    """Register hooks for every field type that ``Boundary`` supports, except attrs classes."""
+    """Register hooks for every field type that ``StrictConverter`` supports, except attrs
+    classes.
+    """
     for kind, check in ((int, _integer), (float, _number), (str, _text), (bool, _truth)):
         converter.register_structure_hook(kind, check)
     converter.register_structure_hook_factory(_is_scalar_union, _scalar_hook)

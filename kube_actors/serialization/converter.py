@@ -20,7 +20,7 @@ from kube_actors.serialization.json_values import parse_json
 T = TypeVar("T")
 
 
-class Boundary:
+class StrictConverter:
     """Decodes plain data into frozen attrs classes and encodes them as plain data.
 
     Fields may be int, float, str, bool, unions of these and None, literals, attrs classes, and

@@ -13,9 +13,9 @@ from typing import Any, Literal, cast, get_args
 from attrs import evolve, field, frozen
 
 from kube_actors.serialization import (
-    Boundary,
     InputError,
     Malformed,
+    StrictConverter,
     decode_text,
     parse_json,
     shown,
@@ -35,7 +35,7 @@ Datum = int | float | str | bool
 FORMAT = 1
 Fate = Literal["delivered", "lost", "cut", "duplicate"]
 FATES: tuple[str, ...] = get_args(Fate)
-_BOUNDARY = Boundary(complete=True)
+_BOUNDARY = StrictConverter(complete=True)
 
 
 class RecordingError(ValueError):

@@ -11,10 +11,16 @@ from typing import Any, Final
 
 from attrs import field, frozen
 
-from kube_actors.serialization import Boundary, InputError, Malformed, decode_text, parse_json
+from kube_actors.serialization import (
+    InputError,
+    Malformed,
+    StrictConverter,
+    decode_text,
+    parse_json,
+)
 
 FAULTS_MAX: Final = 10_000
-_BOUNDARY: Final = Boundary(omit_defaults=True)
+_BOUNDARY: Final = StrictConverter(omit_defaults=True)
 
 
 class ScheduleError(ValueError):

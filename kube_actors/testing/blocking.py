@@ -15,7 +15,7 @@ from typing import Any, ParamSpec, Self, TypeVar
 from anyio.from_thread import BlockingPortal, start_blocking_portal
 
 from kube_actors.api import Object
-from kube_actors.cluster import FORKED, Cluster, NotRunning, RunsAlready
+from kube_actors.cluster import FORKED, AlreadyRunning, Cluster, NotRunning
 from kube_actors.host import keep_on_fork
 from kube_actors.testing.baseline import Baseline
 
@@ -64,11 +64,11 @@ class BlockingCluster:
         """Start the thread and the cluster, and return self.
 
         Raises:
-            RunsAlready: The cluster is already running.
+            AlreadyRunning: The cluster is already running.
             NotReady: The cluster did not become ready in time.
         """
         if self._portal is not None:
-            raise RunsAlready("this cluster is already running: use it, or create another one")
+            raise AlreadyRunning("this cluster is already running: use it, or create another one")
         self._process = os.getpid()
         self._thread = start_blocking_portal(self._backend, name="kube-actors")
         keep_on_fork(self._thread)

@@ -8,14 +8,18 @@ from collections.abc import Callable
 
 import anyio
 
-from kube_actors.client import ApiRequest, ApiResponse, Door
+from kube_actors.client import ApiRequest, ApiResponse, FailoverTransport
 
 
-class CrashingDoor(Door):
+class CrashingTransport(FailoverTransport):
     """Calls ``crash`` when the ``writes``-th write within a ``window`` of time is answered."""
 
     def __init__(
-        self, door: Door, writes: int, window: tuple[float, float], crash: Callable[[], None]
+        self,
+        door: FailoverTransport,
+        writes: int,
+        window: tuple[float, float],
+        crash: Callable[[], None],
     ) -> None:
         super().__init__(door.actor, door.apiservers, door.user, door.groups)
         self._left, self._window = writes, window

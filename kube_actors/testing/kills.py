@@ -11,7 +11,7 @@ from kube_actors.api import StatusError
 from kube_actors.client import Client
 from kube_actors.simulation import Fault
 from kube_actors.simulation.cluster import ClusterWorld
-from kube_actors.testing.crashing_transport import CrashingDoor
+from kube_actors.testing.crashing_transport import CrashingTransport
 
 KILL = "kill-operator"
 """Kill the operator at the fault's time, or with ``amount``, that many writes later."""
@@ -42,7 +42,7 @@ async def live(
             with anyio.CancelScope() as life, suppress(StatusError, ActorError):
                 if left and left[0].amount:
                     window = (begun_s + left[0].at_s, begun_s + world.plan.shape.faults_s)
-                    client.door = CrashingDoor(
+                    client.door = CrashingTransport(
                         client.door, int(left[0].amount), window, life.cancel
                     )
                 timed = next((each for each in left if not each.amount), None)

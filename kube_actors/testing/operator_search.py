@@ -20,7 +20,7 @@ from kube_actors.trials import (
 
 
 @frozen
-class Trying:
+class OperatorSearch:
     """Runs an operator fault search. Command-line options override the test's arguments."""
 
     test: str = ""

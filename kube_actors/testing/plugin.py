@@ -13,7 +13,7 @@ import pytest
 if TYPE_CHECKING:
     from kube_actors.testing.blocking import BlockingCluster
     from kube_actors.testing.clusters import Clusters
-    from kube_actors.testing.operator_search import Trying
+    from kube_actors.testing.operator_search import OperatorSearch
     from kube_actors.testing.world import World
 
 
@@ -53,18 +53,18 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 @pytest.fixture
-def kube_actors_test(request: pytest.FixtureRequest) -> "Trying":
+def kube_actors_test(request: pytest.FixtureRequest) -> "OperatorSearch":
     """``kube-actors test`` as a fixture: ``kube_actors_test("./operator", setup=…, steps=…)``."""
-    from kube_actors.testing.operator_search import Trying
+    from kube_actors.testing.operator_search import OperatorSearch
 
     names = ("seed", "seeds", "explore", "place", "report")
     seed, count, *others = (request.config.getoption(f"--world-{name}") for name in names)
     seeds = (seed,) if seed is not None else None if count is None else range(count)
-    return Trying(request.node.nodeid, seeds, *others)
+    return OperatorSearch(request.node.nodeid, seeds, *others)
 
 
 @pytest.fixture
-def world(request: pytest.FixtureRequest, kube_actors_test: "Trying") -> "World":
+def world(request: pytest.FixtureRequest, kube_actors_test: "OperatorSearch") -> "World":
     """Simulated clusters with faults, one per seed; see ``kube_actors.testing.World``."""
     from kube_actors.testing.world import World, WorldSettings
 

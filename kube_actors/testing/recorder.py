@@ -24,7 +24,7 @@ from kube_actors.simulation.cluster import Change, ClusterWorld
 from kube_actors.simulation.report import html
 
 
-class Witness:
+class OperatorRecorder:
     """The recorder of one run. The simulation writes ``recording``; ``operators`` are addresses."""
 
     def __init__(self, seed: int, operators: Collection[str]) -> None:
@@ -86,7 +86,7 @@ class Witness:
         self._note(trials.Change(change.revision, trials.Key(*parts), before, after))
 
     def report(
-        self, faultless: "Witness", oracle: str, text: str, again: str, folder: Path
+        self, faultless: "OperatorRecorder", oracle: str, text: str, again: str, folder: Path
     ) -> None:
         """Write a trial's report, whose timeline is that of the whole cluster. Raises OSError."""
         record = self.record

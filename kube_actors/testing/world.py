@@ -17,8 +17,8 @@ from kube_actors.simulation import FaultSchedule, Finding, Run, Shrunk, shrink_s
 from kube_actors.simulation.cluster import PROMISES, Change, ClusterWorld, Part, Plan
 from kube_actors.simulation.cluster.faults import VERBS, Shape, draw_schedule
 from kube_actors.testing.kills import KILL, draw_kills, live
-from kube_actors.testing.operator_search import Trying
-from kube_actors.testing.recorder import Witness
+from kube_actors.testing.operator_search import OperatorSearch
+from kube_actors.testing.recorder import OperatorRecorder
 from kube_actors.trials import BadTrial, Program, Verdict
 
 Operator = Callable[[Client], Awaitable[None]]
@@ -89,12 +89,12 @@ class World:
     """The ``world`` fixture. Call ``run`` once per test; ``digests`` has one per passing seed."""
 
     def __init__(
-        self, settings: WorldSettings, test: str = "", trying: Trying | None = None
+        self, settings: WorldSettings, test: str = "", trying: OperatorSearch | None = None
     ) -> None:
         self.settings = settings
         self.digests: dict[int, str] = {}
         self._test = test
-        self._trying = trying or Trying(test)
+        self._trying = trying or OperatorSearch(test)
 
     def run_operator(
         self, operator: Any, *, env: Mapping[str, str] | None = None, **options: Any
@@ -168,7 +168,7 @@ class World:
         always: Always | None,
         seed: int,
         schedule: FaultSchedule,
-        witness: Witness | None = None,
+        witness: OperatorRecorder | None = None,
     ) -> Run:
         kills = [each for each in schedule.faults if each.verb == KILL]
         weather = FaultSchedule.of(each for each in schedule.faults if each.verb != KILL)
@@ -210,7 +210,7 @@ class World:
             f"  again: {again}",
         ]
         if folder := self._trying.folder:
-            broken, faultless = (Witness(run.seed, self._operators) for _ in range(2))
+            broken, faultless = (OperatorRecorder(run.seed, self._operators) for _ in range(2))
             shown = self._live(plan, always, run.seed, shrunk.after, broken).findings[0]
             self._live(plan, always, run.seed, FaultSchedule(), faultless)
             oracle = PERHAPS_YOURS.get(shown.property, "ours")

@@ -16,7 +16,7 @@ from kube_actors.apiserver.auth import create_key, encode_key
 from kube_actors.apiserver.endpoints.channel import to_request
 from kube_actors.apiserver.pipeline import handle
 from kube_actors.apiserver.protobuf import MEDIA_TYPE
-from kube_actors.apiserver.request import PiecesAnswer
+from kube_actors.apiserver.request import ChunkedResponse
 from kube_actors.apiserver.verbs import creation
 from kube_actors.client import ApiRequest
 from tests.apiserver.endpoints.exchange import Exchange
@@ -362,7 +362,7 @@ async def test_a_long_list_is_on_record_without_its_items_and_never_whole(accept
         for method, path in (("GET", PODS), ("DELETE", PODS)):
             asked = ApiRequest(method, path, user="admin", groups=MASTERS, accept=accept)
             answer = await handle(w.server, to_request(asked))
-            assert method == "DELETE" or isinstance(answer, PiecesAnswer)
+            assert method == "DELETE" or isinstance(answer, ChunkedResponse)
             event = events(sink)[-1]
             assert "responseObject" not in event
             assert event["annotations"]["audit.k8s.io/truncated"] == "true"

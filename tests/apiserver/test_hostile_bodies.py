@@ -8,7 +8,7 @@ import pytest
 
 from kube_actors.apiserver.output import recorded
 from kube_actors.apiserver.request import Query
-from kube_actors.apiserver.side_thread import SideThread, is_heavy
+from kube_actors.apiserver.worker_thread import WorkerThread, is_heavy
 from tests.apiserver.world import JSON_PATCH, MERGE, STRATEGIC, world
 
 pytestmark = pytest.mark.anyio
@@ -130,7 +130,7 @@ def test_only_much_is_heavy() -> None:
 
 
 async def test_heavy_work_is_done_in_one_other_thread_at_a_time() -> None:
-    side, seen, busy = SideThread(), set(), []
+    side, seen, busy = WorkerThread(), set(), []
 
     def work() -> None:
         busy.append(1)
@@ -145,7 +145,7 @@ async def test_heavy_work_is_done_in_one_other_thread_at_a_time() -> None:
 
 
 async def test_work_that_is_done_aside_has_its_questions_answered_in_the_loop() -> None:
-    side = SideThread()
+    side = WorkerThread()
 
     def work() -> tuple[int, int]:
         return threading.get_ident(), side.ask(threading.get_ident)

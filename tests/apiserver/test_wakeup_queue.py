@@ -3,18 +3,18 @@
 import anyio
 import pytest
 
-from kube_actors.actor.loop import Parking, running_library
-from kube_actors.apiserver.cache.wakeup_queue import AT_ONCE, Rota
+from kube_actors.actor.loop import WaitQueue, running_library
+from kube_actors.apiserver.cache.wakeup_queue import AT_ONCE, WakeQueue
 
 
 @pytest.mark.anyio
 async def test_all_have_their_turn_though_those_before_them_leave() -> None:
-    async def sleep(sleeper: Parking, scope: anyio.CancelScope) -> None:
+    async def sleep(sleeper: WaitQueue, scope: anyio.CancelScope) -> None:
         with scope:
             await rota.sleep(sleeper)
         risen.append(sleeper)
 
-    rota, risen = Rota(), []
+    rota, risen = WakeQueue(), []
     sleepers = {running_library().parking(): anyio.CancelScope() for _ in range(20 * AT_ONCE)}
     with anyio.fail_after(5):
         async with anyio.create_task_group() as tasks:

@@ -5,13 +5,13 @@ from hypothesis import strategies as st
 
 from kube_actors.apiserver.cache.change import BOOKMARK, SERVED, Bookmark, Form
 from kube_actors.apiserver.cache.selection import Selection
-from kube_actors.apiserver.cache.watcher_group import Audience, Listener, News
+from kube_actors.apiserver.cache.watcher_group import Listener, News, WatcherGroup
 
 
 class Alone:
     """A listener, with the buffer that it would have by itself."""
 
-    def __init__(self, audience: Audience) -> None:
+    def __init__(self, audience: WatcherGroup) -> None:
         self.audience, self.ended, self.asleep = audience, False, True
         self.buffer: list[News] = []
         audience.join(self)
@@ -34,7 +34,7 @@ def test_each_hears_all_in_order_and_only_who_is_too_far_behind_is_ended(
     steps: list[tuple[str, int]], buffer_max: int, fitting: int
 ) -> None:
     bytes_max = fitting * Bookmark.size
-    audience = Audience(Selection(), bookmarks=True, buffer_max=buffer_max, bytes_max=bytes_max)
+    audience = WatcherGroup(Selection(), bookmarks=True, buffer_max=buffer_max, bytes_max=bytes_max)
     listeners, behind_max = [Alone(audience)], min(buffer_max, fitting + 1)
     for revision, (step, number) in enumerate(steps, 1):
         if step == "join" or not listeners:
@@ -61,7 +61,7 @@ def test_each_hears_all_in_order_and_only_who_is_too_far_behind_is_ended(
 
 
 def test_events_are_shared_within_a_form_alone() -> None:
-    audience = Audience(Selection(), bookmarks=True, buffer_max=9, bytes_max=999)
+    audience = WatcherGroup(Selection(), bookmarks=True, buffer_max=9, bytes_max=999)
     first, second, third, _ = (Alone(audience) for _ in range(4))
     audience.offer_bookmark(Bookmark("v1", "Pod", 7), {})
     events = audience.encode(audience.take(first, 9), SERVED)

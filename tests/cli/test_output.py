@@ -12,7 +12,7 @@ import pytest
 from click.testing import CliRunner
 
 from kube_actors import cli
-from kube_actors.actor import spell
+from kube_actors.actor import format_field
 from kube_actors.cli.log_lines import TextLines
 from kube_actors.cli.output import echo, echo_report
 from kube_actors.serialization import printable
@@ -66,7 +66,7 @@ def test_an_error_message_is_escaped() -> None:
 
 
 def test_log_lines_and_their_tracebacks_are_escaped() -> None:
-    assert spell(("name", "\x1b[2J")) == r'name="\x1b[2J"'
+    assert format_field(("name", "\x1b[2J")) == r'name="\x1b[2J"'
     error = (ValueError, ValueError(HOSTILE), None)
     record = logging.LogRecord("library", logging.ERROR, "", 0, HOSTILE, (), error)
     first, *trace = TextLines().format(record).split("\n")

@@ -6,7 +6,7 @@ import pytest
 from kube_actors.actor import ActorCrashed, ActorError, Address, Unreachable
 from kube_actors.api import StatusError, UnknownKind, errors
 from kube_actors.client import ApiRequest, Client
-from kube_actors.client.servers import Servers
+from kube_actors.client.servers import ServerSelector
 from tests.client.fake_apiserver import config_map, open_world, pod
 
 
@@ -178,7 +178,7 @@ async def test_a_refused_write_stays_refused_when_the_others_are_silent() -> Non
 
 
 def test_a_server_in_doubt_is_passed_over_while_another_is_not() -> None:
-    servers = Servers(world_addresses(), "client/a")
+    servers = ServerSelector(world_addresses(), "client/a")
     first, second, third = servers.order(0.0)
     servers.avoid(first, 0.0, 30.0)
     assert servers.order(1.0) == [second, third]
@@ -194,7 +194,7 @@ def world_addresses() -> tuple[Address, ...]:
 
 def test_a_client_needs_an_api_server() -> None:
     with pytest.raises(ValueError, match="at least one"):
-        Servers((), "client/a")
+        ServerSelector((), "client/a")
 
 
 _WEB = """

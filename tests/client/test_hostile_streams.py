@@ -16,7 +16,7 @@ from kube_actors.api import StatusError
 from kube_actors.apiserver.auth.pki import create_authority
 from kube_actors.client import ApiRequest, Client
 from kube_actors.client.streaming import commands
-from kube_actors.client.streaming.stream import opened
+from kube_actors.client.streaming.stream import open_api_stream
 from tests.client.test_streaming import ask, mirror
 
 LIAR = r"""
@@ -92,7 +92,7 @@ async def test_what_is_for_a_pod_is_not_for_the_server_of_a_kubeconfig(tmp_path:
         # Only who asks through a proxy has a use for a redirect: a watch would seem to have ended.
         moved = ApiRequest("GET", "/api/v1/namespaces/default/pods/proxy/proxy", (("watch", "1"),))
         with pytest.raises(StatusError, match="301"):
-            async with opened(client.door, moved) as items:
+            async with open_api_stream(client.door, moved) as items:
                 await anext(items, None)
         for headers, heard in (
             ({"Impersonate-User": "ann"}, None),

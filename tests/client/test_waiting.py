@@ -5,7 +5,7 @@ import pytest
 
 from kube_actors import Cluster
 from kube_actors.client import Client, wait_for
-from kube_actors.client.conditions import parse_condition, pod_trouble, summary
+from kube_actors.client.conditions import parse_condition, pod_unready_reason, summary
 from tests.client.fake_apiserver import World, open_world, pod
 
 READY = {"type": "Ready", "status": "True"}
@@ -212,7 +212,7 @@ async def test_a_target_that_names_nothing_is_refused(target: str) -> None:
     ],
 )
 def test_a_pod_says_what_holds_it_up(status: dict[str, Any], why: str) -> None:
-    assert pod_trouble({**pod("a"), "status": status}) == why
+    assert pod_unready_reason({**pod("a"), "status": status}) == why
 
 
 @pytest.mark.anyio

@@ -7,7 +7,7 @@ import anyio
 import orjson
 import pytest
 
-from kube_actors.cluster.load_balancer import FrontDoor
+from kube_actors.cluster.load_balancer import ApiLoadBalancer
 from kube_actors.debug import REQUESTS, ChaosVerb
 from kube_actors.store import MemberStatus
 
@@ -57,7 +57,7 @@ async def strict(what: str, asked: object) -> dict[str, Any]:
 class Caller:
     """One request and everything that was answered."""
 
-    def __init__(self, door: FrontDoor, **scope: Any) -> None:
+    def __init__(self, door: ApiLoadBalancer, **scope: Any) -> None:
         self.door = door
         self.scope = {**SCOPE, **scope}
         self.sent: list[Message] = []
@@ -77,8 +77,8 @@ class Caller:
         return b"".join(m.get("body", b"") for m in self.sent)
 
 
-def door_with(**masters: Callable[..., Awaitable[None]]) -> FrontDoor:
-    door = FrontDoor("system:masters", "secret", nothing)
+def door_with(**masters: Callable[..., Awaitable[None]]) -> ApiLoadBalancer:
+    door = ApiLoadBalancer("system:masters", "secret", nothing)
     for name, app in masters.items():
         door.opened(int(name.removeprefix("m")), app)
     return door
@@ -155,7 +155,7 @@ async def test_an_empty_token_is_no_token_at_the_debug_door(header: bytes) -> No
     path, headers = "/debug/kube-actors/status", [(b"authorization", header)]
     assert await Caller(door_with(), path=path, headers=headers).run() == 401
     with pytest.raises(ValueError, match="token is empty"):
-        FrontDoor("system:masters", "", nothing)
+        ApiLoadBalancer("system:masters", "", nothing)
 
 
 @pytest.mark.parametrize(
@@ -172,7 +172,7 @@ async def test_an_empty_token_is_no_token_at_the_debug_door(header: bytes) -> No
 )
 async def test_a_debug_body_that_is_wrong_is_answered_with_one_line(body: bytes, said: str) -> None:
     headers = [(b"authorization", b"Bearer secret")]
-    door = FrontDoor("system:masters", "secret", strict)
+    door = ApiLoadBalancer("system:masters", "secret", strict)
     caller = Caller(door, path="/debug/kube-actors/chaos", headers=headers)
     assert await caller.run(body) == 400
     line = orjson.loads(caller.body)["error"]
@@ -213,5 +213,5 @@ async def test_a_reader_that_leaves_in_the_middle_ends_who_makes_the_bytes() -> 
     headers = [(b"authorization", b"Bearer token")]
     scope = {**SCOPE, "path": "/debug/kube-actors/store/snapshot", "headers": headers}
     with pytest.raises(ConnectionResetError):
-        await FrontDoor("administrators", "token", debug)(scope, receive, send)
+        await ApiLoadBalancer("administrators", "token", debug)(scope, receive, send)
     assert ended == [True]

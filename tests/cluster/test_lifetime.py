@@ -12,7 +12,7 @@ from kube_actors.actor import ActorError
 from kube_actors.api import StatusError
 from kube_actors.cli.demo.traffic import RequestFailed, get
 from kube_actors.cluster import (
-    DirectoryRefused,
+    DataDirectoryError,
     InvalidConfig,
     NodeSpec,
     NotReady,
@@ -289,7 +289,7 @@ async def test_a_second_cluster_keeps_the_block_of_the_stored_addresses(tmp_path
 async def test_a_directory_is_not_opened_with_another_number_of_masters(tmp_path: Path) -> None:
     async with Cluster(masters=3, nodes=0, data_dir=tmp_path, timings=QUICK):
         pass
-    with pytest.raises(DirectoryRefused, match="holds a cluster of 3 masters, not 1"):
+    with pytest.raises(DataDirectoryError, match="holds a cluster of 3 masters, not 1"):
         async with Cluster(masters=1, nodes=0, data_dir=tmp_path, timings=QUICK):
             raise AssertionError
 

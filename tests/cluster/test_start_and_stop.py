@@ -9,7 +9,7 @@ import anyio
 import pytest
 
 from kube_actors import Cluster
-from kube_actors.cluster import NotReady, NotRunning, RunsAlready
+from kube_actors.cluster import AlreadyRunning, NotReady, NotRunning
 
 pytestmark = pytest.mark.anyio
 
@@ -41,7 +41,7 @@ async def test_twice_is_refused_and_again_is_not() -> None:
         await cluster.stop()
     assert await cluster.start() is cluster
     for again in (cluster.start, cluster.__aenter__):
-        with pytest.raises(RunsAlready, match="already running"):
+        with pytest.raises(AlreadyRunning, match="already running"):
             await again()
     await cluster.stop()
     with pytest.raises(NotRunning):
@@ -49,7 +49,7 @@ async def test_twice_is_refused_and_again_is_not() -> None:
     async with cluster:
         with pytest.raises(NotRunning, match="async with"):
             await cluster.stop()
-        with pytest.raises(RunsAlready):
+        with pytest.raises(AlreadyRunning):
             await cluster.start()
     await cluster.start()
     await cluster.stop()

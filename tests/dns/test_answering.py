@@ -7,8 +7,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kube_actors.dns.resolver import FOREIGN_S, TTL_S, Answering
-from kube_actors.dns.response_cache import Answers
+from kube_actors.dns.resolver import FOREIGN_S, TTL_S, QueryHandler
+from kube_actors.dns.response_cache import ResponseCache
 from kube_actors.dns.upstreams import Upstreams
 from kube_actors.dns.zone import Zone
 from tests.dns.records import Known, endpoints, service
@@ -46,14 +46,14 @@ class Elsewhere(Upstreams):
 
 
 class Server:
-    """``Answering`` and its memory, asked as over a socket; the time is the test's."""
+    """``QueryHandler`` and its memory, asked as over a socket; the time is the test's."""
 
     def __init__(self, upstreams: Upstreams | None = None) -> None:
         self.now_s = 100.0
-        self.answers = Answers(lambda: self.now_s)
+        self.answers = ResponseCache(lambda: self.now_s)
         zone = Zone("cluster.local", "10.0.0.10", KNOWN)
         nobody = Upstreams((), None)  # type: ignore[arg-type]
-        self._answering = Answering(zone, self.answers, upstreams or nobody)
+        self._answering = QueryHandler(zone, self.answers, upstreams or nobody)
 
     async def send(self, packet: bytes, *, tcp: bool = False) -> bytes | None:
         known = None if tcp else self.answers.find(packet)

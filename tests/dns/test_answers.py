@@ -1,10 +1,10 @@
 """Answers are kept by what they are about, in bounded room."""
 
-from kube_actors.dns.response_cache import QUESTIONS_MAX, Answers
+from kube_actors.dns.response_cache import QUESTIONS_MAX, ResponseCache
 
 
 def test_only_what_depends_on_the_object_is_forgotten() -> None:
-    answers = Answers(lambda: 0.0)
+    answers = ResponseCache(lambda: 0.0)
     for name, about in ((b"web", "default/web"), (b"db", "default/db"), (b"ptr", "")):
         answers.keep(b"##" + name, b"##is " + name, about)
     answers.forget("default/web")
@@ -16,7 +16,7 @@ def test_only_what_depends_on_the_object_is_forgotten() -> None:
 
 
 def test_a_flood_of_names_takes_no_more_than_its_room() -> None:
-    answers = Answers(lambda: 0.0)
+    answers = ResponseCache(lambda: 0.0)
     for number in range(QUESTIONS_MAX * 2):
         answers.keep(f"##{number}".encode(), b"##no", f"default/{number % 7}")
     assert len(answers) <= QUESTIONS_MAX

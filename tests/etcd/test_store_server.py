@@ -16,7 +16,7 @@ import pytest
 from click.testing import CliRunner
 
 from kube_actors.cli.command import main
-from kube_actors.cluster import DirectoryRefused, InvalidConfig, NotReady
+from kube_actors.cluster import DataDirectoryError, InvalidConfig, NotReady
 from kube_actors.cluster.etcd import StoreServer
 from kube_actors.grpc.sniffing import sniff
 from kube_actors.store import Range
@@ -95,9 +95,9 @@ async def test_a_directory_that_cannot_be_served_says_why(tmp_path: Path) -> Non
     options: Any = {"data_dir": tmp_path, "listen": "127.0.0.1:0", "insecure": True}
     async with StoreServer(**options) as server:
         await client_of(server.endpoints[0]).ok("kv/put", key=b64("a"))
-        with pytest.raises(DirectoryRefused, match="in use"):
+        with pytest.raises(DataDirectoryError, match="in use"):
             await StoreServer(**options).start()
-    with pytest.raises(DirectoryRefused, match="start it with 1"):
+    with pytest.raises(DataDirectoryError, match="start it with 1"):
         await StoreServer(3, **options).start()
     async for path in anyio.Path(tmp_path, "store", "1").iterdir():
         await path.write_bytes(b"damaged" * 100)

@@ -5,7 +5,7 @@ from typing import Any
 
 import anyio
 
-from kube_actors.grpc import Answers, Code, GrpcError, GrpcServer, Peer, Streaming, Unary
+from kube_actors.grpc import Code, GrpcError, GrpcServer, Peer, ResponseWriter, Streaming, Unary
 
 
 class Text:
@@ -61,11 +61,13 @@ class Echo:
         finally:
             self.waiting -= 1
 
-    async def each(self, requests: AsyncIterator[Any], answers: Answers, peer: Peer) -> None:
+    async def each(self, requests: AsyncIterator[Any], answers: ResponseWriter, peer: Peer) -> None:
         async for request in requests:
             await answers.send(request)
 
-    async def flood(self, requests: AsyncIterator[Any], answers: Answers, peer: Peer) -> None:
+    async def flood(
+        self, requests: AsyncIterator[Any], answers: ResponseWriter, peer: Peer
+    ) -> None:
         """Send without end what the first request says; note how far it came."""
         first = await anext(requests)
         self.waiting = 0

@@ -14,7 +14,7 @@ from kube_actors import Cluster, InvalidConfig
 from kube_actors.api import Object
 from kube_actors.kwok import read_stages
 from kube_actors.kwok.stage import Stage, choose
-from kube_actors.kwok.template_functions import Scene
+from kube_actors.kwok.template_functions import TemplateFunctions
 from tests.node.whole import events, pod, run
 
 pytestmark = pytest.mark.anyio
@@ -115,7 +115,9 @@ def test_weights_and_delays_are_drawn() -> None:
             stage("", "never"),
         ]
     )
-    a, b, _ = stages = [Stage(*each, Scene(float, random, {}.get)) for each in specs.items()]
+    a, b, _ = stages = [
+        Stage(*each, TemplateFunctions(float, random, {}.get)) for each in specs.items()
+    ]
     drawn = Counter(choose(stages, obj, random) for _ in range(1000))
     assert drawn == {a: pytest.approx(250, abs=50), b: pytest.approx(750, abs=50)}
     assert {int(a.delay_s(obj, 0, random)) for _ in range(50)} == {2, 3}

@@ -4,7 +4,7 @@ from typing import Any
 
 from kube_actors.api import Object
 from kube_actors.node.backoff import BackoffPolicy
-from kube_actors.node.lifecycle import Patience
+from kube_actors.node.lifecycle import BackoffPolicies
 from kube_actors.node.lifecycle.observation import Observed
 from kube_actors.node.probes import ProbeView
 from kube_actors.node.runtimes import (
@@ -18,7 +18,7 @@ from kube_actors.node.runtimes import (
 
 UID = "11111111-1111-4111-8111-111111111111"
 NOW = 1_800_000_000.0
-PATIENCE = Patience(BackoffPolicy(10, 300), BackoffPolicy(10, 300))
+PATIENCE = BackoffPolicies(BackoffPolicy(10, 300), BackoffPolicy(10, 300))
 READY = SandboxStatus(UID, "default", "web", "10.0.0.2", SandboxState.READY, NOW - 100)
 PRESENT = ImageStatus(ImageState.PRESENT, "ref")
 

@@ -11,7 +11,7 @@ from click.testing import CliRunner, Result
 
 from kube_actors.cli import main
 from kube_actors.cluster import InvalidConfig
-from kube_actors.cluster.directory import kept_number
+from kube_actors.cluster.directory import read_stored_number
 from kube_actors.cluster.processes import (
     NodeOptions,
     NodeProcess,
@@ -75,12 +75,12 @@ def test_a_master_that_joins_and_is_killed_before_it_kept_its_number_votes_all_t
         raise KeyboardInterrupt
 
     with monkeypatch.context() as patch:
-        patch.setattr(master_process, "keep_number", killed)
+        patch.setattr(master_process, "store_number", killed)
         with pytest.raises(KeyboardInterrupt):
             master_process._keep_place(tmp_path, join, "m4", promote=True)
     assert IdentityFile(tmp_path / "store").load() == Identity(4, promote=True)
     master_process._keep_place(tmp_path, join, "m4", promote=True)
-    assert kept_number(tmp_path, "number") == 4
+    assert read_stored_number(tmp_path, "number") == 4
 
 
 def test_a_node_may_have_only_its_own_addresses() -> None:

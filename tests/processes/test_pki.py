@@ -13,7 +13,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
 from kube_actors.cli import main
-from kube_actors.cluster.processes import PkiDirectory, PkiRefused
+from kube_actors.cluster.processes import PkiDirectory, PkiError
 
 NOW_S = 1_800_000_000.0
 
@@ -74,7 +74,7 @@ def test_an_empty_token_file_is_refused_by_name(tmp_path: Path) -> None:
     pki.issue("m1", now_s=NOW_S, entropy=os.urandom)
     assert pki.keys("m1").admin_token
     (pki.path / "admin.token").write_bytes(b"\n")
-    with pytest.raises(PkiRefused, match=r"admin\.token is empty: it must hold a token"):
+    with pytest.raises(PkiError, match=r"admin\.token is empty: it must hold a token"):
         pki.keys("m1")
 
 
@@ -82,9 +82,9 @@ def test_nothing_is_overwritten(tmp_path: Path) -> None:
     pki = made(tmp_path / "pki")
     pki.issue("m1", now_s=NOW_S, entropy=os.urandom)
     before = {path.name: path.read_bytes() for path in pki.path.iterdir()}
-    with pytest.raises(PkiRefused, match="nothing is overwritten"):
+    with pytest.raises(PkiError, match="nothing is overwritten"):
         made(pki.path)
-    with pytest.raises(PkiRefused, match="already exists"):
+    with pytest.raises(PkiError, match="already exists"):
         pki.issue("m1", now_s=NOW_S, entropy=os.urandom)
     assert {path.name: path.read_bytes() for path in pki.path.iterdir()} == before
 
@@ -106,7 +106,7 @@ def test_a_node_cannot_pose_as_the_api_server(tmp_path: Path) -> None:
     assert kube_actors("issue", str(pki.path), "--node", "n1").exit_code == 0
     assert pki.hosts("n1") == ("n1",)
     assert pki.tls("n1")
-    with pytest.raises(PkiRefused, match=r"n1\.crt is a node's .* without --node"):
+    with pytest.raises(PkiError, match=r"n1\.crt is a node's .* without --node"):
         pki.keys("n1")
     assert kube_actors("issue", str(pki.path), "m1").exit_code == 0
     assert pki.keys("m1")
@@ -117,25 +117,25 @@ def test_a_node_cannot_pose_as_the_api_server(tmp_path: Path) -> None:
 )
 def test_a_name_that_cannot_be_one_is_refused(tmp_path: Path, name: str) -> None:
     pki = made(tmp_path / "pki")
-    with pytest.raises(PkiRefused, match="cannot name a process"):
+    with pytest.raises(PkiError, match="cannot name a process"):
         pki.issue(name, now_s=NOW_S, entropy=os.urandom)
 
 
 def test_what_is_missing_or_damaged_is_named(tmp_path: Path) -> None:
-    with pytest.raises(PkiRefused, match="pki init"):
+    with pytest.raises(PkiError, match="pki init"):
         PkiDirectory(tmp_path).block()
     pki = made(tmp_path / "pki")
-    with pytest.raises(PkiRefused, match=r"m1\.crt.*pki issue"):
+    with pytest.raises(PkiError, match=r"m1\.crt.*pki issue"):
         pki.tls("m1")
     pki.issue("m1", now_s=NOW_S, entropy=os.urandom)
     (pki.path / "m1.key").write_bytes(b"nonsense")
-    with pytest.raises(PkiRefused, match=r"m1.crt and .*m1.key cannot be used"):
+    with pytest.raises(PkiError, match=r"m1.crt and .*m1.key cannot be used"):
         pki.tls("m1")
     (pki.path / "sa.key").write_bytes(b"nonsense")
-    with pytest.raises(PkiRefused, match="damaged"):
+    with pytest.raises(PkiError, match="damaged"):
         pki.keys("m1")
     (pki.path / "m1.number").write_bytes(b"x")
-    with pytest.raises(PkiRefused, match="does not hold a number"):
+    with pytest.raises(PkiError, match="does not hold a number"):
         pki.number("m1")
 
 
@@ -144,7 +144,7 @@ def test_a_key_of_another_certificate_is_refused(tmp_path: Path) -> None:
     for name in ("m1", "m2"):
         pki.issue(name, now_s=NOW_S, entropy=os.urandom)
     (pki.path / "m1.key").write_bytes((pki.path / "m2.key").read_bytes())
-    with pytest.raises(PkiRefused, match="not a pair; remove both"):
+    with pytest.raises(PkiError, match="not a pair; remove both"):
         pki.tls("m1")
 
 
@@ -167,10 +167,10 @@ def test_a_certificate_of_another_process_is_refused(tmp_path: Path) -> None:
         pki.issue(name, now_s=NOW_S, entropy=os.urandom)
     for suffix in ("crt", "key"):
         (pki.path / f"m1.{suffix}").write_bytes((pki.path / f"m2.{suffix}").read_bytes())
-    with pytest.raises(PkiRefused, match=r"m1\.crt is for m2, .*not for m1: .*pki issue"):
+    with pytest.raises(PkiError, match=r"m1\.crt is for m2, .*not for m1: .*pki issue"):
         pki.tls("m1")
     (pki.path / "m1.crt").write_bytes(b"nonsense")
-    with pytest.raises(PkiRefused, match=r"m1\.crt is not a valid certificate"):
+    with pytest.raises(PkiError, match=r"m1\.crt is not a valid certificate"):
         pki.tls("m1")
 
 

@@ -8,7 +8,7 @@ import attrs
 import pytest
 
 from kube_actors.raft import Append, Entry, EntryType, Heartbeat, Ready
-from kube_actors.raft.fast_init import quickly
+from kube_actors.raft.fast_init import with_fast_init
 from kube_actors.raft.messages import MESSAGE_TYPES
 
 
@@ -71,4 +71,4 @@ def test_what_needs_more_than_to_be_stored_is_refused() -> None:
 
     for kind in (Converts, MakesAnew, Heir):
         with pytest.raises(TypeError, match=kind.__name__):
-            quickly(kind)
+            with_fast_init(kind)

@@ -2,21 +2,21 @@
 
 from typing import Any
 
-from kube_actors.scheduler import Refusal, Unschedulable
-from kube_actors.scheduler.queueing_hints import News
+from kube_actors.scheduler import SchedulingFailure, Unschedulable
+from kube_actors.scheduler.queueing_hints import QueueingHints
 from tests.scheduler.test_cycle import cluster, decide, node, pod
 from tests.scheduler.test_volumes import add_claim, add_volume, mounting
 
 WEB = {"app": "web"}
 
 
-def refused(wanted: Any, snapshot: Any) -> Refusal:
+def refused(wanted: Any, snapshot: Any) -> SchedulingFailure:
     decision = decide(wanted, snapshot)
     assert isinstance(decision, Unschedulable)
-    return Refusal(wanted, decision.alike, decision.plugins)
+    return SchedulingFailure(wanted, decision.alike, decision.plugins)
 
 
-def told(news: News, refusal: Refusal) -> bool:
+def told(news: QueueingHints, refusal: SchedulingFailure) -> bool:
     return news.concerns(refusal.plugins) and news.helps(refusal)
 
 
@@ -27,7 +27,7 @@ def test_room_helps_who_fits_into_it_and_nobody_else() -> None:
     large = refused(pod("large", cpu="3"), snapshot)
     elsewhere = refused(pod("elsewhere", nodeSelector={"disk": "ssd"}), snapshot)
     snapshot.remove_pod(there[0].uid)
-    news = News(snapshot)
+    news = QueueingHints(snapshot)
     news.left(there[0], "n")
     assert [told(news, each) for each in (small, large, elsewhere)] == [True, False, False]
 
@@ -39,7 +39,7 @@ def test_a_pod_that_leaves_helps_who_avoided_it() -> None:
     snapshot = cluster(node("n"), pods=(web, other))
     loner = refused(pod("loner", affinity={"podAntiAffinity": required}), snapshot)
     for leaving, helps in ((other, False), (web, True)):
-        news = News(snapshot)
+        news = QueueingHints(snapshot)
         news.left(leaving, "n")
         assert told(news, loner) is helps
 
@@ -49,7 +49,7 @@ def test_a_pod_that_arrives_helps_who_wants_to_be_near_it() -> None:
     required = {"requiredDuringSchedulingIgnoredDuringExecution": [term]}
     snapshot = cluster(node("n"))
     friend = refused(pod("friend", affinity={"podAffinity": required}), snapshot)
-    news = News(snapshot)
+    news = QueueingHints(snapshot)
     news.arrived(pod("db", labels={"app": "db"}))
     assert not told(news, friend)
     news.arrived(pod("web", labels=WEB))
@@ -61,7 +61,7 @@ def test_a_claim_helps_its_own_pod() -> None:
     snapshot = cluster(node("n"))
     waiting = refused(pod("p", volumes=mounted), snapshot)
     for name, helps in (("theirs", False), ("mine", True)):
-        news = News(snapshot)
+        news = QueueingHints(snapshot)
         news.claim("default", name)
         assert told(news, waiting) is helps
 
@@ -74,7 +74,7 @@ def test_a_claim_that_one_pod_may_have_is_free_on_every_node_once_that_one_has_l
     snapshot.set_pod(holder)
     heir = refused(mounting("heir", "data", cpu="3"), snapshot)
     snapshot.remove_pod(holder.uid)
-    news = News(snapshot)
+    news = QueueingHints(snapshot)
     news.left(holder, "n1")
     assert told(news, heir)
 
@@ -84,6 +84,6 @@ def test_a_new_node_helps_whom_it_takes() -> None:
     large = refused(pod("large", cpu="3"), snapshot)
     for name, cpu, helps in (("small", "2", False), ("big", "8", True)):
         snapshot.set_node(node(name, cpu=cpu))
-        news = News(snapshot)
+        news = QueueingHints(snapshot)
         news.node(name)
         assert told(news, large) is helps

@@ -12,7 +12,7 @@ from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, 
 from kube_actors.scheduler import (
     Placement,
     QueueTimes,
-    Refusal,
+    SchedulingFailure,
     SchedulingQueue,
     Snapshot,
     Unschedulable,
@@ -282,7 +282,7 @@ class Helps:
     def concerns(self, plugins: frozenset[str]) -> bool:
         return self.plugin in plugins
 
-    def helps(self, refusal: Refusal) -> bool:
+    def helps(self, refusal: SchedulingFailure) -> bool:
         return self.plugin in refusal.plugins
 
 
@@ -327,7 +327,7 @@ class Queueing(RuleBasedStateMachine):
     def fail(self, alike: str) -> None:
         uid = self.trying.pop()
         plugins = frozenset({alike})
-        refusal = Refusal(self._pod(uid, 0), alike, plugins) if alike else None
+        refusal = SchedulingFailure(self._pod(uid, 0), alike, plugins) if alike else None
         self.queue.failed(uid, self.now_s, refusal)
 
     @precondition(lambda self: self.trying)
@@ -351,7 +351,7 @@ class Queueing(RuleBasedStateMachine):
     def teardown(self) -> None:
         """Whatever happened, every pod comes up again without any news."""
         for uid in self.trying:
-            self.queue.failed(uid, self.now_s, Refusal(self._pod(uid, 0), "last"))
+            self.queue.failed(uid, self.now_s, SchedulingFailure(self._pod(uid, 0), "last"))
         seen = []
         for _ in range(30):
             next_s = self.queue.next_s()

@@ -4,7 +4,7 @@ from typing import Any
 
 from attrs import frozen
 
-from kube_actors.scheduler import QueueTimes, Refusal, SchedulingQueue, project_pod
+from kube_actors.scheduler import QueueTimes, SchedulingFailure, SchedulingQueue, project_pod
 
 
 def pod(name: str, priority: int = 0, **extra: Any) -> Any:
@@ -17,7 +17,7 @@ def pod(name: str, priority: int = 0, **extra: Any) -> Any:
 
 
 def refuse(queue: SchedulingQueue, name: str, now_s: float, alike: str = "") -> None:
-    queue.failed(name, now_s, Refusal(pod(name), alike or name))
+    queue.failed(name, now_s, SchedulingFailure(pod(name), alike or name))
 
 
 @frozen
@@ -29,7 +29,7 @@ class Helps:
     def concerns(self, plugins: frozenset[str]) -> bool:
         return True
 
-    def helps(self, refusal: Refusal) -> bool:
+    def helps(self, refusal: SchedulingFailure) -> bool:
         return self.name in ("", refusal.pod.name)
 
 

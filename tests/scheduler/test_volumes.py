@@ -6,7 +6,7 @@ import pytest
 
 from kube_actors.api.selectors import LabelSelector
 from kube_actors.api.storage import project_claim, project_class, project_volume
-from kube_actors.scheduler.cache import Misfit, Snapshot, project_capacity, project_limits
+from kube_actors.scheduler.cache import FilterFailure, Snapshot, project_capacity, project_limits
 from kube_actors.scheduler.plugins import choose_volumes
 from tests.scheduler.test_cycle import cluster, node, placed_on, pod, refusal
 
@@ -107,7 +107,7 @@ def test_a_claim_that_waits_for_its_pod_gets_the_smallest_volume_that_is_large_e
     wanted = mounting("p", "data")
     assert placed_on(wanted, snapshot) == "n2"
     chosen = choose_volumes(wanted, snapshot, snapshot.nodes["n2"])
-    assert not isinstance(chosen, Misfit)
+    assert not isinstance(chosen, FilterFailure)
     assert [choice.volume for choice in chosen] == ["right"]
     snapshot.storage.promised["right"] = ("default", "other")
     snapshot.storage.promised["large"] = ("default", "other")
@@ -125,7 +125,7 @@ def test_a_new_volume_is_made_where_its_class_can_make_one() -> None:
     wanted = mounting("p", "data")
     assert placed_on(wanted, snapshot) == "n2"
     chosen = choose_volumes(wanted, snapshot, snapshot.nodes["n2"])
-    assert not isinstance(chosen, Misfit)
+    assert not isinstance(chosen, FilterFailure)
     assert [choice.volume for choice in chosen] == [""]
 
 

@@ -12,7 +12,7 @@ from attrs.validators import ge
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kube_actors.serialization import Boundary, Malformed, parse_json
+from kube_actors.serialization import Malformed, StrictConverter, parse_json
 from kube_actors.simulation.schedule import Fault, FaultSchedule, ScheduleError
 from kube_actors.store.disk import CorruptLog, Identity, IdentityFile
 
@@ -31,7 +31,7 @@ class Plan:
     quick: bool = False
 
 
-PLAN = Boundary(camel=True)
+PLAN = StrictConverter(camel=True)
 JSON = st.recursive(
     st.none() | st.booleans() | st.integers() | st.floats() | st.text(max_size=5),
     lambda inner: st.lists(inner) | st.dictionaries(st.text(max_size=5), inner),
@@ -94,9 +94,11 @@ plans = st.builds(
 )
 
 
-@pytest.mark.parametrize("boundary", [PLAN, Boundary(omit_defaults=True), Boundary(complete=True)])
+@pytest.mark.parametrize(
+    "boundary", [PLAN, StrictConverter(omit_defaults=True), StrictConverter(complete=True)]
+)
 @given(plan=plans)
-def test_what_was_written_is_read(boundary: Boundary, plan: Plan) -> None:
+def test_what_was_written_is_read(boundary: StrictConverter, plan: Plan) -> None:
     text = json.dumps(boundary.write(plan))
     if len(text) < 4000:
         assert boundary.read_json(Plan, text) == plan

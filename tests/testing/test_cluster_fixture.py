@@ -10,7 +10,7 @@ import pytest
 from kubernetes import client, config
 
 from kube_actors.api import StatusError
-from kube_actors.cluster import NotRunning, RunsAlready
+from kube_actors.cluster import AlreadyRunning, NotRunning
 from kube_actors.testing import BlockingCluster
 
 pytestmark = pytest.mark.real_time
@@ -78,7 +78,7 @@ def test_the_official_client_uses_it(cluster: BlockingCluster, kubeconfig: Path)
 def test_errors_are_those_of_the_client(cluster: BlockingCluster) -> None:
     with pytest.raises(StatusError, match='pods "x" not found'):
         cluster.get("pods", "x")
-    with pytest.raises(RunsAlready):
+    with pytest.raises(AlreadyRunning):
         cluster.start()
     with pytest.raises(NotRunning, match=r"start\(\) it"):
         BlockingCluster().get("pods", "x")

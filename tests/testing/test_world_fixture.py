@@ -15,7 +15,7 @@ from kube_actors.client import Client
 from kube_actors.simulation import FaultSchedule, Finding, Run
 from kube_actors.simulation.cluster import PROMISES, Change
 from kube_actors.testing import World, WorldBroken, WorldSettings
-from kube_actors.testing.operator_search import Trying
+from kube_actors.testing.operator_search import OperatorSearch
 
 pytest_plugins = ["pytester"]
 
@@ -124,7 +124,7 @@ async def one_child(client: Client) -> None:
 
 def test_an_operator_is_killed_between_a_write_and_what_should_follow_it(tmp_path: Path) -> None:
     calm = evolve(CALM, seeds=range(24))
-    world = World(calm, trying=Trying(reports=tmp_path))
+    world = World(calm, trying=OperatorSearch(reports=tmp_path))
     with pytest.raises(WorldBroken, match=r"breaks expectation .* 2 children") as broken:
         world.run(names_its_child_afterwards, setup=a_parent, expect=one_child)
     assert [each.verb for each in broken.value.shrunk.after.faults] == ["kill-operator"]

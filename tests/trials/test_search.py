@@ -13,7 +13,7 @@ from kube_actors.apiserver.pipeline import apply
 from kube_actors.cli import main
 from kube_actors.client.remote import connect
 from kube_actors.testing import World
-from kube_actors.testing.operator_search import Trying
+from kube_actors.testing.operator_search import OperatorSearch
 from kube_actors.trials import (
     MISHAPS,
     BadTrial,
@@ -151,7 +151,7 @@ def test_a_search_that_can_inject_no_fault_does_not_pass() -> None:
     with pytest.raises(BadTrial, match=r"no fault can be injected .* \(none were chosen\)"):
         search(trial("hot_loop", mended=True, faults=()), seeds=range(3))
     with pytest.raises(BadTrial, match="without a seed no fault is injected"):
-        Trying()("true", seeds=0)
+        OperatorSearch()("true", seeds=0)
     done = CliRunner().invoke(main, ["test", "--operator", "true", "--seeds", "0"])
     assert (done.exit_code, "--seeds 0 injects no fault" in done.stderr) == (2, True)
 

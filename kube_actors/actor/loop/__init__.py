@@ -21,7 +21,7 @@ from kube_actors.actor.loop.resource_exhaustion import (
 )
 from kube_actors.actor.loop.running import running_library
 from kube_actors.actor.loop.timers import Timer, Timers
-from kube_actors.actor.loop.wait_queue import Library, Parking, Slot
+from kube_actors.actor.loop.wait_queue import Library, Slot, WaitQueue
 
 __all__ = [
     "serving",
@@ -32,7 +32,7 @@ __all__ = [
     "HostClock",
     "Library",
     "MEMORY",
-    "Parking",
+    "WaitQueue",
     "RESERVE",
     "ROOM_BYTES",
     "Timer",

@@ -4,10 +4,10 @@ import asyncio
 from collections.abc import Callable, Coroutine
 from typing import Any
 
-from kube_actors.actor.loop.wait_queue import Parking, Slot
+from kube_actors.actor.loop.wait_queue import Slot, WaitQueue
 
 
-class AsyncioParking:
+class AsyncioWaitQueue:
     """One future for each waiting task; ``new`` makes one."""
 
     __slots__ = ("_new", "_waiting")
@@ -67,9 +67,9 @@ class AsyncioLibrary:
         """Make a future: asyncio's own place for one answer."""
         return self._new()
 
-    def parking(self) -> Parking:
+    def parking(self) -> WaitQueue:
         """Make a parking on this loop's futures."""
-        return AsyncioParking(self._new)
+        return AsyncioWaitQueue(self._new)
 
     def begin_task(self, run: Callable[[], Coroutine[Any, Any, None]], /) -> object:
         """Start a plain task; asyncio itself refers to it weakly."""

@@ -5,7 +5,7 @@ from typing import Any
 
 import trio
 
-from kube_actors.actor.loop.wait_queue import Parking, Slot
+from kube_actors.actor.loop.wait_queue import Slot, WaitQueue
 
 
 class TrioSlot:
@@ -43,7 +43,7 @@ class TrioSlot:
         return trio.lowlevel.Abort.SUCCEEDED
 
 
-class TrioParking:
+class TrioWaitQueue:
     """The waiting tasks themselves: trio reschedules them one by one."""
 
     __slots__ = ("_waiting",)
@@ -77,7 +77,7 @@ class TrioLibrary:
     """The running loop of trio."""
 
     slot: Callable[[], Slot] = TrioSlot
-    parking: Callable[[], Parking] = TrioParking
+    parking: Callable[[], WaitQueue] = TrioWaitQueue
 
     def __init__(self) -> None:
         self.time = trio.current_time

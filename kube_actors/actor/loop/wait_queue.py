@@ -1,6 +1,6 @@
 """The promises of the places where tasks wait: what asyncio and trio both keep.
 
-``Slot`` is one answer for one waiter; ``Parking`` is a place where tasks wait in order until
+``Slot`` is one answer for one waiter; ``WaitQueue`` is a place where tasks wait in order until
 somebody wakes the first. Both wait on the library's own primitive: an anyio event costs several
 times as much, and these are on the path of every message. Waking from another thread is refused
 by neither library and works in none: do not.
@@ -22,7 +22,7 @@ class Slot(Protocol):
     def __await__(self) -> Generator[Any, Any, Any]: ...
 
 
-class Parking(Protocol):
+class WaitQueue(Protocol):
     """Tasks waiting in the order of their arrival."""
 
     def wait(self) -> Awaitable[None]:
@@ -41,7 +41,7 @@ class Library(Protocol):
     def slot(self) -> Slot:
         """Make a place for one answer."""
 
-    def parking(self) -> Parking:
+    def parking(self) -> WaitQueue:
         """Make a place where tasks wait."""
 
     def time(self) -> float:

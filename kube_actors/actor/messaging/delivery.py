@@ -13,7 +13,7 @@ import anyio
 from kube_actors._compat_hooks import OldAttribute
 from kube_actors.actor.address import Address
 from kube_actors.actor.errors import ActorError, MalformedMessage
-from kube_actors.actor.loop import Parking
+from kube_actors.actor.loop import WaitQueue
 from kube_actors.actor.messaging.envelope import (
     CALL,
     EMPTY,
@@ -27,14 +27,14 @@ from kube_actors.actor.messaging.envelope import (
     Envelope,
 )
 from kube_actors.actor.messaging.frame import Frame
-from kube_actors.actor.messaging.sender import Speaker
+from kube_actors.actor.messaging.sender import Sender
 from kube_actors.actor.messaging.window import AGAIN_S, AGAIN_S_MAX, Outflow
 from kube_actors.actor.messaging.wire import decode, encode
 
 _EXPECTS: tuple[Literal["nothing", "reply", "stream"], ...] = ("nothing", "reply", "stream")
 
 
-class Receiver(Speaker, Protocol):
+class Receiver(Sender, Protocol):
     """What a delivery needs of the port that received it."""
 
     def forget(self, delivery: "Delivery") -> None:
@@ -60,7 +60,7 @@ class Delivery:
         self._envelope = envelope
         self._message: Any = None
         self._cancelled = False
-        self._parking: Parking | None = None
+        self._parking: WaitQueue | None = None
         self._expires_s = port.time() + envelope.amount if envelope.kind == CALL else math.inf
         self.closed = envelope.kind == TELL
         self.writer: StreamWriter | None = None
@@ -207,7 +207,7 @@ class StreamWriter:
         self._end: Frame | None = None
         self._unsure = False
         self._again_s = 0.0
-        self._parking: Parking | None = None
+        self._parking: WaitQueue | None = None
         self.heard_s = port.time()
 
     @property

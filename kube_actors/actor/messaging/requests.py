@@ -15,7 +15,7 @@ from kube_actors.actor.messaging.envelope import (
     unheard_stream,
     unknown_stream,
 )
-from kube_actors.actor.messaging.sender import Speaker
+from kube_actors.actor.messaging.sender import Sender
 from kube_actors.actor.messaging.undeliverable import failure
 
 DONE_MAX = 4096
@@ -29,7 +29,7 @@ class Requests:
 
     __slots__ = ("_born_s", "_done", "_ending", "_port", "open")
 
-    def __init__(self, port: Speaker) -> None:
+    def __init__(self, port: Sender) -> None:
         self._port, self._born_s = port, port.time()
         self.open: dict[_Key, Delivery] = {}
         self._ending: dict[_Key, StreamWriter] = {}

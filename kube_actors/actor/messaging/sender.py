@@ -11,7 +11,7 @@ from kube_actors.actor.messaging.envelope import Envelope
 from kube_actors.actor.messaging.network import Network
 
 
-class Speaker(Protocol):
+class Sender(Protocol):
     """One incarnation's voice; it outlives the conversations that it holds."""
 
     address: Address

@@ -12,7 +12,7 @@ from typing import Any, Protocol
 
 from kube_actors.actor.address import Address
 from kube_actors.actor.errors import ActorCrashed, ActorEnded, ActorError
-from kube_actors.actor.loop import Parking
+from kube_actors.actor.loop import WaitQueue
 from kube_actors.actor.messaging.envelope import (
     ACK,
     CANCEL,
@@ -25,12 +25,12 @@ from kube_actors.actor.messaging.envelope import (
     Envelope,
 )
 from kube_actors.actor.messaging.frame import Frame
-from kube_actors.actor.messaging.sender import Speaker
+from kube_actors.actor.messaging.sender import Sender
 from kube_actors.actor.messaging.window import AGAIN_S, AGAIN_S_MAX, Inflow
 from kube_actors.actor.messaging.wire import decode, encode
 
 
-class Opener(Speaker, Protocol):
+class Opener(Sender, Protocol):
     """What a reader needs of the port that it reads through."""
 
     def open_stream(self, reader: "StreamReader") -> int:
@@ -192,7 +192,7 @@ class StreamReader:
         if self._port.network.loses(self._port.address, self.target):
             self._port.timers.after(after_s, partial(self._doubt, after_s))
 
-    def wait_in(self, parking: Parking) -> None:
+    def wait_in(self, parking: WaitQueue) -> None:
         """Have the one who reads wait there from now on."""
         self._parking = parking
 

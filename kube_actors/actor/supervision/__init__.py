@@ -13,8 +13,8 @@ from kube_actors.actor.supervision.child import (
     State,
     SupervisorStatistics,
 )
-from kube_actors.actor.supervision.metrics_endpoint import tell_metrics
-from kube_actors.actor.supervision.on_demand import Answering
+from kube_actors.actor.supervision.metrics_endpoint import serve_metrics
+from kube_actors.actor.supervision.on_demand import OnDemandHandler
 from kube_actors.actor.supervision.passivation import Tasks
 from kube_actors.actor.supervision.record import InjectedCrash
 from kube_actors.actor.supervision.restarts import Strategy
@@ -26,7 +26,7 @@ __all__ = [
     "Workers",
     "Actor",
     "ActorSystem",
-    "Answering",
+    "OnDemandHandler",
     "Child",
     "ChildStatistics",
     "Escalated",
@@ -37,5 +37,5 @@ __all__ = [
     "Supervisor",
     "SupervisorStatistics",
     "Tasks",
-    "tell_metrics",
+    "serve_metrics",
 ]

@@ -13,7 +13,7 @@ import anyio
 
 from kube_actors._compat_hooks import OldAttribute
 from kube_actors.actor.address import Address
-from kube_actors.actor.loop import Clock, Parking, Timers
+from kube_actors.actor.loop import Clock, Timers, WaitQueue
 from kube_actors.actor.messaging import (
     TELL,
     Delivery,
@@ -118,14 +118,14 @@ class Actor:
     def on_arrival(self, tell: Callable[[], None] | None) -> None:
         """Have ``tell`` called when messages wait, now and in the midst of their sending.
 
-        It must be quick and raise nothing; None takes it back. See ``Answering``.
+        It must be quick and raise nothing; None takes it back. See ``OnDemandHandler``.
         """
         self._port.on_arrival = tell
         if tell is not None and len(self._port.mailbox):
             tell()
 
     @property
-    def resting(self) -> Parking:
+    def resting(self) -> WaitQueue:
         """Where the actor's own function, and no task of it, waits: for messages too.
 
         It takes no task if the ``Child`` ``rests``. Who is woken looks whether it was for him.

@@ -5,7 +5,7 @@ from kube_actors.actor.metrics import Metrics, ReadMetrics
 from kube_actors.actor.supervision.actor import Actor
 
 
-async def tell_metrics(actor: Actor, metrics: Metrics) -> None:
+async def serve_metrics(actor: Actor, metrics: Metrics) -> None:
     """Answer ``ReadMetrics`` for ever."""
     while True:
         delivery = await actor.receive()

@@ -15,7 +15,7 @@ _AT_ONCE = 64
 """So many are answered before others have a turn."""
 
 
-class Answering:
+class OnDemandHandler:
     """``with Answering(actor, answer):`` stands for a task that receives while the block lasts.
 
     ``answer`` is given each delivery in its order; what it raises is the actor's crash.

@@ -27,7 +27,7 @@ class Tasks(Protocol):
         """Have ``fn(*args)`` begun in the loop's next turn."""
 
 
-class Resting:
+class PassivatedActor:
     """The ``Tasks`` of one incarnation, and the ``Parking`` of its function and of nobody else.
 
     ``ended`` is called once, when the function and all tasks have: with what they raised, and

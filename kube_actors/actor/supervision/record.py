@@ -12,13 +12,13 @@ import anyio
 import attrs
 from anyio.abc import TaskGroup
 
-from kube_actors.actor.errors import OutsideTrouble
+from kube_actors.actor.errors import ExternalError
 from kube_actors.actor.event_log import event_of
 from kube_actors.actor.loop import Timer, only, shortage
 from kube_actors.actor.messaging import Mailbox, Port
 from kube_actors.actor.supervision.actor import Runtime
 from kube_actors.actor.supervision.child import Child, ChildStatistics, State
-from kube_actors.actor.supervision.passivation import Body, Resting
+from kube_actors.actor.supervision.passivation import Body, PassivatedActor
 
 logger = logging.getLogger(__name__)
 
@@ -35,7 +35,7 @@ class ChildRecord:
     runtime: Runtime
     state: State = State.ENDED
     port: Port | None = None
-    scope: anyio.CancelScope | Resting | None = None
+    scope: anyio.CancelScope | PassivatedActor | None = None
     timer: Timer | None = None
     """Starts it again after its backoff."""
     alive: bool = False
@@ -89,7 +89,7 @@ class ChildRecord:
         """Begin an incarnation that rests; ``exited`` is told unless ``home`` is cancelled."""
         assert self.port is not None
         self.exited = exited
-        self.scope = self.port.parking = resting = Resting(home, self._rested)
+        self.scope = self.port.parking = resting = PassivatedActor(home, self._rested)
         resting.begin(cast("Body", self.child.run(self.runtime.incarnate(self.port, resting))))
 
     def _rested(self, errors: tuple[Exception, ...], from_above: bool) -> None:
@@ -164,7 +164,7 @@ class ChildRecord:
         if missing:
             # Not its text: what could not be allocated says nothing, or each time something else.
             self.crash = f"this process has no more {missing}"
-        if missing or isinstance(error, OutsideTrouble):
+        if missing or isinstance(error, ExternalError):
             lived_s = self.runtime.timers.now() - self.started_s
             if said != self.crash or lived_s >= window_s:
                 text = self.crash if missing else error

@@ -19,7 +19,7 @@ from kube_actors.actor.event_log import log_event
 from kube_actors.actor.loop import MEMORY, only, shortage
 from kube_actors.actor.supervision.actor import Actor, Runtime
 from kube_actors.actor.supervision.child import Child, Restart, State, SupervisorStatistics
-from kube_actors.actor.supervision.passivation import Resting
+from kube_actors.actor.supervision.passivation import PassivatedActor
 from kube_actors.actor.supervision.record import ChildRecord
 from kube_actors.actor.supervision.restarts import Backoff, Intensity, Strategy
 
@@ -89,12 +89,12 @@ class Supervisor:
         self._closing = False
         self._restarts = 0
         self._crashes = 0
-        self._tasks: TaskGroup | Resting | None = None
-        if within is not None and isinstance(within.tasks, Resting):
+        self._tasks: TaskGroup | PassivatedActor | None = None
+        if within is not None and isinstance(within.tasks, PassivatedActor):
             self._tasks = within.tasks
 
     async def __aenter__(self) -> "Supervisor":
-        if not isinstance(self._tasks, Resting):
+        if not isinstance(self._tasks, PassivatedActor):
             self._tasks = anyio.create_task_group()
             await self._tasks.__aenter__()
         self._runtime.open_supervisors[self] = None
@@ -114,7 +114,7 @@ class Supervisor:
                 await self._stop_all()
         except BaseException as stopped:
             kind, error, traceback = type(stopped), stopped, stopped.__traceback__
-        if not isinstance(self._tasks, Resting):
+        if not isinstance(self._tasks, PassivatedActor):
             self._tasks.cancel_scope.cancel()
         try:
             for record in self._records.values():
@@ -126,7 +126,7 @@ class Supervisor:
         stop = await self._end_resting()
         if stop and (error is None or isinstance(error, anyio.get_cancelled_exc_class())):
             kind, error, traceback = type(stop), stop, stop.__traceback__
-        if isinstance(self._tasks, Resting):
+        if isinstance(self._tasks, PassivatedActor):
             if error is not None:
                 raise error
             return False
@@ -147,7 +147,7 @@ class Supervisor:
             raise RuntimeError(f"supervisor {self.name} is not running")
         if child.address in self._records:
             raise ValueError(f"the address {child.address} is taken")
-        assert child.rests or not isinstance(self._tasks, Resting)
+        assert child.rests or not isinstance(self._tasks, PassivatedActor)
         record = ChildRecord(child, self._runtime)
         self._launch(record)
         self._records[child.address] = record
@@ -238,7 +238,7 @@ class Supervisor:
         assert self._tasks is not None
         record.begin()
         if record.child.rests:
-            home = self._tasks.home if isinstance(self._tasks, Resting) else self._tasks
+            home = self._tasks.home if isinstance(self._tasks, PassivatedActor) else self._tasks
             record.live_resting(home, self._exited)
         else:
             self._tasks.start_soon(self._live, record, name=record.child.address)
@@ -268,7 +268,7 @@ class Supervisor:
         so they are cancelled anew.
         """
         came = None
-        while left := [r for r in self._records.values() if isinstance(r.scope, Resting)]:
+        while left := [r for r in self._records.values() if isinstance(r.scope, PassivatedActor)]:
             try:
                 for record in left:
                     record.cancel()

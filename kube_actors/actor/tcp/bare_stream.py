@@ -14,7 +14,7 @@ import anyio
 from anyio.abc import ByteStream, SocketAttribute
 from anyio.streams.tls import TLSAttribute
 
-from kube_actors.actor.tcp.events import Inlet, inlet_of
+from kube_actors.actor.tcp.events import ReadWaiter, inlet_of
 
 SENDS_AT_ONCE = 8
 """Sends that may succeed without waiting before others have a turn."""
@@ -27,7 +27,7 @@ class BareStream(ByteStream):
     Raises OSError when it is made of a connection that has ended.
     """
 
-    def __init__(self, sock: socket.socket, inlet: Inlet | None = None) -> None:
+    def __init__(self, sock: socket.socket, inlet: ReadWaiter | None = None) -> None:
         sock.setblocking(False)
         if sock.family in (socket.AF_INET, socket.AF_INET6):
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -50,7 +50,7 @@ class BareStream(ByteStream):
         return data
 
     def put_off(self, receiving: Callable[[], None] | None) -> None:
-        """Have no task wait for bytes that may never come: see ``Inlet.put_off``."""
+        """Have no task wait for bytes that may never come: see ``ReadWaiter.put_off``."""
         self._inlet.put_off(receiving)
 
     async def send(self, item: bytes) -> None:

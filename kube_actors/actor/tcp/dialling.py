@@ -11,12 +11,12 @@ from anyio.abc import TaskGroup
 
 from kube_actors.actor.tcp.config import Endpoint, TcpConfig
 from kube_actors.actor.tcp.connection import Connection
-from kube_actors.actor.tcp.pending_handshakes import Greetings
-from kube_actors.actor.tcp.rate_limited_log import Troubles
+from kube_actors.actor.tcp.pending_handshakes import PendingHandshakes
+from kube_actors.actor.tcp.rate_limited_log import RateLimitedLog
 from kube_actors.host import close_on_fork
 
 
-class Dialling:
+class Dialer:
     """One task per peer; ``connected`` has the names of those that need no dialling."""
 
     def __init__(
@@ -25,9 +25,9 @@ class Dialling:
         peers: Mapping[str, Endpoint],
         config: TcpConfig,
         *,
-        greetings: Greetings,
+        greetings: PendingHandshakes,
         connected: Container[str],
-        troubles: Troubles,
+        troubles: RateLimitedLog,
         rng: random.Random,
     ) -> None:
         self._name = name

@@ -12,15 +12,15 @@ import attrs
 
 from kube_actors.actor.errors import MalformedMessage
 from kube_actors.actor.tcp.schema import differences
-from kube_actors.serialization import Boundary, Malformed
+from kube_actors.serialization import Malformed, StrictConverter
 
 PROTOCOL = 2
 NAME_MAX = 253
 
-_HELLOS: Final = Boundary()
+_HELLOS: Final = StrictConverter()
 
 
-class Refused(Exception):
+class HandshakeRejected(Exception):
     """The other end is not whom it should be, or cannot be understood; the message says why."""
 
 
@@ -46,7 +46,7 @@ class Hello:
         if not isinstance(said, dict) or type(said.get("protocol")) is not int:
             raise MalformedMessage("a hello without a protocol version")
         if said["protocol"] != PROTOCOL:
-            raise Refused(
+            raise HandshakeRejected(
                 f"it speaks protocol {said['protocol']}, this process speaks {PROTOCOL}: run the "
                 "same release in both"
             )
@@ -67,15 +67,17 @@ def check_hello(ours: Hello, theirs: Hello, *, expected: str, certified: str | N
     """
     if certified is not None and theirs.name != certified:
         borne = certified or "no process"
-        raise Refused(f"it calls itself {theirs.name}, but its certificate is for {borne}")
+        raise HandshakeRejected(
+            f"it calls itself {theirs.name}, but its certificate is for {borne}"
+        )
     if expected and theirs.name != expected:
-        raise Refused(f"it calls itself {theirs.name}, but {expected} was expected there")
+        raise HandshakeRejected(f"it calls itself {theirs.name}, but {expected} was expected there")
     if theirs.name == ours.name:
-        raise Refused(f"it has the same name, {ours.name}: every process needs its own")
+        raise HandshakeRejected(f"it has the same name, {ours.name}: every process needs its own")
     different = differences(ours.schema, theirs.schema)
     if different:
         named = ", ".join(different[:5]) + (", …" if len(different) > 5 else "")
-        raise Refused(
+        raise HandshakeRejected(
             f"it lays out {len(different)} messages differently ({named}): run the same release "
             "in both"
         )

@@ -35,14 +35,14 @@ from kube_actors.actor.messaging import (
 from kube_actors.actor.tcp.config import Endpoint, TcpConfig, Tls
 from kube_actors.actor.tcp.connection import Connection
 from kube_actors.actor.tcp.control import addresses_told, control, leave
-from kube_actors.actor.tcp.dialling import Dialling
+from kube_actors.actor.tcp.dialling import Dialer
 from kube_actors.actor.tcp.events import Due, Events, running_events
 from kube_actors.actor.tcp.frames import GONE, HELD, HELLO, PING, REFUSED
 from kube_actors.actor.tcp.handshake import Hello, read_addresses
 from kube_actors.actor.tcp.listening import listening
 from kube_actors.actor.tcp.peers import Peer, Routes
-from kube_actors.actor.tcp.pending_handshakes import Greetings, gives_way
-from kube_actors.actor.tcp.rate_limited_log import Troubles
+from kube_actors.actor.tcp.pending_handshakes import PendingHandshakes, gives_way
+from kube_actors.actor.tcp.rate_limited_log import RateLimitedLog
 from kube_actors.actor.tcp.schema import schema_digests
 from kube_actors.actor.tcp.statistics import TcpStatistics
 
@@ -103,7 +103,7 @@ class TcpNetwork:
         self._open: dict[str, Peer] = {}
         self._counts = TcpStatistics()
         self._news = anyio.Event()
-        self._troubles = Troubles(name)
+        self._troubles = RateLimitedLog(name)
 
     # What ports ask of it.
 
@@ -187,7 +187,7 @@ class TcpNetwork:
         self._tasks = await tasks.__aenter__()
         self._events = running_events(tasks)
         self._due = Due(self._events)
-        self._greetings = Greetings(
+        self._greetings = PendingHandshakes(
             hello,
             self._tls,
             self._events,
@@ -199,7 +199,7 @@ class TcpNetwork:
             known=self._settle,
             closed=self._closed,
         )
-        self._dialling = Dialling(
+        self._dialling = Dialer(
             self.name,
             self._peers,
             self._config,

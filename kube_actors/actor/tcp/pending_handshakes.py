@@ -15,13 +15,13 @@ from kube_actors.actor.tcp.connection import Connection
 from kube_actors.actor.tcp.control import control, text_of, told
 from kube_actors.actor.tcp.events import Due, Events
 from kube_actors.actor.tcp.frames import HELLO, REFUSED
-from kube_actors.actor.tcp.handshake import Hello, Refused, certified_name, check_hello
+from kube_actors.actor.tcp.handshake import HandshakeRejected, Hello, certified_name, check_hello
 from kube_actors.actor.tcp.listening import accept
-from kube_actors.actor.tcp.rate_limited_log import Troubles
+from kube_actors.actor.tcp.rate_limited_log import RateLimitedLog
 from kube_actors.actor.tcp.statistics import TcpStatistics
 
 
-class Greetings:
+class PendingHandshakes:
     """``known`` is told who a connection is to, and may raise Refused; ``closed`` why one ends."""
 
     def __init__(
@@ -32,7 +32,7 @@ class Greetings:
         due: Due,
         config: TcpConfig,
         *,
-        troubles: Troubles,
+        troubles: RateLimitedLog,
         counts: TcpStatistics,
         refusals: dict[str, str],
         known: Callable[[Connection, Hello], None],
@@ -114,7 +114,7 @@ class Greetings:
             self._known(connection, theirs)
         except MalformedMessage as error:
             connection.close(f"it sent {error}")
-        except Refused as error:
+        except HandshakeRejected as error:
             self.refuse(connection, str(error))
 
 
@@ -123,12 +123,12 @@ def gives_way(
 ) -> bool:
     """Say whether the present connection to a process gives way to the one that is coming.
 
-    Raises Refused when another process of that name is connected and ``alive``. The kernel closes
-    a dead process's connections; a lost host falls silent.
+    Raises HandshakeRejected when another process of that name is connected and ``alive``. The
+    kernel closes a dead process's connections; a lost host falls silent.
     """
     if present.incarnation != theirs.incarnation:
         if alive:
-            raise Refused(f"another process called {theirs.name} is connected")
+            raise HandshakeRejected(f"another process called {theirs.name} is connected")
         return True
     if bool(present.dialled) == bool(coming.dialled):
         return True

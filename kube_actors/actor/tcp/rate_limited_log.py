@@ -28,7 +28,7 @@ def seldom(tell: Callable[[str], None]) -> Callable[[str], None]:
     return tell_if_due
 
 
-class Troubles:
+class RateLimitedLog:
     """Warnings in the name of one process; the oldest are forgotten beyond ``SAID_MAX``."""
 
     def __init__(self, name: str) -> None:

@@ -1,7 +1,7 @@
 """CEL regular expression functions: RE2 syntax, with a bound on the matching work."""
 
 from kube_actors.api.cel.errors import CostExceeded, EvaluationError
-from kube_actors.api.patterns import MalformedPattern, Pattern, TooMuchWork, compile_pattern
+from kube_actors.api.patterns import MalformedPattern, Pattern, RegexTooExpensive, compile_pattern
 
 
 def _compiled(pattern: str, words: str = "") -> Pattern:
@@ -15,7 +15,7 @@ def matches(text: str, pattern: str) -> bool:
     """Check whether the pattern matches anywhere in the string."""
     try:
         return _compiled(pattern).is_in(text)
-    except TooMuchWork:
+    except RegexTooExpensive:
         raise CostExceeded from None
 
 
@@ -30,5 +30,5 @@ def find_all(text: str, pattern: str, most: int = -1) -> list[str]:
     compiled = _compiled(pattern, "Illegal regex: ")
     try:
         return compiled.find_all(text, most)
-    except TooMuchWork:
+    except RegexTooExpensive:
         raise CostExceeded from None

@@ -27,7 +27,7 @@ from kube_actors.api.manifest.json_text import (
     nested_deeper,
 )
 from kube_actors.api.manifest.kept_json import go_json, kept_json
-from kube_actors.api.manifest.nodes import (
+from kube_actors.api.manifest.value_limit import (
     CONTAINERS_MAX,
     NODES_MAX,
     check_nodes,

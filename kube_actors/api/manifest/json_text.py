@@ -15,7 +15,7 @@ from attrs import frozen
 from kube_actors.api.causes import shortened
 from kube_actors.api.copy_on_write import readonly
 from kube_actors.api.errors import STRICT_ERRORS_MAX, StatusError
-from kube_actors.api.manifest.nodes import check_nodes
+from kube_actors.api.manifest.value_limit import check_nodes
 
 # orjson writes at most 254 levels, and the object must be written again.
 DEPTH_MAX = 200

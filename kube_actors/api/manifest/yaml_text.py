@@ -11,7 +11,7 @@ from typing import Any
 import yaml
 
 from kube_actors.api.manifest.json_text import Decoded, MalformedManifest, decode_json, malformed
-from kube_actors.api.manifest.nodes import NODES_MAX, too_many_nodes
+from kube_actors.api.manifest.value_limit import NODES_MAX, too_many_nodes
 from kube_actors.serialization import InputError, TooManyValues, load_yaml, needs_yaml_quotes
 
 # A number with a point or an exponent, where one may stand in JSON: YAML makes integers of some.

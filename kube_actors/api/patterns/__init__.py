@@ -2,11 +2,11 @@
 
 The syntax is Go's, as used in Kubernetes schemas and rules: no backreferences and no lookaround.
 Patterns run on lazily built automata; a match that would still take too long raises
-``TooMuchWork``.
+``RegexTooExpensive``.
 """
 
-from kube_actors.api.patterns.automaton import TooMuchWork
+from kube_actors.api.patterns.automaton import RegexTooExpensive
 from kube_actors.api.patterns.pattern import Pattern, compile_pattern
 from kube_actors.api.patterns.syntax import MalformedPattern
 
-__all__ = ["MalformedPattern", "Pattern", "TooMuchWork", "compile_pattern"]
+__all__ = ["MalformedPattern", "Pattern", "RegexTooExpensive", "compile_pattern"]

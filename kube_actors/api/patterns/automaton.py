@@ -20,11 +20,11 @@ _WORK_MAX = 60_000
 _STEPS_MAX = 20_000
 
 
-class TooMuchWork(Exception):
+class RegexTooExpensive(Exception):
     """Matching this pattern against this input exceeds the work limit."""
 
 
-class _Place(NamedTuple):
+class _NfaState(NamedTuple):
     """An NFA state: consumes a character, checks an assertion, or branches."""
 
     next: tuple[int, ...]
@@ -66,32 +66,32 @@ class Automaton:
     """
 
     def __init__(self, tree: Node, *, searches: bool = False, reverse: bool = False) -> None:
-        self._places: list[_Place] = [_Place(())]
+        self._places: list[_NfaState] = [_NfaState(())]
         self._reverse = reverse
         first = self._build(tree, _MATCH)
         if searches:
-            loop = self._add(_Place(()))
-            any_char = self._add(_Place((loop,), takes=Characters(negated=True)))
-            self._places[loop] = _Place((first, any_char))
+            loop = self._add(_NfaState(()))
+            any_char = self._add(_NfaState((loop,), takes=Characters(negated=True)))
+            self._places[loop] = _NfaState((first, any_char))
             first = loop
         self._first = first
         self._states: dict[tuple[tuple[int, ...], str, bool], _State] = {}
         self._runs = 0
 
-    def _add(self, place: _Place) -> int:
+    def _add(self, place: _NfaState) -> int:
         if len(self._places) >= PLACES_MAX:
-            raise TooMuchWork("expression too large")
+            raise RegexTooExpensive("expression too large")
         self._places.append(place)
         return len(self._places) - 1
 
     def _build(self, node: Node, after: int) -> int:
         """Add the NFA states of ``node``, continuing at ``after``; return the first."""
         if isinstance(node, Take):
-            return self._add(_Place((after,), takes=node.characters))
+            return self._add(_NfaState((after,), takes=node.characters))
         if isinstance(node, Assert):
-            return self._add(_Place((after,), asserts=node.kind))
+            return self._add(_NfaState((after,), asserts=node.kind))
         if isinstance(node, Choice):
-            return self._add(_Place(tuple(self._build(part, after) for part in node.parts)))
+            return self._add(_NfaState(tuple(self._build(part, after) for part in node.parts)))
         if isinstance(node, Parts):
             parts: Iterable[Node] = node.parts if self._reverse else reversed(node.parts)
             for part in parts:
@@ -102,9 +102,9 @@ class Automaton:
 
     def _repeat(self, node: Repeat, after: int) -> int:
         if node.most is None:
-            loop = self._add(_Place(()))
+            loop = self._add(_NfaState(()))
             inner = self._build(node.part, loop)
-            ways = _Place((inner, after) if node.greedy else (after, inner))
+            ways = _NfaState((inner, after) if node.greedy else (after, inner))
             self._places[loop] = ways
             # None at all is a way of its own, so that a part may be empty and still be repeated.
             start = self._add(ways) if node.least == 0 else inner
@@ -113,7 +113,7 @@ class Automaton:
             start, times = after, node.least
             for _ in range(node.most - node.least):
                 inner = self._build(node.part, start)
-                start = self._add(_Place((inner, after) if node.greedy else (after, inner)))
+                start = self._add(_NfaState((inner, after) if node.greedy else (after, inner)))
         for _ in range(times):
             start = self._build(node.part, start)
         return start
@@ -172,7 +172,7 @@ class Automaton:
         return self._state((self._first,), before)
 
     def _over(self, text: Iterable[str], before: str) -> Iterator[_State]:
-        """Yield the state after each character; raises ``TooMuchWork``.
+        """Yield the state after each character; raises ``RegexTooExpensive``.
 
         Whether it does depends on the text alone, not on what was met in earlier ones.
         """
@@ -185,11 +185,11 @@ class Automaton:
                 states += 1
                 work += len(state.places)
                 if states > _STATES_MAX or work > _WORK_MAX:
-                    raise TooMuchWork("regular expression takes too much work")
+                    raise RegexTooExpensive("regular expression takes too much work")
             yield state
 
     def is_in(self, text: str) -> bool:
-        """Check whether the pattern matches; raises ``TooMuchWork``."""
+        """Check whether the pattern matches; raises ``RegexTooExpensive``."""
         if len(text) * len(self._places) > _WORK_MAX:
             return any(state.complete for state in self._over(chain(text, ("",)), ""))
         # Input this short cannot exceed the work limit.
@@ -204,7 +204,7 @@ class Automaton:
         """Return after how many characters the pattern is last complete, -1 if it never is.
 
         ``before`` and ``after`` are the characters around ``text``, if any. Raises
-        ``TooMuchWork``.
+        ``RegexTooExpensive``.
         """
         end = -1
         for count, state in enumerate(self._over(chain(text, (after,)), before)):

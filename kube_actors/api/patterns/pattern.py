@@ -5,7 +5,7 @@ from itertools import islice
 
 from attrs import define, field
 
-from kube_actors.api.patterns.automaton import Automaton, TooMuchWork
+from kube_actors.api.patterns.automaton import Automaton, RegexTooExpensive
 from kube_actors.api.patterns.syntax import MalformedPattern, Node, parse
 
 _CHARS_MAX = 10_000
@@ -14,7 +14,7 @@ _SCANNED_MAX = 1_000_000
 
 @define(eq=False, slots=False)
 class Pattern:
-    """A pattern; its methods raise ``TooMuchWork``."""
+    """A pattern; its methods raise ``RegexTooExpensive``."""
 
     text: str
     _tree: Node = field(repr=False)
@@ -54,7 +54,7 @@ class Pattern:
             start, end = match
             scanned += len(text) - at
             if scanned > _SCANNED_MAX + len(text):
-                raise TooMuchWork("regular expression takes too much work")
+                raise RegexTooExpensive("regular expression takes too much work")
             if start < end or start != last_end:
                 found.append(text[start:end])
                 last_end = end
@@ -70,6 +70,6 @@ def compile_pattern(text: str) -> Pattern:
     pattern = Pattern(text, parse(text))
     try:
         pattern._forward  # noqa: B018
-    except TooMuchWork as error:
+    except RegexTooExpensive as error:
         raise MalformedPattern(str(error), text[:100]) from None
     return pattern

@@ -7,7 +7,7 @@ from attrs import frozen
 from kube_actors.api import errors
 from kube_actors.api.amounts import Amounts, read_amounts, written
 from kube_actors.api.kinds import Kind, Object
-from kube_actors.api.quotas.meters import Meter, meter
+from kube_actors.api.quotas.evaluators import QuotaEvaluator, meter
 from kube_actors.api.quotas.scopes import scopes_of
 
 
@@ -73,7 +73,7 @@ def _name(obj: Object) -> str:
     return str(obj["metadata"].get("name", ""))
 
 
-def _takes_in(quota: Object, measure: Meter, obj: Object) -> bool:
+def _takes_in(quota: Object, measure: QuotaEvaluator, obj: Object) -> bool:
     return all(measure.in_scope(obj, term) for term in scopes_of(quota))
 
 
@@ -82,7 +82,7 @@ def _account(quota: Object, names: frozenset[str]) -> _Account:
     return _Account(quota, read_amounts(status["hard"]), read_amounts(status.get("used")), names)
 
 
-def _check_known(account: _Account, measure: Meter, kind: Kind, new: Object) -> None:
+def _check_known(account: _Account, measure: QuotaEvaluator, kind: Kind, new: Object) -> None:
     missing = measure.missing(new, account.names)
     if missing:
         text = f"failed quota: {_name(account.quota)}: {missing}"

@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence
 from kube_actors.api.amounts import Amounts, added, written
 from kube_actors.api.kinds import Object
 from kube_actors.api.quantities import Quantity
-from kube_actors.api.quotas.meters import meter
+from kube_actors.api.quotas.evaluators import meter
 from kube_actors.api.quotas.scopes import Term, scopes_of
 
 

@@ -17,8 +17,8 @@ from kube_actors.api.schema.scalars import (
     ANYTHING,
     INT_OR_STRING,
     Clean,
+    FieldPath,
     Node,
-    Place,
     Report,
     Walk,
     leaf,
@@ -111,7 +111,7 @@ class Compiler:
     ) -> Walk:
         struct, go_type = name.rsplit(".", 1)[-1], go_name(name) if name else "struct"
 
-        def walk(value: Any, place: Place, report: Report) -> Any:
+        def walk(value: Any, place: FieldPath, report: Report) -> Any:
             if type(value) is not dict:
                 report.mismatch(value, place, go_type)
                 return value
@@ -153,7 +153,7 @@ class Compiler:
         def clean(value: Any) -> bool:
             return type(value) is dict and all(map(item_clean, value.values()))
 
-        def walk(value: Any, place: Place, report: Report) -> Any:
+        def walk(value: Any, place: FieldPath, report: Report) -> Any:
             if type(value) is not dict:
                 report.mismatch(value, place, go_type)
                 return value
@@ -174,7 +174,7 @@ class Compiler:
         def clean(value: Any) -> bool:
             return type(value) is list and all(map(item_clean, value))
 
-        def walk(value: Any, place: Place, report: Report) -> Any:
+        def walk(value: Any, place: FieldPath, report: Report) -> Any:
             if type(value) is not list:
                 report.mismatch(value, place, go_type)
                 return value
@@ -186,7 +186,7 @@ class Compiler:
         return Node(clean_exact if exact else clean, walk, go_type, list)
 
 
-def _item(item: Node, value: Any, place: Place, report: Report) -> Any:
+def _item(item: Node, value: Any, place: FieldPath, report: Report) -> Any:
     if value is None:
         return item.zero()
     return value if item.clean(value) else item.walk(value, place, report)
@@ -247,7 +247,7 @@ def _forward(target: list[Node], go_type: str) -> Node:
     def clean(value: Any) -> bool:
         return target[0].clean(value)
 
-    def walk(value: Any, place: Place, report: Report) -> Any:
+    def walk(value: Any, place: FieldPath, report: Report) -> Any:
         return target[0].walk(value, place, report)
 
     return Node(clean, walk, go_type, dict)

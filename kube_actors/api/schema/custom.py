@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 
 from kube_actors.api.kinds import Definition
 from kube_actors.api.schema.compiler import OBJECT_META, Compiler
-from kube_actors.api.schema.scalars import Clean, Node, Place, Report, Walk
+from kube_actors.api.schema.scalars import Clean, FieldPath, Node, Report, Walk
 
 Schema = Mapping[str, Any]
 _PRESERVE = "x-kubernetes-preserve-unknown-fields"
@@ -42,7 +42,7 @@ def _bare(value: Any) -> bool:
     return type(value) is not dict or not value
 
 
-def _strip(value: Any, place: Place, report: Report) -> Any:
+def _strip(value: Any, place: FieldPath, report: Report) -> Any:
     """Take everything out of a value of which no field is known."""
     if type(value) is dict:
         for key in value:
@@ -54,7 +54,7 @@ def _strip(value: Any, place: Place, report: Report) -> Any:
     ]
 
 
-def _as_it_is(value: Any, place: Place, report: Report) -> Any:
+def _as_it_is(value: Any, place: FieldPath, report: Report) -> Any:
     return value
 
 
@@ -76,7 +76,7 @@ def prunes(schema: Schema, value: Any) -> bool:
     """Check whether a value has fields that a structural schema would prune."""
     report, shape = Report(), _shape(schema, _METADATA)
     if not shape.clean(value):
-        shape.walk(value, Place(), report)
+        shape.walk(value, FieldPath(), report)
     return bool(report.unknown)
 
 
@@ -108,7 +108,7 @@ def _array(item: Shape) -> Shape:
             return _bare(value)
         return all(map(item_clean, value)) and not (fills and None in value)
 
-    def walk(value: Any, place: Place, report: Report) -> Any:
+    def walk(value: Any, place: FieldPath, report: Report) -> Any:
         if type(value) is not list:
             return value if _scalar(value) else _strip(value, place, report)
         return [
@@ -119,7 +119,7 @@ def _array(item: Shape) -> Shape:
     return Shape(clean, walk)
 
 
-def _filled(item: Shape, value: Any, place: Place, report: Report) -> Any:
+def _filled(item: Shape, value: Any, place: FieldPath, report: Report) -> Any:
     if value is None and not item.nullable:
         value = item.default
     return value if item.clean(value) else item.walk(value, place, report)
@@ -175,7 +175,7 @@ def _clean_object(
 def _walk_object(
     children: dict[str, Shape], defaults: dict[str, Any], rest: Shape | None, keeps: bool
 ) -> Walk:
-    def walk(value: Any, place: Place, report: Report) -> Any:
+    def walk(value: Any, place: FieldPath, report: Report) -> Any:
         if type(value) is not dict:
             return value if _scalar(value) else _strip(value, place, report)
         result = {}

@@ -20,7 +20,7 @@ from kube_actors.api.sharing import remembered
 Clean = Callable[[Any], bool]
 
 
-class Place:
+class FieldPath:
     """A field path as a linked list of steps, formatted only when it is reported.
 
     ``struct`` is the Go type that has the field. A string path would be copied for every element
@@ -30,22 +30,22 @@ class Place:
     __slots__ = ("_above", "_field", "_step", "struct")
 
     def __init__(
-        self, struct: str = "", above: "Place | None" = None, field: str = "", step: str = ""
+        self, struct: str = "", above: "FieldPath | None" = None, field: str = "", step: str = ""
     ) -> None:
         self.struct = struct
         self._above, self._field, self._step = above, field, step
 
-    def field(self, struct: str, name: str) -> "Place":
+    def field(self, struct: str, name: str) -> "FieldPath":
         """Go to a field of an object whose Go type is ``struct``."""
-        return Place(struct, self, name, f".{name}")
+        return FieldPath(struct, self, name, f".{name}")
 
-    def within(self, suffix: str) -> "Place":
+    def within(self, suffix: str) -> "FieldPath":
         """Go to an element: ``[0]`` shows in the path, not in what Go's decoder says."""
-        return Place(self.struct, self, "", suffix)
+        return FieldPath(self.struct, self, "", suffix)
 
-    def _trail(self) -> "list[Place]":
-        places: list[Place] = []
-        place: Place | None = self
+    def _trail(self) -> "list[FieldPath]":
+        places: list[FieldPath] = []
+        place: FieldPath | None = self
         while place is not None:
             places.append(place)
             place = place._above
@@ -74,7 +74,7 @@ class Report:
         self.unknown: list[str] = []
         self.errors: list[str] = []
 
-    def strange(self, place: Place, key: str) -> None:
+    def strange(self, place: FieldPath, key: str) -> None:
         """Note that the object at ``place`` has no field ``key``."""
         if len(self.unknown) < STRICT_ERRORS_MAX:
             self.unknown.append(place.field("", key).path)
@@ -84,7 +84,9 @@ class Report:
         if not self.errors:
             self.errors.append(text)
 
-    def mismatch(self, value: Any, place: Place, go_type: str, *, with_number: bool = True) -> None:
+    def mismatch(
+        self, value: Any, place: FieldPath, go_type: str, *, with_number: bool = True
+    ) -> None:
         """Note a value of the wrong type in the words of Go's ``encoding/json``."""
         if self.errors:
             return
@@ -97,7 +99,7 @@ class Report:
         self.wrong(f"json: cannot unmarshal {found} into {target}")
 
 
-Walk = Callable[[Any, Place, Report], Any]
+Walk = Callable[[Any, FieldPath, Report], Any]
 
 
 class Node(NamedTuple):
@@ -127,7 +129,7 @@ def _plain(exact: type, go_type: str, zero: Callable[[], Any]) -> Node:
     def clean(value: Any) -> bool:
         return type(value) is exact
 
-    def walk(value: Any, place: Place, report: Report) -> Any:
+    def walk(value: Any, place: FieldPath, report: Report) -> Any:
         if type(value) is not exact:
             report.mismatch(value, place, go_type, with_number=False)
         return value
@@ -145,7 +147,7 @@ def _integer(bits: int) -> Node:
     def clean(value: Any) -> bool:
         return type(value) is int and low <= value <= high
 
-    def walk(value: Any, place: Place, report: Report) -> Any:
+    def walk(value: Any, place: FieldPath, report: Report) -> Any:
         if not clean(value):
             report.mismatch(value, place, go_type)
         return value
@@ -161,7 +163,7 @@ def _is_number(value: Any) -> bool:
     return type(value) is int or type(value) is float
 
 
-def _walk_number(value: Any, place: Place, report: Report) -> Any:
+def _walk_number(value: Any, place: FieldPath, report: Report) -> Any:
     if not _is_number(value):
         report.mismatch(value, place, "float64")
     return value
@@ -174,9 +176,9 @@ def _is_int_or_string(value: Any) -> bool:
     return type(value) is str or INT32.clean(value)
 
 
-def _walk_int_or_string(value: Any, place: Place, report: Report) -> Any:
+def _walk_int_or_string(value: Any, place: FieldPath, report: Report) -> Any:
     if not _is_int_or_string(value):
-        report.mismatch(value, Place(), "int32")
+        report.mismatch(value, FieldPath(), "int32")
     return value
 
 
@@ -195,7 +197,7 @@ def _is_quantity(value: Any) -> bool:
     return type(value) is str and _canonical_quantity(value) == value
 
 
-def _walk_quantity(value: Any, place: Place, report: Report) -> Any:
+def _walk_quantity(value: Any, place: FieldPath, report: Report) -> Any:
     if isinstance(value, str | int | float) and not isinstance(value, bool):
         canonical = _canonical_quantity(value)
         if canonical is not None:
@@ -231,9 +233,9 @@ def _time(layout: str, *, micro: bool) -> Node:
     def clean(value: Any) -> bool:
         return type(value) is str and parsed(value) == value
 
-    def walk(value: Any, place: Place, report: Report) -> Any:
+    def walk(value: Any, place: FieldPath, report: Report) -> Any:
         if not isinstance(value, str):
-            report.mismatch(value, Place(), "string")
+            report.mismatch(value, FieldPath(), "string")
             return value
         final_text = parsed(value)
         if final_text is None:
@@ -278,7 +280,7 @@ def _is_base64(value: Any) -> bool:
     return type(value) is str and _BASE64.fullmatch(value) is not None
 
 
-def _walk_base64(value: Any, place: Place, report: Report) -> Any:
+def _walk_base64(value: Any, place: FieldPath, report: Report) -> Any:
     if not isinstance(value, str):
         report.mismatch(value, place, "[]uint8")
         return value
@@ -301,7 +303,7 @@ def _always(value: Any) -> bool:
     return True
 
 
-def _as_it_is(value: Any, place: Place, report: Report) -> Any:
+def _as_it_is(value: Any, place: FieldPath, report: Report) -> Any:
     return value
 
 

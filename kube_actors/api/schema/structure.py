@@ -15,9 +15,9 @@ from kube_actors.api.errors import STRICT_ERRORS_MAX
 from kube_actors.api.kinds import Kind, Object
 from kube_actors.api.schema.compiler import Compiler
 from kube_actors.api.schema.custom import compiled
-from kube_actors.api.schema.scalars import Node, Place, Report
+from kube_actors.api.schema.scalars import FieldPath, Node, Report
 
-_ROOT = Place()
+_ROOT = FieldPath()
 
 
 class Structure(NamedTuple):

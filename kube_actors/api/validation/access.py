@@ -1,9 +1,9 @@
 """Validation of roles and role bindings."""
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.validation.metadata import SET_OPERATORS, label_selector, set_operator
-from kube_actors.api.validation.numbers import Causes, Tree, each_at
+from kube_actors.api.validation.numbers import each_at
 
 GROUP = "rbac.authorization.k8s.io"
 

@@ -10,8 +10,7 @@ from urllib.parse import urlsplit
 from cryptography import x509
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
-from kube_actors.api.validation.numbers import Causes, Tree
+from kube_actors.api.causes import Cause, Causes, Tree
 
 _FORM = "; desired format: https://host[/path]"
 

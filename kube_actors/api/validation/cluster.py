@@ -1,12 +1,10 @@
 """Validation of cluster-level kinds: Namespaces, Nodes, PriorityClasses, Leases and Events."""
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.validation.metadata import known_finalizer, labels
 from kube_actors.api.validation.numbers import (
     NOT_NEGATIVE,
-    Causes,
-    Tree,
     not_negative,
     one_of,
     quantity,

@@ -5,8 +5,8 @@ import base64
 import orjson
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
-from kube_actors.api.validation.numbers import Causes, Tree, unchanged
+from kube_actors.api.causes import Cause, Causes, Tree
+from kube_actors.api.validation.numbers import unchanged
 
 SIZE_MAX_BYTES = 1024 * 1024
 _SEALED = "field is immutable when `immutable` is set"

@@ -1,10 +1,8 @@
 """Validation of CSI kinds: drivers, nodes, capacities, attachments and attribute classes."""
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.validation.numbers import (
-    Causes,
-    Tree,
     driver_name,
     each_at,
     named,

@@ -4,9 +4,8 @@ import math
 from collections.abc import Callable, Iterator, Sequence
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.defaults import EXEMPT, MANDATORY, flow_control_objects
-from kube_actors.api.validation.numbers import Causes, Tree
 
 _VERBS = (
     "create",

@@ -6,11 +6,11 @@ Rules and messages are those of apimachinery's ``api/validation``.
 from collections.abc import Callable
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.errors import StatusError
 from kube_actors.api.kinds import Kind
 from kube_actors.api.selectors import from_label_selector
-from kube_actors.api.validation.numbers import Causes, Tree, not_negative, unchanged
+from kube_actors.api.validation.numbers import not_negative, unchanged
 
 ANNOTATIONS_MAX_BYTES = 256 * 1024
 _ORPHAN, _FOREGROUND = "orphan", "foregroundDeletion"

@@ -4,11 +4,8 @@ from collections.abc import Hashable, Iterable, Iterator
 from typing import Any
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.quantities import MalformedQuantity, Quantity, amount_of
-
-Tree = dict[str, Any]
-Causes = Iterator[Cause]
 
 NOT_NEGATIVE = "must be greater than or equal to 0"
 POSITIVE = "must be greater than zero"

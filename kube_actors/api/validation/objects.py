@@ -6,7 +6,7 @@ causes come in Kubernetes' order, and an empty list means valid.
 
 from collections.abc import Callable
 
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.kinds import Kind, Object
 from kube_actors.api.validation import (
     access,
@@ -38,7 +38,6 @@ from kube_actors.api.validation.metadata import (
     metadata_on_update,
 )
 from kube_actors.api.validation.networking import addresses, ingresses, policies, services
-from kube_actors.api.validation.numbers import Causes, Tree
 from kube_actors.api.validation.pods import pods
 from kube_actors.api.validation.pods import updates as pod_updates
 

@@ -1,12 +1,10 @@
 """Validation of HorizontalPodAutoscalers and PodDisruptionBudgets."""
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.validation.limits import container_name
 from kube_actors.api.validation.metadata import label_selector
 from kube_actors.api.validation.numbers import (
-    Causes,
-    Tree,
     count_or_percent,
     named,
     no_more_than_all,

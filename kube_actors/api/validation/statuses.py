@@ -1,11 +1,9 @@
 """Validation of status updates: consistent counts and valid addresses."""
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.validation.cluster import node
 from kube_actors.api.validation.numbers import (
-    Causes,
-    Tree,
     each_at,
     named,
     none_negative,

@@ -1,11 +1,9 @@
 """Validation of persistent volumes, claims and storage classes."""
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.quantities import parse_quantity
 from kube_actors.api.validation.numbers import (
-    Causes,
-    Tree,
     each_at,
     named,
     once,

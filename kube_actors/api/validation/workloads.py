@@ -3,11 +3,9 @@
 from typing import Any
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.validation.metadata import is_empty_selector, label_selector, selects
 from kube_actors.api.validation.numbers import (
-    Causes,
-    Tree,
     count_or_percent,
     each_at,
     named,

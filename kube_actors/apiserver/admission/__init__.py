@@ -11,9 +11,9 @@ from kube_actors.apiserver.admission.chain import (
     admit_update,
     changeable,
 )
-from kube_actors.apiserver.admission.expressions import Unmatched
+from kube_actors.apiserver.admission.expressions import MatchConditionError
 from kube_actors.apiserver.admission.expressions import values_of as admission_values
-from kube_actors.apiserver.admission.keyed_lock import Turns
+from kube_actors.apiserver.admission.keyed_lock import KeyedLock
 from kube_actors.apiserver.admission.limit_ranger import judge as judge_limits
 from kube_actors.apiserver.admission.matching import CONNECT, AdmissionRequest
 from kube_actors.apiserver.admission.namespace_lifecycle import refuse_immortal
@@ -32,8 +32,8 @@ __all__ = [
     "Admission",
     "AdmissionRequest",
     "CONNECT",
-    "Turns",
-    "Unmatched",
+    "KeyedLock",
+    "MatchConditionError",
     "admission_values",
     "admit_create",
     "admit_update",

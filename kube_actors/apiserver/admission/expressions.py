@@ -77,7 +77,7 @@ def failed(expression: str, error: CelError) -> str:
     return f"expression '{expression}' resulted in error: {error}"
 
 
-class Unmatched(Exception):
+class MatchConditionError(Exception):
     """A match condition failed to evaluate and the failure policy is ``Fail``."""
 
 
@@ -104,7 +104,9 @@ class Conditions:
         )
 
     def match(self, values: Mapping[str, Any]) -> bool:
-        """Check whether all are true; raises ``Unmatched`` if some fail and none is false."""
+        """Check whether all are true; raises ``MatchConditionError`` if some fail and none is
+        false.
+        """
         left, failures = CONDITIONS_COST_MAX, []
         for each in self.conditions:
             if each.program is None:
@@ -120,8 +122,8 @@ class Conditions:
             elif outcome.value is not True:
                 return False
         if failures and not self.ignores_failure:
-            raise Unmatched(aggregate(failures))
+            raise MatchConditionError(aggregate(failures))
         return not failures
 
 
-__all__ = ["OUT_OF_BUDGET", "WEBHOOK", "Conditions", "Unmatched", "failed", "values_of"]
+__all__ = ["OUT_OF_BUDGET", "WEBHOOK", "Conditions", "MatchConditionError", "failed", "values_of"]

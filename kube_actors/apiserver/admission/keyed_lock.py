@@ -10,18 +10,18 @@ from kube_actors.apiserver.cache import Entry
 
 
 @attrs.define(eq=False)
-class Turn:
+class KeyedLockEntry:
     """One key's lock. ``known`` has the entries that earlier holders saw, as the cache may lag."""
 
     known: dict[str, Entry] = attrs.field(factory=dict)
     lock: anyio.Lock = attrs.field(factory=anyio.Lock)
 
 
-class Turns:
+class KeyedLock:
     """One FIFO lock per name in use. It only saves retries; correctness does not depend on it."""
 
     def __init__(self) -> None:
-        self._turns: dict[str, Turn] = {}
+        self._turns: dict[str, KeyedLockEntry] = {}
 
     def __len__(self) -> int:
         return len(self._turns)
@@ -29,7 +29,7 @@ class Turns:
     @asynccontextmanager
     async def of(self, name: str) -> AsyncIterator[dict[str, Entry]]:
         """Hold the lock for ``name`` for the duration of the block; waiters are served in order."""
-        turn = self._turns.setdefault(name, Turn())
+        turn = self._turns.setdefault(name, KeyedLockEntry())
         try:
             async with turn.lock:
                 yield turn.known

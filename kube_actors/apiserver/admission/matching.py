@@ -103,7 +103,7 @@ def _has(names: frozenset[str], name: str) -> bool:
 
 
 @frozen
-class Criteria:
+class MatchCriteria:
     """The rules and selectors that a request must match; ``rules`` None matches every resource."""
 
     rules: tuple[ResourceRule, ...] | None
@@ -113,7 +113,7 @@ class Criteria:
     equivalent: bool
 
     @classmethod
-    def of_policy(cls, resources: Mapping[str, Any]) -> "Criteria":
+    def of_policy(cls, resources: Mapping[str, Any]) -> "MatchCriteria":
         """Read the ``MatchResources`` of a policy or a binding."""
         rules = _rules(resources.get("resourceRules"))
         return cls(
@@ -121,7 +121,7 @@ class Criteria:
         )
 
     @classmethod
-    def of_webhook(cls, webhook: Mapping[str, Any]) -> "Criteria":
+    def of_webhook(cls, webhook: Mapping[str, Any]) -> "MatchCriteria":
         """Read one webhook of a configuration."""
         return cls(_rules(webhook.get("rules")), (), *_others(webhook))
 

@@ -10,12 +10,12 @@ The pod and Service proxy also uses ``exchange`` and ``links``.
 
 from kube_actors.apiserver.aggregation import links
 from kube_actors.apiserver.aggregation.exchange import (
-    Away,
+    BackendUnreachable,
     Response,
     exchange,
+    forwarded_headers,
     framing,
     is_websocket,
-    passed_on,
 )
 from kube_actors.apiserver.aggregation.forwarding import Forwarder
 from kube_actors.apiserver.aggregation.registered import SIMULATED, ApiServices, Remote
@@ -24,7 +24,7 @@ from kube_actors.apiserver.aggregation.swagger import part_below
 __all__ = [
     "SIMULATED",
     "ApiServices",
-    "Away",
+    "BackendUnreachable",
     "Forwarder",
     "Remote",
     "Response",
@@ -33,5 +33,5 @@ __all__ = [
     "is_websocket",
     "links",
     "part_below",
-    "passed_on",
+    "forwarded_headers",
 ]

@@ -7,14 +7,14 @@ from contextlib import aclosing, asynccontextmanager
 import anyio
 
 from kube_actors.apiserver.request import Relayed, Request
-from kube_actors.apiserver.webhooks import told
-from kube_actors.client.streaming import OF_ONE_HOP, is_passed_on
+from kube_actors.apiserver.webhooks import describe_connection_error
+from kube_actors.client.streaming import OF_ONE_HOP, is_forwarded_header
 from kube_actors.network import HttpConnection, MalformedResponse, connect_tcp
 
 Headers = list[tuple[bytes, bytes]]
 
 
-class Away(Exception):
+class BackendUnreachable(Exception):
     """The server is unreachable or does not speak HTTP; the message gives the reason."""
 
 
@@ -31,12 +31,14 @@ class Response:
         self.fields = connection.fields
 
     async def pieces(self) -> AsyncGenerator[bytes, None]:
-        """Yield the body in chunks; raises EndOfStream if it is truncated, and ``Away``."""
+        """Yield the body in chunks; raises EndOfStream if it is truncated, and
+        ``BackendUnreachable``.
+        """
         try:
             while piece := await self._connection.read():
                 yield piece
         except MalformedResponse as error:
-            raise Away(f"the response is not valid HTTP: {error}") from None
+            raise BackendUnreachable(f"the response is not valid HTTP: {error}") from None
 
     @asynccontextmanager
     async def relayed(self, method: str) -> AsyncIterator[Relayed]:
@@ -51,7 +53,7 @@ class Response:
             async with aclosing(self.pieces()) as pieces:
                 async for piece in pieces:
                     yield piece
-        except (Away, OSError) as error:
+        except (BackendUnreachable, OSError) as error:
             raise anyio.BrokenResourceError from error
 
 
@@ -72,30 +74,31 @@ def framing(request: Request) -> bytes:
     return b"Connection: close\r\nContent-Length: %d\r\n" % len(request.body)
 
 
-def passed_on(request: Request) -> Headers:
+def forwarded_headers(request: Request) -> Headers:
     """Return the request headers that are forwarded to the backend."""
-    return [each for each in request.headers if is_passed_on(*each)]
+    return [each for each in request.headers if is_forwarded_header(*each)]
 
 
 @asynccontextmanager
 async def exchange(
     host: str, port: int, name: str, context: ssl.SSLContext | None, request: bytes
 ) -> AsyncIterator[Response]:
-    """Send a complete request to the server ``name`` and yield the response; raises ``Away``.
+    """Send a complete request to the server ``name`` and yield the response; raises
+    ``BackendUnreachable``.
 
     Without a ``context`` the connection is not encrypted.
     """
     try:
         connection = HttpConnection(await connect_tcp(host, port))
     except OSError as error:
-        raise Away(told(error, host, port)) from None
+        raise BackendUnreachable(describe_connection_error(error, host, port)) from None
     async with aclosing(connection):
         try:
             if context is not None:
                 await connection.start_tls(context, name)
             await connection.request(request)
         except MalformedResponse as error:
-            raise Away(f"the response is not valid HTTP: {error}") from None
+            raise BackendUnreachable(f"the response is not valid HTTP: {error}") from None
         except (OSError, anyio.EndOfStream, anyio.BrokenResourceError) as error:
-            raise Away(told(error, name, port)) from None
+            raise BackendUnreachable(describe_connection_error(error, name, port)) from None
         yield Response(connection)

@@ -17,16 +17,23 @@ import orjson
 from kube_actors.actor.tcp import trusting
 from kube_actors.api import errors
 from kube_actors.apiserver.aggregation.exchange import (
-    Away,
+    BackendUnreachable,
     Response,
     exchange,
+    forwarded_headers,
     framing,
     is_websocket,
-    passed_on,
 )
 from kube_actors.apiserver.aggregation.registered import Remote
 from kube_actors.apiserver.cache import WatchCache
-from kube_actors.apiserver.request import Answer, ProxyAnswer, Relayed, Request, StreamAnswer, User
+from kube_actors.apiserver.request import (
+    ApiServerResponse,
+    ProxyResponse,
+    Relayed,
+    Request,
+    StreamResponse,
+    User,
+)
 from kube_actors.apiserver.target import Target
 from kube_actors.apiserver.webhooks import WebhookFailed, endpoint_of
 
@@ -60,15 +67,15 @@ class Forwarder:
 
     async def forward(
         self, remote: Remote, request: Request, target: Target, user: User
-    ) -> Answer | StreamAnswer | ProxyAnswer:
+    ) -> ApiServerResponse | StreamResponse | ProxyResponse:
         """Return the backend's response; raises ``StatusError`` 503 if it is unreachable."""
         if is_websocket(request) or (target.is_long_running and target.verb != "watch"):
-            return ProxyAnswer(self._relayed(remote, request, user))
+            return ProxyResponse(self._relayed(remote, request, user))
         if target.verb == "watch":
-            return StreamAnswer(self._stream(remote, request, user), _type(request))
+            return StreamResponse(self._stream(remote, request, user), _type(request))
         return await self.fetch(remote, request, user)
 
-    async def fetch(self, remote: Remote, request: Request, user: User) -> Answer:
+    async def fetch(self, remote: Remote, request: Request, user: User) -> ApiServerResponse:
         """Return a whole answer; raises ``StatusError`` 503 or 504."""
         with anyio.move_on_after(ANSWER_S):
             async with self._asked(remote, request, user) as response:
@@ -97,7 +104,7 @@ class Forwarder:
             raw = b"".join(_lines(service.host, request, user))
             async with exchange(host, port, service.host, context, raw) as response:
                 yield response
-        except (Away, WebhookFailed) as error:
+        except (BackendUnreachable, WebhookFailed) as error:
             text = f"error trying to reach service: {error}"
             raise errors.service_unavailable(text) from None
         except ssl.SSLError as error:
@@ -124,7 +131,7 @@ def _type(request: Request) -> str:
     return "application/json" if "json" in request.accept else request.accept.split(",")[0]
 
 
-def _refusal(answer: Answer) -> errors.StatusError:
+def _refusal(answer: ApiServerResponse) -> errors.StatusError:
     """Convert a backend's error response to a ``StatusError``."""
     try:
         said = orjson.loads(answer.body)
@@ -134,20 +141,20 @@ def _refusal(answer: Answer) -> errors.StatusError:
     return errors.StatusError(answer.status, reason, message, said.get("details"))
 
 
-async def _whole(response: Response) -> Answer:
+async def _whole(response: Response) -> ApiServerResponse:
     pieces, size = [], 0
     try:
         async for piece in response.pieces():
             pieces.append(piece)
             size += len(piece)
             if size > ANSWER_BYTES_MAX:
-                raise Away(f"the answer is larger than {ANSWER_BYTES_MAX} bytes")
+                raise BackendUnreachable(f"the answer is larger than {ANSWER_BYTES_MAX} bytes")
     except (OSError, anyio.EndOfStream, anyio.BrokenResourceError):
-        raise Away("the answer broke off") from None
+        raise BackendUnreachable("the answer broke off") from None
     back = (each for each in response.fields if each[0] in _PASSED_BACK)
     kept = tuple((name.decode(), value.decode("latin-1")) for name, value in back)
     kind = response.headers.get("content-type", "application/octet-stream")
-    return Answer(response.status, b"".join(pieces), kind, headers=kept)
+    return ApiServerResponse(response.status, b"".join(pieces), kind, headers=kept)
 
 
 def _lines(host: str, request: Request, user: User) -> Iterator[bytes]:
@@ -173,7 +180,7 @@ def _lines(host: str, request: Request, user: User) -> Iterator[bytes]:
     for key, value in headers:
         if value:
             yield f"{key}: {_on_one_line(value)}\r\n".encode()
-    for name, said in passed_on(request):
+    for name, said in forwarded_headers(request):
         if name not in _WRITTEN_HERE and not name.startswith(b"x-remote-"):
             yield b"%b: %b\r\n" % (name, said)
     yield b"\r\n"

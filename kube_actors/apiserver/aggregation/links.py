@@ -40,7 +40,7 @@ _ATTRIBUTE = re.compile(
 _ORIGIN = re.compile(rb"(?:https?:)?//([^/]*+)")
 
 
-def led_back(host: bytes, prefix: bytes, url: bytes) -> bytes:
+def rewrite_url(host: bytes, prefix: bytes, url: bytes) -> bytes:
     """Rewrite a URL from the server ``host`` for a client that reaches it at ``prefix``."""
     origin = _ORIGIN.match(url)
     path = url[origin.end() :] if origin else url
@@ -49,8 +49,8 @@ def led_back(host: bytes, prefix: bytes, url: bytes) -> bytes:
     return path if path.startswith(prefix) else prefix + path
 
 
-def page_led_back(host: bytes, prefix: bytes, page: bytes, encoding: str) -> bytes | None:
-    """Decompress HTML in one of ``ENCODINGS`` and rewrite its links with ``led_back``.
+def rewrite_html(host: bytes, prefix: bytes, page: bytes, encoding: str) -> bytes | None:
+    """Decompress HTML in one of ``ENCODINGS`` and rewrite its links with ``rewrite_url``.
 
     Return None if it cannot be decompressed or the result is too large.
     """
@@ -62,7 +62,7 @@ def page_led_back(host: bytes, prefix: bytes, page: bytes, encoding: str) -> byt
             return None
         if not unpacking.eof or unpacking.unused_data:
             return None
-    return b"".join(_pieces(page, partial(led_back, host, prefix)))
+    return b"".join(_pieces(page, partial(rewrite_url, host, prefix)))
 
 
 def _pieces(page: bytes, lead: Callable[[bytes], bytes]) -> Iterator[bytes]:

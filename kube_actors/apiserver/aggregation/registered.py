@@ -56,7 +56,7 @@ class Remote:
 
 
 @attrs.define
-class Heard:
+class OpenApiCache:
     """Cached OpenAPI v2 parts of extension API servers, with fetch time and a fetch lock."""
 
     parts: tuple[bytes, ...] = attrs.field(default=(), repr=False)
@@ -77,7 +77,7 @@ class ApiServices:
         self._remotes: dict[tuple[str, str], Remote] = {}
         self._listed: dict[Remote, tuple[Kind, ...]] = {}
         self._known: tuple[Kinds, Kinds] | None = None
-        self.openapi_v2 = Heard()
+        self.openapi_v2 = OpenApiCache()
         self._entries.follow(self)
 
     @property
@@ -130,7 +130,7 @@ class ApiServices:
             remote = Remote.of(entry)
             if remote is not None:
                 self._remotes[remote.group, remote.version] = remote
-        self._known, self.openapi_v2 = None, Heard()
+        self._known, self.openapi_v2 = None, OpenApiCache()
 
     def learn(self, remote: Remote, resources: list[dict[str, Any]]) -> None:
         """Record the resources that a backend lists, for discovery."""

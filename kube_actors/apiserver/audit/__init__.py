@@ -6,20 +6,20 @@ ConfigMaps and tokens are never logged: those requests are capped at ``Metadata`
 knows no request or response types; ``apiserver/auditing.py`` adapts them.
 """
 
+from kube_actors.apiserver.audit.event_builder import AuditEventBuilder
 from kube_actors.apiserver.audit.flags import AuditFlags
 from kube_actors.apiserver.audit.log_file import LogFile, LogLimits
-from kube_actors.apiserver.audit.matching import Asked, Decision, decide, holds_secrets
+from kube_actors.apiserver.audit.matching import AuditAttributes, Decision, decide, holds_secrets
 from kube_actors.apiserver.audit.policy import (
     Policy,
     Stage,
     load_policy,
     read_policy,
 )
-from kube_actors.apiserver.audit.trail import Trail
 from kube_actors.apiserver.audit.writer import AuditConfig, AuditWriter, MemoryLog
 
 __all__ = [
-    "Asked",
+    "AuditAttributes",
     "AuditConfig",
     "AuditFlags",
     "AuditWriter",
@@ -29,7 +29,7 @@ __all__ = [
     "MemoryLog",
     "Policy",
     "Stage",
-    "Trail",
+    "AuditEventBuilder",
     "decide",
     "holds_secrets",
     "load_policy",

@@ -15,7 +15,7 @@ _SECRETIVE = frozenset(
 
 
 @attrs.frozen(kw_only=True)
-class Asked:
+class AuditAttributes:
     """The request attributes that a policy matches. ``user`` "" is unauthenticated; ``resource`` ""
     is a non-resource URL.
     """
@@ -51,7 +51,7 @@ def holds_secrets(group: str, resource: str, subresource: str = "") -> bool:
     return (group, resource) in _SECRETIVE or (group, qualified) in _SECRETIVE
 
 
-def decide(policy: Policy, asked: Asked) -> Decision:
+def decide(policy: Policy, asked: AuditAttributes) -> Decision:
     """Return the decision of the first matching rule, capped at ``Metadata`` for secrets."""
     for rule in policy.rules:
         if _fits(rule, asked):
@@ -59,7 +59,7 @@ def decide(policy: Policy, asked: Asked) -> Decision:
     return Decision()
 
 
-def _decision(policy: Policy, rule: PolicyRule, asked: Asked) -> Decision:
+def _decision(policy: Policy, rule: PolicyRule, asked: AuditAttributes) -> Decision:
     level, managed = rule.level, rule.omit_managed_fields
     if level not in ("None", "Metadata") and holds_secrets(
         asked.group, asked.resource, asked.subresource
@@ -72,7 +72,7 @@ def _decision(policy: Policy, rule: PolicyRule, asked: Asked) -> Decision:
     )
 
 
-def _fits(rule: PolicyRule, asked: Asked) -> bool:
+def _fits(rule: PolicyRule, asked: AuditAttributes) -> bool:
     if rule.users and asked.user not in rule.users:
         return False
     if rule.user_groups and not set(rule.user_groups) & set(asked.groups):
@@ -86,13 +86,13 @@ def _fits(rule: PolicyRule, asked: Asked) -> bool:
     return True
 
 
-def _fits_resource(rule: PolicyRule, asked: Asked) -> bool:
+def _fits_resource(rule: PolicyRule, asked: AuditAttributes) -> bool:
     if rule.namespaces and asked.namespace not in rule.namespaces:
         return False
     return not rule.resources or any(_covers(each, asked) for each in rule.resources)
 
 
-def _covers(those: GroupResources, asked: Asked) -> bool:
+def _covers(those: GroupResources, asked: AuditAttributes) -> bool:
     if those.group != asked.group:
         return False
     if not those.resources:

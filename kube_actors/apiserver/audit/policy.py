@@ -11,7 +11,7 @@ from typing import Any, Literal
 import attrs
 
 from kube_actors.api.manifest import load_configuration, read_configuration
-from kube_actors.serialization import Boundary, Malformed, shown
+from kube_actors.serialization import Malformed, StrictConverter, shown
 
 Level = Literal["None", "Metadata", "Request", "RequestResponse"]
 Stage = Literal["RequestReceived", "ResponseStarted", "ResponseComplete", "Panic"]
@@ -53,7 +53,7 @@ class Policy:
 
 
 _GROUP = re.compile(r"[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*", re.ASCII)
-_POLICY = Boundary(camel=True, spelled={"non_resource_urls": "nonResourceURLs"})
+_POLICY = StrictConverter(camel=True, spelled={"non_resource_urls": "nonResourceURLs"})
 
 
 def load_policy(path: Path) -> Policy:

@@ -21,7 +21,7 @@ import orjson
 from kube_actors.actor import ActorError, Blob
 from kube_actors.api import BUILTIN, Kinds, Object, errors
 from kube_actors.apiserver.aggregation import SIMULATED, Remote
-from kube_actors.apiserver.bootstrap.change_notification import News
+from kube_actors.apiserver.bootstrap.change_notification import ChangeNotifier
 from kube_actors.apiserver.cache import Change, Entry
 from kube_actors.apiserver.custom import DEFINITIONS
 from kube_actors.apiserver.objects import created, encode_value, object_key
@@ -96,7 +96,7 @@ class _Backends:
     """Passes on changes of the EndpointSlices behind APIServices, and of no others."""
 
     server: Server
-    news: News
+    news: ChangeNotifier
 
     def changed(self, change: Change) -> None:
         for remote in self.server.api_services.registered:
@@ -110,7 +110,7 @@ class _Backends:
 
 async def run_api_services(server: Server) -> None:
     """Reconcile the APIServices until cancelled."""
-    news = News(server.cache.resource(GROUP, PLURAL), server.cache.resource(*DEFINITIONS))
+    news = ChangeNotifier(server.cache.resource(GROUP, PLURAL), server.cache.resource(*DEFINITIONS))
     server.cache.resource("discovery.k8s.io", "endpointslices").follow(_Backends(server, news))
     while True:
         news.event, failed = anyio.Event(), False

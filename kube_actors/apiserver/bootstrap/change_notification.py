@@ -5,7 +5,7 @@ import anyio
 from kube_actors.apiserver.cache import Change, ResourceCache
 
 
-class News:
+class ChangeNotifier:
     """Sets ``event`` on every change in the given caches; the waiter replaces it to wait again."""
 
     def __init__(self, *caches: ResourceCache) -> None:

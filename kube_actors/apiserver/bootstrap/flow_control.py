@@ -12,7 +12,7 @@ import anyio
 from kube_actors.actor import ActorError, Blob
 from kube_actors.api import Object, errors
 from kube_actors.api.defaults import flow_control_objects
-from kube_actors.apiserver.bootstrap.change_notification import News
+from kube_actors.apiserver.bootstrap.change_notification import ChangeNotifier
 from kube_actors.apiserver.bootstrap.policy import Template, template_of
 from kube_actors.apiserver.flow_control import GROUP, dangling, revised
 from kube_actors.apiserver.objects import encode_value, updated
@@ -50,7 +50,7 @@ def missing_flow_control(server: Server) -> list[tuple[bytes, bytes]]:
 
 async def run_flow_control(server: Server) -> None:
     """Reconcile FlowSchemas and priority levels until cancelled."""
-    news = News(*(server.cache.resource(GROUP, plural) for plural in (_LEVELS, _SCHEMAS)))
+    news = ChangeNotifier(*(server.cache.resource(GROUP, plural) for plural in (_LEVELS, _SCHEMAS)))
     while True:
         news.event = anyio.Event()
         try:

@@ -11,7 +11,7 @@ from typing import Any
 
 from attrs import field, frozen
 
-from kube_actors.api import Object, ip_family, stacked, twin, untwinned
+from kube_actors.api import Object, ip_family, ipv6_counterpart, stacked, untwinned
 
 _BLOCKS = (IPv4Network("127.0.0.0/8"), IPv4Network("240.0.0.0/8"))
 """Every cluster of real pods has a /16 in one of these."""
@@ -59,14 +59,14 @@ class Move:
         if former is None or own is None or found is None or found not in former:
             return address
         moved = str(own[int(found) & 0xFFFF])
-        return twin(moved) if ip_family(address) == "IPv6" else moved
+        return ipv6_counterpart(moved) if ip_family(address) == "IPv6" else moved
 
 
 def _ipv4(address: str) -> IPv4Address | None:
     """Return an IPv4 address, or the one whose IPv6 counterpart this is; else None."""
     host = address.partition("/")[0]
     with suppress(ValueError):
-        if host in (plain := untwinned(host), twin(plain)):
+        if host in (plain := untwinned(host), ipv6_counterpart(plain)):
             return IPv4Address(plain)
     return None
 

@@ -10,21 +10,21 @@ from kube_actors.apiserver.cache.entry import Entry
 from kube_actors.apiserver.cache.feed import run_feed
 from kube_actors.apiserver.cache.history import as_of, revision_before
 from kube_actors.apiserver.cache.read_index import ReadIndex
-from kube_actors.apiserver.cache.resource import Follower, ResourceCache
+from kube_actors.apiserver.cache.resource import CacheEventHandler, ResourceCache
 from kube_actors.apiserver.cache.selection import Selection, choose
-from kube_actors.apiserver.cache.wakeup_queue import Rota
+from kube_actors.apiserver.cache.wakeup_queue import WakeQueue
 from kube_actors.apiserver.cache.watch_cache import WatchCache
-from kube_actors.apiserver.cache.watcher import Refusal, Watcher
+from kube_actors.apiserver.cache.watcher import ErrorWatcher, Watcher
 
 __all__ = [
-    "Rota",
+    "WakeQueue",
     "Bookmark",
     "Change",
     "Entry",
-    "Follower",
+    "CacheEventHandler",
     "Form",
     "ReadIndex",
-    "Refusal",
+    "ErrorWatcher",
     "ResourceCache",
     "SERVED",
     "STORED",

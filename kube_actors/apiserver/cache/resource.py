@@ -12,7 +12,7 @@ from kube_actors.apiserver.cache.entry import Entry
 from kube_actors.apiserver.cache.index import Index
 from kube_actors.apiserver.cache.selection import EVERY, Bucket, Selection
 from kube_actors.apiserver.cache.watcher import Watcher
-from kube_actors.apiserver.cache.watcher_group import Audience, Listener, News
+from kube_actors.apiserver.cache.watcher_group import Listener, News, WatcherGroup
 from kube_actors.apiserver.objects import namespace_prefix, object_key, prefix_end
 
 _ENCODED_KEPT = 128
@@ -22,7 +22,7 @@ _FEW = 32
 _BY_NODE = ""
 
 
-class Follower(Protocol):
+class CacheEventHandler(Protocol):
     """An event handler that derives state from all objects of a resource.
 
     It is called while a change is applied, so it must be quick and must not wait or modify the
@@ -55,9 +55,9 @@ class ResourceCache:
         self._ring_max = ring_max
         self._buffer_max = buffer_max
         self._bytes_max = bytes_max
-        self._audiences: dict[Bucket, dict[Hashable, Audience]] = {}
+        self._audiences: dict[Bucket, dict[Hashable, WatcherGroup]] = {}
         self._watcher_count = 0
-        self._followers: list[Follower] = []
+        self._followers: list[CacheEventHandler] = []
         self._indexes: dict[str, Index] = {}
         self._by_node = kind.plural == "pods" and not kind.group
 
@@ -137,10 +137,10 @@ class ResourceCache:
         for audience in self._everybody():
             audience.dismiss()
 
-    def _everybody(self) -> list[Audience]:
+    def _everybody(self) -> list[WatcherGroup]:
         return [each for bucket in self._audiences.values() for each in bucket.values()]
 
-    def follow(self, follower: Follower) -> None:
+    def follow(self, follower: CacheEventHandler) -> None:
         """Tell ``follower`` of every change from now on."""
         self._followers.append(follower)
 
@@ -227,7 +227,7 @@ class ResourceCache:
         if form.prepare is not None and selection.read is not None:
             # A change is offered at once; what a webhook makes of its fields is known later.
             late, selection = selection, selection.without_fields()
-        audience = Audience(
+        audience = WatcherGroup(
             selection, bookmarks=bookmarks, buffer_max=self._buffer_max, bytes_max=self._bytes_max
         )
         initial: list[News] = []
@@ -255,7 +255,7 @@ class ResourceCache:
         for watcher in woken:
             watcher.wake()
 
-    def _left(self, audience: Audience) -> None:
+    def _left(self, audience: WatcherGroup) -> None:
         self._watcher_count -= 1
         if not audience:
             key = audience.selection.bucket()
@@ -264,5 +264,5 @@ class ResourceCache:
                 del self._audiences[key]
 
 
-def _wishes(audience: Audience) -> Hashable:
+def _wishes(audience: WatcherGroup) -> Hashable:
     return audience.selection, audience.selection.read, audience.bookmarks

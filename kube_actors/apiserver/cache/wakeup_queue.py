@@ -6,22 +6,22 @@ and would send every event separately; a watcher that waits here gets its events
 
 from collections import OrderedDict
 
-from kube_actors.actor.loop import Parking
+from kube_actors.actor.loop import WaitQueue
 
 AT_ONCE = 48
 
 
-class Rota:
-    """The wake-up queue. Each watcher waits on its own ``Parking`` and, once woken, wakes
+class WakeQueue:
+    """The wake-up queue. Each watcher waits on its own ``WaitQueue`` and, once woken, wakes
     the next.
     """
 
     def __init__(self) -> None:
-        self._asleep: set[Parking] = set()
-        self._due: OrderedDict[Parking, None] = OrderedDict()
-        self._woken: set[Parking] = set()
+        self._asleep: set[WaitQueue] = set()
+        self._due: OrderedDict[WaitQueue, None] = OrderedDict()
+        self._woken: set[WaitQueue] = set()
 
-    async def sleep(self, sleeper: Parking) -> None:
+    async def sleep(self, sleeper: WaitQueue) -> None:
         """Wait for ``wake``, and then for one's turn."""
         self._asleep.add(sleeper)
         try:
@@ -32,7 +32,7 @@ class Rota:
             self._woken.discard(sleeper)
             self._call_next()
 
-    def wake(self, sleeper: Parking) -> None:
+    def wake(self, sleeper: WaitQueue) -> None:
         """Queue a sleeping watcher to be woken."""
         if sleeper in self._asleep:
             self._asleep.remove(sleeper)

@@ -19,7 +19,7 @@ from kube_actors.apiserver.cache.change import (
 )
 from kube_actors.apiserver.cache.entry import Entry
 from kube_actors.apiserver.cache.selection import Selection
-from kube_actors.apiserver.cache.watcher_group import Audience, News
+from kube_actors.apiserver.cache.watcher_group import News, WatcherGroup
 from kube_actors.client import WatchEvent
 
 _BATCH_MAX = 256
@@ -40,9 +40,9 @@ class Watcher:
 
     def __init__(
         self,
-        audience: Audience,
+        audience: WatcherGroup,
         form: Form,
-        left: Callable[[Audience], None],
+        left: Callable[[WatcherGroup], None],
         late: Selection | None = None,
     ) -> None:
         self.closed = False
@@ -124,7 +124,7 @@ def _chosen(selection: Selection, items: Sequence[News]) -> Iterator[News]:
             yield meant, item
 
 
-class Refusal:
+class ErrorWatcher:
     """A rejected watch: it delivers one ERROR event and ends."""
 
     def __init__(self, error: StatusError) -> None:

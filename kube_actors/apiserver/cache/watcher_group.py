@@ -22,7 +22,7 @@ News = tuple[str, Change | Bookmark]
 
 
 class Listener(Protocol):
-    """The interface that an ``Audience`` needs from a watcher."""
+    """The interface that an ``WatcherGroup`` needs from a watcher."""
 
     def wake(self) -> None:
         """Called when new events arrive after the watcher had read all earlier ones."""
@@ -31,7 +31,7 @@ class Listener(Protocol):
         """Called when the watcher is too far behind; it must ``leave``."""
 
 
-class Audience:
+class WatcherGroup:
     """A shared event buffer with one cursor per watcher.
 
     No watcher lags by more than ``buffer_max`` events or, apart from the last event, ``bytes_max``

@@ -4,6 +4,6 @@ Both convert their input to a ``Request`` and pass it to the same pipeline.
 """
 
 from kube_actors.apiserver.endpoints.asgi import create_app
-from kube_actors.apiserver.endpoints.channel import Door
+from kube_actors.apiserver.endpoints.channel import ChannelServer
 
-__all__ = ["Door", "create_app"]
+__all__ = ["ChannelServer", "create_app"]

@@ -14,19 +14,19 @@ import anyio
 
 from kube_actors.actor.loop import running_library
 from kube_actors.api import errors
-from kube_actors.apiserver.cache import Rota
+from kube_actors.apiserver.cache import WakeQueue
 from kube_actors.apiserver.endpoints.compression import compressed, takes_gzip
-from kube_actors.apiserver.endpoints.disconnect import Departure
-from kube_actors.apiserver.endpoints.frames import LastPieces, watch_pieces
+from kube_actors.apiserver.endpoints.disconnect import DisconnectScope
+from kube_actors.apiserver.endpoints.frames import WatchChunkCache, watch_pieces
 from kube_actors.apiserver.endpoints.impersonation import impersonated
-from kube_actors.apiserver.endpoints.in_flight import Traffic, Visit
+from kube_actors.apiserver.endpoints.in_flight import InFlightLimiter, InFlightRequest
 from kube_actors.apiserver.endpoints.json_layout import laid_out
 from kube_actors.apiserver.endpoints.messages import as_messages, offered_token, without_token
 from kube_actors.apiserver.endpoints.relaying import relay
 from kube_actors.apiserver.endpoints.streaming import hold
 from kube_actors.apiserver.faults import (
+    FaultRuleSet,
     Injector,
-    RuleBook,
     Step,
     cut_short,
     plan,
@@ -37,18 +37,18 @@ from kube_actors.apiserver.http import as_request
 from kube_actors.apiserver.pipeline import handle
 from kube_actors.apiserver.request import (
     PIECES_PER_STEP,
-    Answer,
     AnyAnswer,
+    ApiServerResponse,
+    ChunkedResponse,
     Credentials,
-    PiecesAnswer,
-    ProxyAnswer,
+    ProxyResponse,
     Query,
     Request,
-    StreamAnswer,
-    TalkAnswer,
+    SessionResponse,
+    StreamResponse,
     User,
-    WatchAnswer,
-    answer_error,
+    WatchResponse,
+    error_response,
 )
 from kube_actors.apiserver.server import Server
 from kube_actors.client import WatchEvent
@@ -63,10 +63,10 @@ _PROXIES_MAX = 64
 """Only the nearest forwarded addresses are parsed: a client can send 14,000, at 7 µs each."""
 
 
-def create_app(server: Server, *, faults: RuleBook | None = None) -> AsgiApp:
+def create_app(server: Server, *, faults: FaultRuleSet | None = None) -> AsgiApp:
     """Return the API of ``server`` as an ASGI app, with the fault injection rules of ``faults``."""
-    rules = RuleBook(anyio.current_time) if faults is None else faults
-    traffic, rota, pieces = Traffic(server), Rota(), LastPieces()
+    rules = FaultRuleSet(anyio.current_time) if faults is None else faults
+    traffic, rota, pieces = InFlightLimiter(server), WakeQueue(), WatchChunkCache()
 
     async def app(scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] == "lifespan":
@@ -78,7 +78,7 @@ def create_app(server: Server, *, faults: RuleBook | None = None) -> AsgiApp:
         elif scope["type"] != "http":
             raise ValueError(f"unsupported ASGI scope {scope['type']!r}")
         headers = _first(scope["headers"])
-        visit = Visit(traffic, scope["method"], headers, receive)
+        visit = InFlightRequest(traffic, scope["method"], headers, receive)
         try:
             request = _read(scope, headers)
             if rules.standing or rules.listeners:
@@ -88,23 +88,23 @@ def create_app(server: Server, *, faults: RuleBook | None = None) -> AsgiApp:
             else:
                 answer = await handle(server, request, visit.bring)
                 send = as_messages(scope, answer, send)
-            visit.answered(unfinished=isinstance(answer, PiecesAnswer))
+            visit.answered(unfinished=isinstance(answer, ChunkedResponse))
             answer = laid_out(answer, request)
             if takes_gzip(headers.get(b"accept-encoding", b"")):
                 answer = compressed(answer)
-            if isinstance(answer, TalkAnswer):
+            if isinstance(answer, SessionResponse):
                 await hold(answer, scope, receive, send)
-            elif isinstance(answer, WatchAnswer):
-                gone = Departure(scope, receive)
+            elif isinstance(answer, WatchResponse):
+                gone = DisconnectScope(scope, receive)
                 await _send_watch(answer, request, visit, gone, send, rules, server, pieces, rota)
-            elif isinstance(answer, ProxyAnswer):
+            elif isinstance(answer, ProxyResponse):
                 await relay(answer, scope["type"], receive, send)
-            elif isinstance(answer, StreamAnswer):
-                await _send_stream(answer, visit, Departure(scope, receive), send)
+            elif isinstance(answer, StreamResponse):
+                await _send_stream(answer, visit, DisconnectScope(scope, receive), send)
             else:
                 await _give(answer, visit, send)
         except errors.StatusError as error:
-            await _send(send, answer_error(error), visit)
+            await _send(send, error_response(error), visit)
         finally:
             visit.leave()
 
@@ -180,9 +180,9 @@ def _credentials(scope: Scope, headers: Mapping[bytes, bytes]) -> Credentials:
     return Credentials(user, bearer if user is None else None, impersonated(scope["headers"]))
 
 
-def _headers(answer: AnyAnswer, visit: Visit) -> list[tuple[bytes, bytes]]:
+def _headers(answer: AnyAnswer, visit: InFlightRequest) -> list[tuple[bytes, bytes]]:
     headers = [(b"content-type", answer.content_type.encode("latin-1")), *visit.headers]
-    headers.extend(_warnings(() if isinstance(answer, StreamAnswer) else answer.warnings))
+    headers.extend(_warnings(() if isinstance(answer, StreamResponse) else answer.warnings))
     headers.extend((n.encode("latin-1"), v.encode("latin-1")) for n, v in answer.headers)
     return headers
 
@@ -199,9 +199,11 @@ def _quoted(text: str) -> str:
     return printable.replace("\\", "\\\\").replace('"', '\\"')
 
 
-async def _give(answer: Answer | PiecesAnswer, visit: Visit, send: Send) -> None:
+async def _give(
+    answer: ApiServerResponse | ChunkedResponse, visit: InFlightRequest, send: Send
+) -> None:
     """Send a finite response; raises ``StatusError`` 429 before its first byte."""
-    if isinstance(answer, Answer):
+    if isinstance(answer, ApiServerResponse):
         visit.hold(len(answer.body))
         await _send(send, answer, visit)
     else:
@@ -216,7 +218,7 @@ async def _give(answer: Answer | PiecesAnswer, visit: Visit, send: Send) -> None
         await send({"type": "http.response.body", "body": b""})
 
 
-async def _send(send: Send, answer: Answer, visit: Visit) -> None:
+async def _send(send: Send, answer: ApiServerResponse, visit: InFlightRequest) -> None:
     headers = _headers(answer, visit)
     headers.append((b"content-length", b"%d" % len(answer.body)))
     await send({"type": "http.response.start", "status": answer.status, "headers": headers})
@@ -224,7 +226,7 @@ async def _send(send: Send, answer: Answer, visit: Visit) -> None:
 
 
 async def _start(
-    send: Send, answer: PiecesAnswer | WatchAnswer | StreamAnswer, visit: Visit
+    send: Send, answer: ChunkedResponse | WatchResponse | StreamResponse, visit: InFlightRequest
 ) -> None:
     headers = _headers(answer, visit)
     if b"cache-control" not in dict(headers):
@@ -233,15 +235,15 @@ async def _start(
 
 
 async def _send_watch(
-    answer: WatchAnswer,
+    answer: WatchResponse,
     request: Request,
-    visit: Visit,
-    gone: Departure,
+    visit: InFlightRequest,
+    gone: DisconnectScope,
     send: Send,
-    rules: RuleBook,
+    rules: FaultRuleSet,
     server: Server,
-    pieces: LastPieces,
-    rota: Rota,
+    pieces: WatchChunkCache,
+    rota: WakeQueue,
 ) -> None:
     watcher, whole, sleeper = answer.watcher, True, running_library().parking()
     watcher.wake = partial(rota.wake, sleeper)
@@ -306,7 +308,9 @@ async def _take_steps(
     return False
 
 
-async def _send_stream(answer: StreamAnswer, visit: Visit, gone: Departure, send: Send) -> None:
+async def _send_stream(
+    answer: StreamResponse, visit: InFlightRequest, gone: DisconnectScope, send: Send
+) -> None:
     started = cut = False
     try:
         async with gone:
@@ -323,7 +327,7 @@ async def _send_stream(answer: StreamAnswer, visit: Visit, gone: Departure, send
         error, cut = group.exceptions[0], started
         assert isinstance(error, errors.StatusError)
         if not started:
-            await _send(send, answer_error(error), visit)
+            await _send(send, error_response(error), visit)
     except* OSError:
         pass
     if cut:

@@ -9,22 +9,22 @@ import attrs
 
 from kube_actors.actor import Actor, Blob, Delivery, MalformedMessage, StreamWriter, Workers
 from kube_actors.api import errors
-from kube_actors.apiserver.endpoints.streaming import ChannelTalks
+from kube_actors.apiserver.endpoints.streaming import ChannelSessions
 from kube_actors.apiserver.endpoints.watches import ChannelWatches
 from kube_actors.apiserver.pipeline import handle
 from kube_actors.apiserver.request import (
     ANONYMOUS,
-    Answer,
+    ApiServerResponse,
+    ChunkedResponse,
     Credentials,
-    PiecesAnswer,
-    ProxyAnswer,
+    ProxyResponse,
     Query,
     Request,
-    StreamAnswer,
-    TalkAnswer,
+    SessionResponse,
+    StreamResponse,
     User,
-    WatchAnswer,
-    answer_error,
+    WatchResponse,
+    error_response,
 )
 from kube_actors.apiserver.server import Server
 from kube_actors.client import (
@@ -54,10 +54,10 @@ _SWEEP_S = 5.0
 _BUSY = errors.too_many_requests("the apiserver has too many requests in flight")
 _ONE_PORT = errors.bad_request("a stream on a channel goes to one port of a pod")
 _NOT_A_CALL = errors.bad_request("a watch, a command or a proxy is opened as a stream, not called")
-_Answered = Answer | StreamAnswer | WatchAnswer | TalkAnswer | ProxyAnswer
+_Answered = ApiServerResponse | StreamResponse | WatchResponse | SessionResponse | ProxyResponse
 
 
-class Door:
+class ChannelServer:
     """Serves one apiserver's actor messages, each in its own task.
 
     ``run_sweep`` finds streams whose reader has left, which is cheaper than an extra task for each.
@@ -73,7 +73,7 @@ class Door:
         self._opened = 0
         self._streams_of: Counter[str] = Counter()
         self._calls_of: Counter[str] = Counter()
-        self._talks = ChannelTalks()
+        self._talks = ChannelSessions()
         self._watches = ChannelWatches(actor)
         actor.spawn(self._watches.run, name="watches")
 
@@ -88,7 +88,7 @@ class Door:
         elif delivery.expects == "stream" or self._takes_call(self._node_of(delivery)):
             self._callers.give(delivery)
         else:
-            refusal = answer_error(_BUSY)
+            refusal = error_response(_BUSY)
             delivery.reply(ApiResponse(refusal.status, Blob(refusal.body)))
 
     def _node_of(self, delivery: Delivery) -> str:
@@ -120,11 +120,11 @@ class Door:
     async def _answer_call(self, delivery: Delivery) -> None:
         try:
             answer = await self._handle(delivery)
-            if isinstance(answer, WatchAnswer):
+            if isinstance(answer, WatchResponse):
                 answer.end()
-            if isinstance(answer, WatchAnswer | TalkAnswer | ProxyAnswer):
-                answer = answer_error(_NOT_A_CALL)
-            if isinstance(answer, StreamAnswer):
+            if isinstance(answer, WatchResponse | SessionResponse | ProxyResponse):
+                answer = error_response(_NOT_A_CALL)
+            if isinstance(answer, StreamResponse):
                 answer = await _whole(answer)
             delivery.reply(ApiResponse(answer.status, Blob(answer.body), answer.warnings))
         finally:
@@ -136,12 +136,12 @@ class Door:
         message, node = delivery.message, self._node_of(delivery)
         if node and not _is_of_node(message, node):
             detail = f"{delivery.source} acts for the node {node}, not as {message.user!r}"
-            return answer_error(errors.forbidden(None, "", detail))
+            return error_response(errors.forbidden(None, "", detail))
         answer = await handle(self._server, to_request(message, delivery.source))
-        if isinstance(answer, TalkAnswer) and answer.dial and len(answer.ports) != 1:
-            return answer_error(_ONE_PORT)
+        if isinstance(answer, SessionResponse) and answer.dial and len(answer.ports) != 1:
+            return error_response(_ONE_PORT)
         # A message is whole.
-        return await answer.whole() if isinstance(answer, PiecesAnswer) else answer
+        return await answer.whole() if isinstance(answer, ChunkedResponse) else answer
 
     async def _answer_stream(self, delivery: Delivery) -> None:
         config, node = self._server.config, self._node_of(delivery)
@@ -149,11 +149,11 @@ class Door:
             await self._stream(await self._handle(delivery), delivery)
         elif self._streams_of[node] >= config.node_streams_max:
             text = f"the node {node} has {config.node_streams_max} streams open, which is its limit"
-            await self._stream(answer_error(errors.too_many_requests(text)), delivery)
+            await self._stream(error_response(errors.too_many_requests(text)), delivery)
         else:
             self._streams_of[node] += 1
             answer = await self._handle(delivery)
-            if isinstance(answer, WatchAnswer):
+            if isinstance(answer, WatchResponse):
                 ended = partial(self._release, node, answer.ended)
                 self._watches.open(attrs.evolve(answer, ended=ended), delivery)
             else:
@@ -166,10 +166,10 @@ class Door:
             then()
 
     async def _stream(self, answer: _Answered, delivery: Delivery) -> None:
-        if isinstance(answer, Answer):
+        if isinstance(answer, ApiServerResponse):
             delivery.fail(ApiRefused(answer.status, Blob(answer.body)))
             return
-        if isinstance(answer, WatchAnswer):
+        if isinstance(answer, WatchResponse):
             self._watches.open(answer, delivery)
             return
         self._opened += 1
@@ -177,15 +177,15 @@ class Door:
         try:
             with anyio.CancelScope() as scope:
                 self._streams[ticket] = (delivery, scope)
-                if isinstance(answer, TalkAnswer):
+                if isinstance(answer, SessionResponse):
                     await self._talks.hold(answer, delivery, ticket)
-                elif isinstance(answer, ProxyAnswer):
+                elif isinstance(answer, ProxyResponse):
                     await _relay(answer, writer)
                 else:
                     await _copy(answer, writer)
             writer.close()
         except errors.StatusError as error:
-            refusal = answer_error(error)
+            refusal = error_response(error)
             writer.close(ApiRefused(refusal.status, Blob(refusal.body)))
         except anyio.BrokenResourceError:
             pass
@@ -193,13 +193,13 @@ class Door:
             del self._streams[ticket]
 
 
-async def _copy(answer: StreamAnswer, writer: StreamWriter) -> None:
+async def _copy(answer: StreamResponse, writer: StreamWriter) -> None:
     async with answer.chunks as chunks:
         async for chunk in chunks:
             await writer.send(LogChunk(Blob(chunk)))
 
 
-async def _relay(answer: ProxyAnswer, writer: StreamWriter) -> None:
+async def _relay(answer: ProxyResponse, writer: StreamWriter) -> None:
     async with answer.relayed as there:
         if there.status == 101:
             raise errors.bad_request("a connection is upgraded only over HTTP")
@@ -215,12 +215,14 @@ async def _relay(answer: ProxyAnswer, writer: StreamWriter) -> None:
             await writer.send(LogChunk(Blob(piece)))
 
 
-async def _whole(answer: StreamAnswer) -> Answer:
+async def _whole(answer: StreamResponse) -> ApiServerResponse:
     try:
         async with answer.chunks as chunks:
-            return Answer(200, b"".join([chunk async for chunk in chunks]), answer.content_type)
+            return ApiServerResponse(
+                200, b"".join([chunk async for chunk in chunks]), answer.content_type
+            )
     except errors.StatusError as error:
-        return answer_error(error)
+        return error_response(error)
 
 
 def _is_of_node(message: ApiRequest, node: str) -> bool:

@@ -10,7 +10,7 @@ from itertools import chain
 
 import attrs
 
-from kube_actors.apiserver.request import Answer, AnyAnswer, PiecesAnswer
+from kube_actors.apiserver.request import AnyAnswer, ApiServerResponse, ChunkedResponse
 
 BYTES_MIN = 128 * 1024
 """Responses up to this size are sent uncompressed."""
@@ -27,12 +27,16 @@ def takes_gzip(accept_encoding: bytes) -> bool:
 
 def compressed(answer: AnyAnswer) -> AnyAnswer:
     """Return an answer that is compressed while it is sent, or the same if it is short."""
-    if isinstance(answer, Answer) and answer.status == 200 and len(answer.body) > BYTES_MIN:
+    if (
+        isinstance(answer, ApiServerResponse)
+        and answer.status == 200
+        and len(answer.body) > BYTES_MIN
+    ):
         body = memoryview(answer.body)
         pieces = (body[at : at + _PIECE_BYTES] for at in range(0, len(body), _PIECE_BYTES))
         kind, warnings, headers = answer.content_type, answer.warnings, answer.headers
-        return PiecesAnswer(_gzip(pieces), len(body), kind, warnings, (*headers, *_HEADERS))
-    if isinstance(answer, PiecesAnswer) and answer.rewrite is None:
+        return ChunkedResponse(_gzip(pieces), len(body), kind, warnings, (*headers, *_HEADERS))
+    if isinstance(answer, ChunkedResponse) and answer.rewrite is None:
         begun: list[bytes] = []
         size = 0
         for piece in answer.pieces:

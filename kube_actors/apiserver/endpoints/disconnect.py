@@ -18,7 +18,7 @@ def _at_once(receiving: Callable[[], None] | None) -> None:
         receiving()
 
 
-class Departure:
+class DisconnectScope:
     """Cancels its scope on disconnect: ``async with Departure(scope, receive) as cancel_scope:``.
 
     It raises as a task group does.

@@ -9,7 +9,7 @@ _TIMES_FREE = 3
 """A user may hold this many times the free capacity."""
 
 
-class Shares:
+class FairShareLimiter:
     """Per-user accounting of a shared ``capacity``, such as requests or bytes."""
 
     __slots__ = ("_capacity", "_held", "held")

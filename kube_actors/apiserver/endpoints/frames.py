@@ -19,7 +19,7 @@ def watch_pieces(events: Iterable[WatchEvent], media_type: str) -> Iterator[byte
     return _joined(map(frame, events))
 
 
-class LastPieces:
+class WatchChunkCache:
     """Caches the last ``watch_pieces`` result: consecutive watchers often get the same events."""
 
     def __init__(self) -> None:

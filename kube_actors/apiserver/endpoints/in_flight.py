@@ -10,10 +10,10 @@ from typing import Any
 
 from kube_actors.api import errors
 from kube_actors.api.defaults import EXEMPT
-from kube_actors.apiserver.endpoints.fair_shares import Shares
-from kube_actors.apiserver.endpoints.loop_budget import Pace
-from kube_actors.apiserver.endpoints.priority_and_fairness import Reception
-from kube_actors.apiserver.flow_control import Turn
+from kube_actors.apiserver.endpoints.fair_shares import FairShareLimiter
+from kube_actors.apiserver.endpoints.loop_budget import FlowPacer
+from kube_actors.apiserver.endpoints.priority_and_fairness import FlowController
+from kube_actors.apiserver.flow_control import QueueTicket
 from kube_actors.apiserver.request import ANONYMOUS, Request, User
 from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.target import Target
@@ -25,20 +25,20 @@ _LASTING = "the server has too many watches and other long requests open, please
 _STALLED = "the server holds too many bytes of answers, please try again later"
 
 
-class Traffic:
+class InFlightLimiter:
     """The in-flight limiters shared by all requests of one listener."""
 
     def __init__(self, server: Server) -> None:
         self.config = config = server.config
-        self.reception = Reception(server)
-        self.pace = Pace()
-        self.bodies = Shares(config.bodies_bytes_max)
-        self.answers = Shares(config.answers_bytes_max)
-        self.lasting = Shares(config.long_running_max)
+        self.reception = FlowController(server)
+        self.pace = FlowPacer()
+        self.bodies = FairShareLimiter(config.bodies_bytes_max)
+        self.answers = FairShareLimiter(config.answers_bytes_max)
+        self.lasting = FairShareLimiter(config.long_running_max)
 
 
-class Visit:
-    """One request's reservations in ``Traffic``; ``leave`` releases them all."""
+class InFlightRequest:
+    """One request's reservations in ``InFlightLimiter``; ``leave`` releases them all."""
 
     __slots__ = (
         "_answer",
@@ -55,7 +55,11 @@ class Visit:
     )
 
     def __init__(
-        self, traffic: Traffic, method: str, headers: Mapping[bytes, bytes], receive: Receive
+        self,
+        traffic: InFlightLimiter,
+        method: str,
+        headers: Mapping[bytes, bytes],
+        receive: Receive,
     ) -> None:
         self._traffic = traffic
         self._method = method
@@ -63,7 +67,7 @@ class Visit:
         self._length = headers.get(b"content-length", b"")
         self._receive = receive
         self.who = ""
-        self._turn: Turn | None = None
+        self._turn: QueueTicket | None = None
         self._flow = ""
         self._body = 0
         self._answer = 0

@@ -10,7 +10,13 @@ from itertools import chain
 import attrs
 import orjson
 
-from kube_actors.apiserver.request import JSON, Answer, AnyAnswer, PiecesAnswer, Request
+from kube_actors.apiserver.request import (
+    JSON,
+    AnyAnswer,
+    ApiServerResponse,
+    ChunkedResponse,
+    Request,
+)
 
 PLAIN_BYTES_MAX, INDENTED_BYTES_MAX = 128 * 1024, 1024 * 1024
 _OF_PEOPLE = ("curl", "Wget", "Mozilla")
@@ -21,9 +27,9 @@ def laid_out(answer: AnyAnswer, request: Request) -> AnyAnswer:
     """Return a response formatted for HTTP."""
     if answer.content_type != JSON:
         return answer
-    if isinstance(answer, PiecesAnswer):
+    if isinstance(answer, ChunkedResponse):
         return attrs.evolve(answer, pieces=chain(answer.pieces, (b"\n",)))
-    if not isinstance(answer, Answer) or not answer.body.endswith(b"}"):
+    if not isinstance(answer, ApiServerResponse) or not answer.body.endswith(b"}"):
         return answer
     body = answer.body + b"\n"
     asked = request.query.get("pretty")
@@ -33,4 +39,4 @@ def laid_out(answer: AnyAnswer, request: Request) -> AnyAnswer:
         with suppress(orjson.JSONDecodeError, orjson.JSONEncodeError):
             indented = orjson.dumps(orjson.loads(body), option=orjson.OPT_INDENT_2)
             body = indented if len(indented) <= INDENTED_BYTES_MAX else body
-    return Answer(answer.status, body, JSON, answer.warnings, answer.headers)
+    return ApiServerResponse(answer.status, body, JSON, answer.warnings, answer.headers)

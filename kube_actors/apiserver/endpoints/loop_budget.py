@@ -36,7 +36,7 @@ class _Busy:
         return self.asked - len(self.line)
 
 
-class Pace:
+class FlowPacer:
     """Per-flow request pacer. Every ``begin`` that returns must be followed by ``end``."""
 
     def __init__(self) -> None:

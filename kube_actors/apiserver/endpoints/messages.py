@@ -10,7 +10,7 @@ from typing import Any
 
 from kube_actors.apiserver.endpoints.streaming import MESSAGE_BYTES_MAX
 from kube_actors.apiserver.http import ONE_WAY
-from kube_actors.apiserver.request import JSON, AnyAnswer, StreamAnswer, WatchAnswer
+from kube_actors.apiserver.request import JSON, AnyAnswer, StreamResponse, WatchResponse
 
 Message = dict[str, Any]
 Send = Callable[[Message], Awaitable[None]]
@@ -40,13 +40,13 @@ def without_token(scope: dict[str, Any]) -> list[tuple[bytes, bytes]]:
 
 def as_messages(scope: dict[str, Any], answer: AnyAnswer, send: Send) -> Send:
     """Wrap ``send`` to turn an HTTP response into WebSocket messages; errors stay HTTP."""
-    if scope["type"] != "websocket" or not isinstance(answer, WatchAnswer | StreamAnswer):
+    if scope["type"] != "websocket" or not isinstance(answer, WatchResponse | StreamResponse):
         return send
     known = (each for each in scope.get("subprotocols", ()) if each.endswith("binary.k8s.io"))
     protocol, accepted = next(known, None), False
 
     def parts(body: bytes) -> Iterator[Message]:
-        if isinstance(answer, StreamAnswer):
+        if isinstance(answer, StreamResponse):
             as_text = protocol == _BASE64
             size = MESSAGE_BYTES_MAX // 4 * 3 if as_text else MESSAGE_BYTES_MAX
             for at in range(0, len(body) or 1, size):

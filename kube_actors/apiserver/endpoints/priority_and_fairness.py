@@ -10,7 +10,14 @@ import orjson
 
 from kube_actors.actor.loop import loop_time
 from kube_actors.api import Object, errors
-from kube_actors.apiserver.flow_control import GROUP, Configured, Flow, Seats, Turn, configured
+from kube_actors.apiserver.flow_control import (
+    GROUP,
+    Flow,
+    FlowControlConfig,
+    QueueTicket,
+    Seats,
+    configured,
+)
 from kube_actors.apiserver.request import User
 from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.target import Target
@@ -21,7 +28,7 @@ _OBJECTS_PER_SEAT = 100
 _BUSY = "the server has too many requests in flight, please try again later"
 
 
-class Reception:
+class FlowController:
     """Classifies and queues HTTP requests (API Priority and Fairness). One per listener."""
 
     def __init__(self, server: Server) -> None:
@@ -30,7 +37,7 @@ class Reception:
         self._schemas = server.cache.resource(GROUP, "flowschemas")
         self._seats = Seats(loop_time)
         self._versions = (-1, -1)
-        self._configured: Configured | None = None
+        self._configured: FlowControlConfig | None = None
         self._dispatched: dict[tuple[str, str], int] = {}
         server.metrics.before["seats"] = self._collect
 
@@ -41,7 +48,7 @@ class Reception:
             self._configured, self._versions = self._configure(), versions
         return self._configured.flow(user, target)
 
-    def _configure(self) -> Configured:
+    def _configure(self) -> FlowControlConfig:
         found = configured(
             [_decoded(entry.value) for entry in self._levels.entries()],
             [_decoded(entry.value) for entry in self._schemas.entries()],
@@ -54,7 +61,7 @@ class Reception:
             self._server.metrics.gauge(metric, limits.nominal, labels)
         return found
 
-    async def enter(self, flow: Flow, target: Target) -> Turn:
+    async def enter(self, flow: Flow, target: Target) -> QueueTicket:
         """Wait for seats, which ``leave`` releases; raises ``StatusError`` 429."""
         turn = self._seats.enter(flow, self._width(target))
         if turn is None:
@@ -87,7 +94,7 @@ class Reception:
             metrics.gauge("apiserver_flowcontrol_current_executing_seats", seated, of_level)
             metrics.gauge("apiserver_flowcontrol_current_inqueue_requests", waiting, of_level)
 
-    def leave(self, turn: Turn) -> None:
+    def leave(self, turn: QueueTicket) -> None:
         """Give back the seats of a request."""
         self._seats.leave(turn)
 

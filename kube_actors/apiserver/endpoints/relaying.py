@@ -9,14 +9,14 @@ import anyio
 from kube_actors.actor.loop import only
 from kube_actors.api import errors
 from kube_actors.apiserver.endpoints.tunnel import tunnel
-from kube_actors.apiserver.request import ProxyAnswer, Relayed
+from kube_actors.apiserver.request import ProxyResponse, Relayed
 
 Message = dict[str, Any]
 Receive = Callable[[], Awaitable[Message]]
 Send = Callable[[Message], Awaitable[None]]
 
 
-async def relay(answer: ProxyAnswer, kind: str, receive: Receive, send: Send) -> None:
+async def relay(answer: ProxyResponse, kind: str, receive: Receive, send: Send) -> None:
     """Relay the response until either side ends it; raises ``StatusError`` before its first byte.
 
     If the backend's response is truncated, the client's connection is aborted too. ``kind`` is the
@@ -47,7 +47,7 @@ async def relay(answer: ProxyAnswer, kind: str, receive: Receive, send: Send) ->
         raise ConnectionAbortedError("the answer broke off in the middle")
 
 
-async def _pass_on(there: Relayed, answer: ProxyAnswer, send: Send) -> bool:
+async def _pass_on(there: Relayed, answer: ProxyResponse, send: Send) -> bool:
     own = [(name.encode(), value.encode()) for name, value in answer.headers]
     headers = [*there.headers, *own]
     await send({"type": "http.response.start", "status": there.status, "headers": headers})

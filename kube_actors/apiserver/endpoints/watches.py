@@ -14,7 +14,7 @@ from attrs import define, field
 from kube_actors.actor import Actor, Blob, Delivery, Workers
 from kube_actors.actor.loop import Timer, Timers, running_library
 from kube_actors.api import StatusError
-from kube_actors.apiserver.request import WatchAnswer, answer_error
+from kube_actors.apiserver.request import WatchResponse, error_response
 from kube_actors.client import ApiRefused, WatchBatch
 
 
@@ -22,7 +22,7 @@ from kube_actors.client import ApiRefused, WatchBatch
 class _Watch:
     """An open watch; ``asleep`` means that it is neither queued nor being sent to."""
 
-    answer: WatchAnswer
+    answer: WatchResponse
     delivery: Delivery
     timeout: Timer = field(init=False)
     asleep: bool = True
@@ -47,7 +47,7 @@ class ChannelWatches:
             for watch in list(self._open):
                 self._end(watch)
 
-    def open(self, answer: WatchAnswer, delivery: Delivery) -> None:
+    def open(self, answer: WatchResponse, delivery: Delivery) -> None:
         """Answer a stream with the events of a watch, from now on."""
         watch = _Watch(answer, delivery)
         self._open[watch] = None
@@ -86,7 +86,7 @@ class ChannelWatches:
             while events := await watcher.next_batch():
                 await writer.send(WatchBatch(tuple(events)))
         except StatusError as error:
-            refusal = answer_error(error)
+            refusal = error_response(error)
             self._close(watch, ApiRefused(refusal.status, Blob(refusal.body)))
         except anyio.BrokenResourceError:
             self._end(watch)

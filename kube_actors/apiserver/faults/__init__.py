@@ -7,11 +7,11 @@ listeners, the cost per request is a check of an empty dict and an empty list.
 
 from kube_actors.apiserver.faults.events import Step, plan, trace_events, watched
 from kube_actors.apiserver.faults.injector import Injector, cut_short
-from kube_actors.apiserver.faults.rule_set import RuleBook, Subject
+from kube_actors.apiserver.faults.rule_set import FaultRuleSet, Subject
 
 __all__ = [
     "Injector",
-    "RuleBook",
+    "FaultRuleSet",
     "Step",
     "Subject",
     "cut_short",

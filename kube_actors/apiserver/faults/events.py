@@ -10,7 +10,7 @@ from kube_actors.actor import Blob
 from kube_actors.api import BUILTIN, errors
 from kube_actors.apiserver.cache import WatchCache
 from kube_actors.apiserver.faults.injector import INJECTED, metadata_in, subject_of
-from kube_actors.apiserver.faults.rule_set import RuleBook, Standing, Subject
+from kube_actors.apiserver.faults.rule_set import ActiveRule, FaultRuleSet, Subject
 from kube_actors.apiserver.request import Request
 from kube_actors.apiserver.target import parse_target
 from kube_actors.client import INITIAL_EVENTS_END, WatchEvent
@@ -27,7 +27,7 @@ class Step:
     """
 
     events: tuple[WatchEvent, ...]
-    held: Standing | None = None
+    held: ActiveRule | None = None
     ends: bool = False
     cut: bool = False
 
@@ -38,13 +38,13 @@ def watched(request: Request, user: str) -> Subject:
     return subject_of(request, user, target, name="", labels=None)
 
 
-def plan(book: RuleBook, watch: Subject, events: Sequence[WatchEvent]) -> list[Step]:
+def plan(book: FaultRuleSet, watch: Subject, events: Sequence[WatchEvent]) -> list[Step]:
     """Say what happens to the events that are next for ``watch``; without faults it is one step."""
     if not any(each.of_events for each in book.standing.values()):
         return [Step(tuple(events))]
     steps: list[Step] = []
     ready: list[WatchEvent] = []
-    held: Standing | None = None
+    held: ActiveRule | None = None
     subjects = [_about(watch, event) for event in events]
     last_of = {(each.namespace, each.name): each for each in subjects}
     for event, subject in zip(events, subjects, strict=True):
@@ -73,7 +73,7 @@ def plan(book: RuleBook, watch: Subject, events: Sequence[WatchEvent]) -> list[S
 
 
 def trace_events(
-    book: RuleBook, cache: WatchCache, watch: Subject, events: Sequence[WatchEvent]
+    book: FaultRuleSet, cache: WatchCache, watch: Subject, events: Sequence[WatchEvent]
 ) -> None:
     """Report outgoing events to the trace listeners, marking those that are already stale."""
     for event in events if book.listeners else ():

@@ -15,11 +15,11 @@ from kube_actors.api import StatusError, decimal_of, errors
 from kube_actors.apiserver import protobuf
 from kube_actors.apiserver.decoding import decode_body, is_heavy_body
 from kube_actors.apiserver.faults.applicability import is_possible, stale_revision
-from kube_actors.apiserver.faults.rule_set import RuleBook, Standing, Subject
+from kube_actors.apiserver.faults.rule_set import ActiveRule, FaultRuleSet, Subject
 from kube_actors.apiserver.faults.skew import skewed
 from kube_actors.apiserver.http import HALF_A_HEAD
 from kube_actors.apiserver.objects import decode_token, encode_token
-from kube_actors.apiserver.request import Answer, AnyAnswer, Request, User, WatchAnswer
+from kube_actors.apiserver.request import AnyAnswer, ApiServerResponse, Request, User, WatchResponse
 from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.target import Target, parse_target
 from kube_actors.debug import FaultRule
@@ -40,13 +40,13 @@ _STATUSES: Mapping[int, Callable[[str], StatusError]] = {
 class Injector:
     """The fault injector and tracer for one request: call ``bring``, then ``answered``."""
 
-    def __init__(self, book: RuleBook, server: Server, bring: Bring) -> None:
+    def __init__(self, book: FaultRuleSet, server: Server, bring: Bring) -> None:
         self._book = book
         self._server = server
         self._bring = bring
         self._lost = False
         self._cut: Callable[[Send, dict[str, Any]], Awaitable[None]] | None = None
-        self._slow: Standing | None = None
+        self._slow: ActiveRule | None = None
         self._asked: Subject | None = None
         self._as_of = 0
 
@@ -91,7 +91,7 @@ class Injector:
             return "", None
         return named(found)
 
-    async def _strike(self, standing: Standing, request: Request, target: Target) -> None:
+    async def _strike(self, standing: ActiveRule, request: Request, target: Target) -> None:
         rule = standing.rule
         match rule.fault:
             case "delay":
@@ -121,7 +121,7 @@ class Injector:
         if self._book.listeners:
             self._trace(request, answer)
         if self._lost:
-            if isinstance(answer, WatchAnswer):
+            if isinstance(answer, WatchResponse):
                 answer.end()
             raise ConnectionAbortedError(INJECTED)
         if self._slow is not None:
@@ -134,7 +134,7 @@ class Injector:
         name, version = subject.name, 0
         if code < 300 and subject.verb == "list":
             version = self._as_of or revision
-        elif code < 300 and subject.resource and isinstance(answer, Answer):
+        elif code < 300 and subject.resource and isinstance(answer, ApiServerResponse):
             metadata = metadata_in(answer.body)
             name, said = metadata.get("name") or name, str(metadata.get("resourceVersion"))
             version = decimal_of(said) or 0
@@ -161,7 +161,7 @@ def metadata_in(body: bytes) -> Mapping[str, Any]:
         return {}
 
 
-async def _slowly(slow: Standing, send: Send, message: dict[str, Any]) -> None:
+async def _slowly(slow: ActiveRule, send: Send, message: dict[str, Any]) -> None:
     if body := message.get("body"):
         await send({**message, "body": body[: len(body) // 2], "more_body": True})
         await slow.hold()

@@ -45,7 +45,7 @@ Possible = Callable[[FaultRule], bool]
 """Checks whether a rule's fault applies to the request or event; if not, it is not counted."""
 
 
-class Standing:
+class ActiveRule:
     """An active fault rule and its counters."""
 
     def __init__(self, rule: FaultRule, added_s: float, labels: LabelSelector) -> None:
@@ -118,7 +118,7 @@ def _fits(patterns: tuple[str, ...], text: str) -> bool:
     return not patterns or any(fnmatchcase(text, pattern) for pattern in patterns)
 
 
-class RuleBook:
+class FaultRuleSet:
     """The fault rules of one cluster's HTTP listeners; ``standing`` holds the active ones.
 
     ``now`` is a monotonic clock in seconds. ``listeners`` receive a trace of all traffic.
@@ -129,7 +129,7 @@ class RuleBook:
         self._began_s: float | None = None
         self._numbers = 0
         self._hits: deque[FaultHit] = deque(maxlen=HITS_MAX)
-        self.standing: dict[str, Standing] = {}
+        self.standing: dict[str, ActiveRule] = {}
         self.listeners: list[Callable[[Traced], None]] = []
 
     def add(self, *rules: FaultRule) -> tuple[str, ...]:
@@ -137,7 +137,7 @@ class RuleBook:
 
         Raises ValueError, and adds none, for a duplicate name or an invalid label selector.
         """
-        added: dict[str, Standing] = {}
+        added: dict[str, ActiveRule] = {}
         for rule in rules:
             if rule.name in self.standing or rule.name in added:
                 text = f"there is a rule {rule.name!r}: heal it first, or name this one another way"
@@ -147,7 +147,7 @@ class RuleBook:
             except StatusError as error:
                 raise ValueError(f"labels: {error}") from None
             name = rule.name or self._new_name(rule)
-            added[name] = Standing(attrs.evolve(rule, name=name), self._now(), labels)
+            added[name] = ActiveRule(attrs.evolve(rule, name=name), self._now(), labels)
         self.standing.update(added)
         return tuple(added)
 
@@ -181,7 +181,7 @@ class RuleBook:
 
     def striking(
         self, subject: Subject, possible: Possible, *, of_events: bool = False
-    ) -> Iterator[Standing]:
+    ) -> Iterator[ActiveRule]:
         """Yield the rules that fire for ``subject``, in the order in which they were added.
 
         Rules are evaluated lazily, so later ones never see a request that an earlier one ended.

@@ -5,18 +5,18 @@ level's seats and queue lengths. Everything here is pure and decides at once; th
 does the waiting. Source: KEP-1040.
 """
 
-from kube_actors.apiserver.flow_control.configuration import GROUP, Configured, configured
+from kube_actors.apiserver.flow_control.configuration import GROUP, FlowControlConfig, configured
 from kube_actors.apiserver.flow_control.maintenance import dangling, revised
-from kube_actors.apiserver.flow_control.queues import Turn
+from kube_actors.apiserver.flow_control.queues import QueueTicket
 from kube_actors.apiserver.flow_control.schemas import Flow
 from kube_actors.apiserver.flow_control.seats import Seats
 
 __all__ = [
     "GROUP",
-    "Configured",
+    "FlowControlConfig",
     "Flow",
     "Seats",
-    "Turn",
+    "QueueTicket",
     "configured",
     "dangling",
     "revised",

@@ -7,10 +7,10 @@ from kube_actors.api import Object
 from kube_actors.api.defaults import EXEMPT, MANDATORY, flow_control_objects
 from kube_actors.apiserver.flow_control.schemas import (
     Flow,
-    deal,
     distinguisher,
     in_order,
     matches,
+    shuffle_shard,
 )
 from kube_actors.apiserver.flow_control.seats import Limits
 from kube_actors.apiserver.request import User
@@ -23,7 +23,7 @@ _WIDEST = 10
 _WIDEST_PART = 0.15
 
 
-class Configured:
+class FlowControlConfig:
     """A compiled configuration: ``limits`` by priority level, and ``flow`` to classify requests."""
 
     def __init__(self, levels: Mapping[str, Object], schemas: list[Object], seats: int) -> None:
@@ -59,7 +59,7 @@ class Configured:
         hand: tuple[int, ...] = ()
         told_apart = distinguisher(schema, user, target)
         if queuing:
-            hand = deal(name, told_apart, queuing["queues"], queuing["handSize"])
+            hand = shuffle_shard(name, told_apart, queuing["queues"], queuing["handSize"])
         headers = (
             (b"x-kubernetes-pf-flowschema-uid", _uid(schema)),
             (b"x-kubernetes-pf-prioritylevel-uid", _uid(self._levels[level])),
@@ -67,7 +67,9 @@ class Configured:
         return Flow(name, level, hand, headers, f"{name}/{told_apart}")
 
 
-def configured(levels: Iterable[Object], schemas: Iterable[Object], seats: int) -> Configured:
+def configured(
+    levels: Iterable[Object], schemas: Iterable[Object], seats: int
+) -> FlowControlConfig:
     """Divide ``seats`` among levels. Schemas whose level is not there are left out; mandatory
     objects are there in any case.
     """
@@ -77,7 +79,7 @@ def configured(levels: Iterable[Object], schemas: Iterable[Object], seats: int) 
             found[obj["kind"]].setdefault(obj["metadata"]["name"], obj)
     there = found["PriorityLevelConfiguration"]
     used = [schema for schema in found["FlowSchema"].values() if _level_of(schema) in there]
-    return Configured(there, in_order(used), seats)
+    return FlowControlConfig(there, in_order(used), seats)
 
 
 def _named(objects: Iterable[Object]) -> dict[str, Object]:

@@ -13,7 +13,7 @@ LEAST_S = 0.001
 """The minimum duration that a request is charged, because the clock may stand still."""
 
 
-class Turn:
+class QueueTicket:
     """One request's queue ticket. It is ``seated``, or waits until ``called`` is invoked."""
 
     __slots__ = ("called", "level", "queue", "seated", "since_s", "width")
@@ -34,10 +34,10 @@ class _Queue:
         self.number = number
         self.start = start
         self.served = 0
-        self.waiting: deque[Turn] = deque()
+        self.waiting: deque[QueueTicket] = deque()
 
 
-class Queues:
+class QueueSet:
     """The queue set of one level. Queues are created on demand: millions may be configured."""
 
     def __init__(self) -> None:
@@ -55,7 +55,7 @@ class Queues:
         """How many wait."""
         return sum(len(queue.waiting) for queue in self._busy)
 
-    def join(self, turn: Turn, hand: tuple[int, ...], length: int) -> bool:
+    def join(self, turn: QueueTicket, hand: tuple[int, ...], length: int) -> bool:
         """Add a request to the shortest queue of its shuffle-sharding hand; False if that
         is full.
         """
@@ -80,11 +80,11 @@ class Queues:
         queue = self._queues.get(number)
         return len(queue.waiting) if queue is not None else 0
 
-    def next(self) -> Turn:
+    def next(self) -> QueueTicket:
         """Return the next request to dispatch; at least one must be waiting."""
         return min(self._busy, key=_start).waiting[0]
 
-    def begin(self, turn: Turn, now_s: float) -> None:
+    def begin(self, turn: QueueTicket, now_s: float) -> None:
         """Dispatch the request that ``next`` returned."""
         queue = turn.queue
         assert queue is not None
@@ -95,7 +95,7 @@ class Queues:
         turn.since_s = now_s
         self._remove(turn, queue)
 
-    def end(self, turn: Turn, now_s: float) -> None:
+    def end(self, turn: QueueTicket, now_s: float) -> None:
         """Charge a finished request's cost to its queue."""
         queue = turn.queue
         assert queue is not None
@@ -103,13 +103,13 @@ class Queues:
         queue.served -= 1
         self._forget(queue)
 
-    def give_up(self, turn: Turn) -> None:
+    def give_up(self, turn: QueueTicket) -> None:
         """Remove a request that is still waiting."""
         assert turn.queue is not None
         self._remove(turn, turn.queue)
         self._forget(turn.queue)
 
-    def _remove(self, turn: Turn, queue: _Queue) -> None:
+    def _remove(self, turn: QueueTicket, queue: _Queue) -> None:
         queue.waiting.remove(turn)
         if not queue.waiting:
             del self._busy[queue]

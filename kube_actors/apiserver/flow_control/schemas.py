@@ -50,7 +50,7 @@ def distinguisher(schema: Object, user: User, target: Target) -> str:
     return {"ByUser": user.name, "ByNamespace": target.namespace}.get(method, "")
 
 
-def deal(schema: str, distinguished: str, queues: int, hand: int) -> tuple[int, ...]:
+def shuffle_shard(schema: str, distinguished: str, queues: int, hand: int) -> tuple[int, ...]:
     """Shuffle sharding: choose ``hand`` distinct queues of ``queues``, deterministically
     per flow.
     """

@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 
 import attrs
 
-from kube_actors.apiserver.flow_control.queues import Queues, Turn
+from kube_actors.apiserver.flow_control.queues import QueueSet, QueueTicket
 from kube_actors.apiserver.flow_control.schemas import Flow
 
 
@@ -34,7 +34,7 @@ class _Level:
 
     def __init__(self, limits: Limits) -> None:
         self.limits = limits
-        self.queues = Queues()
+        self.queues = QueueSet()
         self.used = 0
 
     @property
@@ -79,14 +79,14 @@ class Seats:
         found = self._levels[level]
         return found.used, found.queues.waiting
 
-    def enter(self, flow: Flow, width: int = 1) -> Turn | None:
+    def enter(self, flow: Flow, width: int = 1) -> QueueTicket | None:
         """Seat or queue a request; return None if it is rejected.
 
         For a queued request the caller sets ``called`` at once. Every turn ends with ``leave``.
         """
         level = self._levels[flow.level]
         limits = level.limits
-        turn = Turn(level, min(width, limits.widest))
+        turn = QueueTicket(level, min(width, limits.widest))
         if limits.exempt or (not level.queues and self._fits(level, turn.width)):
             self._take(level, turn.width)
             turn.seated = True
@@ -96,7 +96,7 @@ class Seats:
         self._waiting += 1
         return turn
 
-    def leave(self, turn: Turn) -> None:
+    def leave(self, turn: QueueTicket) -> None:
         """End a turn, seated or not, and dispatch waiting requests that now fit."""
         level: _Level = turn.level
         if not turn.seated:

@@ -36,7 +36,7 @@ _log = logging.getLogger(__name__)
 
 
 @attrs.define
-class _Greeting:
+class _PendingHandshake:
     """A connection whose handshake is not over."""
 
     scope: anyio.CancelScope = attrs.field(factory=anyio.CancelScope)
@@ -165,7 +165,7 @@ async def _handle(
     streams: anyio.Semaphore,
 ) -> None:
     has_room = drain.connections < limits.connections_max or drain.make_room()
-    greeting = _Greeting()
+    greeting = _PendingHandshake()
     ticket = drain.enter(greeting)
     try:
         stream: AnyByteStream | None = raw if tls is None else None

@@ -4,8 +4,8 @@ A request costs one lookup and a few additions. ``MEANINGS`` has the HELP text o
 including those recorded elsewhere.
 """
 
-from kube_actors.apiserver.metrics.admission import Admitting
-from kube_actors.apiserver.metrics.requests import MEANINGS, RequestCounts, Waited
+from kube_actors.apiserver.metrics.admission import AdmissionTimer
+from kube_actors.apiserver.metrics.requests import MEANINGS, RequestCounts, WaitTimer
 from kube_actors.apiserver.metrics.store import MeasuredStore
 
-__all__ = ["Admitting", "MEANINGS", "MeasuredStore", "RequestCounts", "Waited"]
+__all__ = ["AdmissionTimer", "MEANINGS", "MeasuredStore", "RequestCounts", "WaitTimer"]

@@ -8,7 +8,7 @@ _CONTROLLER = "apiserver_admission_controller_admission_duration_seconds"
 _SECONDS = (0.005, 0.025, 0.1, 0.5, 1.0, 2.5)
 
 
-class Admitting:
+class AdmissionTimer:
     """Times what happens within ``with``: a whole step, or the part of the plugin ``name`` in it.
 
     ``step`` is "admit" or "validate". It counts as rejected if it raises.

@@ -2,12 +2,12 @@
 
 import attrs
 
-from kube_actors.actor import Histogram, Metrics, read_meanings
+from kube_actors.actor import Histogram, Metrics, read_help_texts
 from kube_actors.actor.loop import loop_time
 from kube_actors.api import Kind
 from kube_actors.apiserver.target import VERBS, Target
 
-MEANINGS = read_meanings("""\
+MEANINGS = read_help_texts("""\
 aggregator_unavailable_apiservice Whether the server behind an APIService is away: 1 or 0.
 aggregator_unavailable_apiservice_total How often one was found to be away, by reason.
 apiserver_admission_controller_admission_duration_seconds Time that policies or webhooks took.
@@ -52,7 +52,7 @@ _READING = frozenset(("get", "list", "watch", "head"))
 
 
 @attrs.define(eq=False)
-class Waited:
+class WaitTimer:
     """Accumulates the seconds that a request waits for others: those spent inside ``with``."""
 
     seconds: float = 0.0
@@ -99,7 +99,7 @@ class RequestCounts:
             self.writing -= 1
 
     def answered(
-        self, target: Target, code: int, elapsed_s: float, waited: Waited, *, dry_run: bool
+        self, target: Target, code: int, elapsed_s: float, waited: WaitTimer, *, dry_run: bool
     ) -> Histogram | None:
         """Count a response; return the histogram for its size, if there is one."""
         alike = self._find(target, dry_run)

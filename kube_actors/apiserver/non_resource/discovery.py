@@ -14,12 +14,12 @@ from kube_actors.apiserver import protobuf
 from kube_actors.apiserver.aggregation import Remote, part_below
 from kube_actors.apiserver.request import (
     JSON,
-    Answer,
+    ApiServerResponse,
     Credentials,
     Query,
     Request,
     User,
-    answer_object,
+    object_response,
 )
 from kube_actors.apiserver.server import Server
 
@@ -35,29 +35,29 @@ def _wants_aggregated(request: Request) -> bool:
     return False
 
 
-def _found(document: Any) -> Answer:
+def _found(document: Any) -> ApiServerResponse:
     if document is None:
         raise errors.no_such_path()
-    return answer_object(document)
+    return object_response(document)
 
 
-def _aggregated(server: Server, *, core: bool) -> Answer:
+def _aggregated(server: Server, *, core: bool) -> ApiServerResponse:
     away = server.api_services.away
     document = discovery.aggregated(server.discovered, core=core, stale=away)
-    return Answer(200, orjson.dumps(document), discovery.AGGREGATED_MEDIA_TYPE)
+    return ApiServerResponse(200, orjson.dumps(document), discovery.AGGREGATED_MEDIA_TYPE)
 
 
-async def core(server: Server, request: Request) -> Answer:
+async def core(server: Server, request: Request) -> ApiServerResponse:
     """``/api``: the versions of the core group, or the aggregated document if it is asked for."""
     if _wants_aggregated(request):
         return _aggregated(server, core=True)
     address = with_port(
         server.config.advertise_address or "127.0.0.1", server.config.advertise_port
     )
-    return answer_object(discovery.api_versions(address))
+    return object_response(discovery.api_versions(address))
 
 
-async def groups(server: Server, request: Request) -> Answer:
+async def groups(server: Server, request: Request) -> ApiServerResponse:
     """``/apis``: every other group, or the aggregated document if it is asked for.
 
     Whoever has seen a definition established finds its kind, whichever master is asked.
@@ -65,16 +65,16 @@ async def groups(server: Server, request: Request) -> Answer:
     await server.read_index.wait()
     if _wants_aggregated(request):
         return _aggregated(server, core=False)
-    return answer_object(discovery.api_group_list(server.discovered))
+    return object_response(discovery.api_group_list(server.discovered))
 
 
-async def group_version(server: Server, request: Request) -> Answer:
+async def group_version(server: Server, request: Request) -> ApiServerResponse:
     """``/api/v1``: the resources of the core group."""
     _, version, *rest = request.path.strip("/").split("/")
     return _found(None if rest else discovery.api_resource_list(server.discovered, "", version))
 
 
-async def group_or_version(server: Server, request: Request) -> Answer:
+async def group_or_version(server: Server, request: Request) -> ApiServerResponse:
     """``/apis/<group>`` and ``/apis/<group>/<version>``; 404 for what is not served."""
     await server.read_index.wait()
     _, group, *rest = request.path.strip("/").split("/")
@@ -85,7 +85,7 @@ async def group_or_version(server: Server, request: Request) -> Answer:
     return _found(discovery.api_resource_list(server.discovered, group, rest[0]))
 
 
-async def openapi_index(server: Server, request: Request) -> Answer:
+async def openapi_index(server: Server, request: Request) -> ApiServerResponse:
     """``/openapi/v3``: where the document of each group version is, with its hash."""
     await server.read_index.wait()
     index = openapi.index(server.kinds)
@@ -93,7 +93,7 @@ async def openapi_index(server: Server, request: Request) -> Answer:
         if remote.available:
             url = f"/openapi/v3{remote.path}"
             index["paths"][remote.path.strip("/")] = {"serverRelativeURL": url}
-    return answer_object(index)
+    return object_response(index)
 
 
 _AGGREGATOR = User("system:aggregator", ("system:authenticated",))
@@ -104,7 +104,7 @@ _PARTS = ("paths", "definitions")
 _V2_PROTOBUF = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"
 
 
-async def openapi_v2(server: Server, request: Request) -> Answer:
+async def openapi_v2(server: Server, request: Request) -> ApiServerResponse:
     """``/openapi/v2``: everything in one document, in protobuf for old Go clients.
 
     It is made when somebody asks for it first, and again after a change of custom kinds or of
@@ -119,7 +119,7 @@ async def openapi_v2(server: Server, request: Request) -> Answer:
             heard.parts = await server.side_thread.run(partial(_parts, others)) if others else ()
             heard.at_s = server.clock.monotonic()
     body = await server.side_thread.run(partial(_v2, server.kinds, heard.parts, binary=binary))
-    return Answer(200, body, _V2_PROTOBUF if binary else JSON)
+    return ApiServerResponse(200, body, _V2_PROTOBUF if binary else JSON)
 
 
 async def _v2_of_others(server: Server) -> dict[str, bytes]:
@@ -175,7 +175,7 @@ def _builtin_binary() -> tuple[bytes, frozenset[str]]:
     return protobuf.encode_openapi(document), known
 
 
-async def openapi_document(server: Server, request: Request) -> Answer:
+async def openapi_document(server: Server, request: Request) -> ApiServerResponse:
     """Answer the document of one group version; it is immutable for its hash.
 
     That of another API server is its own.
@@ -192,4 +192,4 @@ async def openapi_document(server: Server, request: Request) -> Answer:
     if document is None:
         raise errors.no_such_path()
     headers = (("cache-control", "public, immutable"),) if request.query.has("hash") else ()
-    return Answer(200, document, headers=headers)
+    return ApiServerResponse(200, document, headers=headers)

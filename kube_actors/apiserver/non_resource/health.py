@@ -10,7 +10,7 @@ from collections.abc import Awaitable, Callable
 import attrs
 
 from kube_actors.actor import ActorError
-from kube_actors.apiserver.request import Answer, Request
+from kube_actors.apiserver.request import ApiServerResponse, Request
 from kube_actors.apiserver.server import Server
 
 TEXT = "text/plain; charset=utf-8"
@@ -55,17 +55,17 @@ _LIVE = (_ping,)
 _READY = (_ping, _cache, _quorum)
 
 
-async def livez(server: Server, request: Request) -> Answer:
+async def livez(server: Server, request: Request) -> ApiServerResponse:
     """``/livez``: whether this apiserver should be left running."""
     return await _answer(server, request, "livez", _LIVE)
 
 
-async def healthz(server: Server, request: Request) -> Answer:
+async def healthz(server: Server, request: Request) -> ApiServerResponse:
     """``/healthz``: what ``/readyz`` says, by its older name."""
     return await _answer(server, request, "healthz", _READY)
 
 
-async def readyz(server: Server, request: Request) -> Answer:
+async def readyz(server: Server, request: Request) -> ApiServerResponse:
     """``/readyz``: whether this apiserver should be sent requests."""
     return await _answer(server, request, "readyz", _READY)
 
@@ -75,24 +75,24 @@ async def _answer(
     request: Request,
     name: str,
     checks: tuple[Callable[[Server], Awaitable[Check]], ...],
-) -> Answer:
+) -> ApiServerResponse:
     results = [await check(server) for check in checks]
     wanted = request.path.strip("/").partition("/")[2]
     if wanted:
         results = [check for check in results if check.name == _UPSTREAMS.get(wanted, wanted)]
         if not results:
-            return Answer(404, b"no such check\n", TEXT)
+            return ApiServerResponse(404, b"no such check\n", TEXT)
     excluded = [_UPSTREAMS.get(each, each) for each in request.query.all("exclude")]
     results = [check for check in results if check.name not in excluded]
     failed = [check for check in results if check.problem]
     if not failed and not request.query.has("verbose"):
-        return Answer(200, b"ok", TEXT)
+        return ApiServerResponse(200, b"ok", TEXT)
     lines = [
         f"[-]{check.name} failed: {check.problem}" if check.problem else f"[+]{check.name} ok"
         for check in results
     ]
     lines.append(f"{name} check {'failed' if failed else 'passed'}")
-    return Answer(500 if failed else 200, ("\n".join(lines) + "\n").encode(), TEXT)
+    return ApiServerResponse(500 if failed else 200, ("\n".join(lines) + "\n").encode(), TEXT)
 
 
 def gauge_now(server: Server) -> None:

@@ -8,14 +8,14 @@ import orjson
 
 from kube_actors.api import errors, with_port
 from kube_actors.apiserver.auth import Signer
-from kube_actors.apiserver.request import JSON, Answer, Request
+from kube_actors.apiserver.request import JSON, ApiServerResponse, Request
 from kube_actors.apiserver.server import Server
 
 CONFIGURATION, KEYS = "/.well-known/openid-configuration", "/openid/v1/jwks"
 _CACHED = (("cache-control", "public, max-age=3600"),)
 
 
-async def configuration(server: Server, request: Request) -> Answer:
+async def configuration(server: Server, request: Request) -> ApiServerResponse:
     """Answer where the keys are; raises ``StatusError`` 404 if this cluster signs no tokens."""
     config, signer = server.config, _signer(server)
     address = with_port(config.advertise_address or "127.0.0.1", config.advertise_port)
@@ -26,13 +26,13 @@ async def configuration(server: Server, request: Request) -> Answer:
         "subject_types_supported": ["public"],
         "id_token_signing_alg_values_supported": ["ES256"],
     }
-    return Answer(200, orjson.dumps(document), JSON, headers=_CACHED)
+    return ApiServerResponse(200, orjson.dumps(document), JSON, headers=_CACHED)
 
 
-async def keys(server: Server, request: Request) -> Answer:
+async def keys(server: Server, request: Request) -> ApiServerResponse:
     """Answer the public key as a set of one; raises ``StatusError`` 404 as above."""
     body = orjson.dumps({"keys": [_signer(server).public_jwk]})
-    return Answer(200, body, "application/jwk-set+json", headers=_CACHED)
+    return ApiServerResponse(200, body, "application/jwk-set+json", headers=_CACHED)
 
 
 def _signer(server: Server) -> Signer:

@@ -11,17 +11,17 @@ from kube_actors.api import errors
 from kube_actors.api import paths as discovery_paths
 from kube_actors.apiserver.non_resource import discovery, health, issuer
 from kube_actors.apiserver.output import encode, plain_type
-from kube_actors.apiserver.request import JSON, Answer, Request, User, answer_object
+from kube_actors.apiserver.request import JSON, ApiServerResponse, Request, User, object_response
 from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.target import Target
 
 _PROMETHEUS = "text/plain; version=0.0.4; charset=utf-8"
 _MEASURED = frozenset(("controllers", "kubelet", "proxy", "scheduler", "store"))
 _PATIENCE_S = 5.0
-Page = Callable[[Server, Request], Awaitable[Answer]]
+Page = Callable[[Server, Request], Awaitable[ApiServerResponse]]
 
 
-async def answer(server: Server, request: Request, target: Target, user: User) -> Answer:
+async def answer(server: Server, request: Request, target: Target, user: User) -> ApiServerResponse:
     """Return the page; raises ``StatusError`` 404 or 405."""
     path = request.path.rstrip("/") or "/"
     page = _PAGES.get(path)
@@ -38,10 +38,10 @@ async def answer(server: Server, request: Request, target: Target, user: User) -
     return attrs.evolve(found, body=body, content_type=written)
 
 
-async def _version(server: Server, request: Request) -> Answer:
+async def _version(server: Server, request: Request) -> ApiServerResponse:
     text = server.config.version
     major, minor = text.lstrip("v").split(".")[:2]
-    return answer_object(
+    return object_response(
         {
             "major": major,
             "minor": minor,
@@ -56,15 +56,15 @@ async def _version(server: Server, request: Request) -> Answer:
     )
 
 
-async def _metrics(server: Server, request: Request) -> Answer:
+async def _metrics(server: Server, request: Request) -> ApiServerResponse:
     with suppress(ActorError), anyio.move_on_after(_PATIENCE_S):
         size = (await server.store.status()).size_bytes
         server.metrics.gauge("apiserver_storage_size_bytes", size, (("storage_cluster_id", "0"),))
     health.gauge_now(server)
-    return Answer(200, server.metrics.exposition().encode(), _PROMETHEUS)
+    return ApiServerResponse(200, server.metrics.exposition().encode(), _PROMETHEUS)
 
 
-async def _metrics_of(server: Server, request: Request) -> Answer:
+async def _metrics_of(server: Server, request: Request) -> ApiServerResponse:
     """``/metrics/<actor>``, as in ``/metrics/store/1``: what another component counts."""
     address = request.path.removeprefix("/metrics/").rstrip("/")
     if address.partition("/")[0] not in _MEASURED:
@@ -73,12 +73,12 @@ async def _metrics_of(server: Server, request: Request) -> Answer:
         told = await server.ask(address, ReadMetrics(), timeout_s=_PATIENCE_S)
     except ActorError as error:
         raise errors.service_unavailable(f"{address} does not answer: {error}") from None
-    return Answer(200, told.text, _PROMETHEUS)
+    return ApiServerResponse(200, told.text, _PROMETHEUS)
 
 
-async def _root(server: Server, request: Request) -> Answer:
+async def _root(server: Server, request: Request) -> ApiServerResponse:
     paths = [*sorted(_PAGES), *discovery_paths(server.discovered)]
-    return answer_object({"paths": sorted(set(paths) - {"/"})})
+    return object_response({"paths": sorted(set(paths) - {"/"})})
 
 
 _PAGES: dict[str, Page] = {

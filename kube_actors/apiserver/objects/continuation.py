@@ -8,9 +8,9 @@ import orjson
 from attrs import frozen
 
 from kube_actors.api import errors
-from kube_actors.serialization import Boundary
+from kube_actors.serialization import StrictConverter
 
-_TOKENS: Final = Boundary()
+_TOKENS: Final = StrictConverter()
 _TOKEN_VERSION = "meta.k8s.io/v1"
 _NO_BASE64 = re.compile(r"[^A-Za-z0-9_-]")
 

@@ -12,7 +12,7 @@ from urllib.parse import urlsplit
 import attrs
 
 from kube_actors.api.manifest import load_configuration, read_configuration
-from kube_actors.serialization import Boundary, Malformed, shown
+from kube_actors.serialization import Malformed, StrictConverter, shown
 
 
 @attrs.frozen(kw_only=True)
@@ -76,7 +76,7 @@ class _File:
     jwt: tuple[TokenIssuer, ...]
 
 
-_FILES = Boundary(camel=True, spelled={"discovery_url": "discoveryURL"})
+_FILES = StrictConverter(camel=True, spelled={"discovery_url": "discoveryURL"})
 
 
 def load_issuers(path: Path) -> tuple[TokenIssuer, ...]:

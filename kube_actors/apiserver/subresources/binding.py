@@ -9,7 +9,7 @@ from kube_actors.apiserver.admission import topology
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.decoding import decode_part
 from kube_actors.apiserver.objects import encode_value
-from kube_actors.apiserver.request import Answer, answer_success
+from kube_actors.apiserver.request import ApiServerResponse, success_response
 from kube_actors.apiserver.transaction import Plan, Stored, change
 from kube_actors.apiserver.verbs import changed_as_sent, check_namespace, judged_as_sent
 
@@ -24,7 +24,7 @@ _BINDING = Kind(
 )
 
 
-async def bind(call: Call) -> Answer:
+async def bind(call: Call) -> ApiServerResponse:
     """Give the pod its node; raises ``StatusError`` 400, 404 or 409.
 
     A Binding that is posted by itself names the pod, and is admitted as what it is.
@@ -60,7 +60,7 @@ async def bind(call: Call) -> Answer:
         return Plan(value=await call.aside(value, stored.value))
 
     await change(call.server, _PODS, call.namespace, name, decide, dry_run=call.dry_run)
-    return call.answer_body(answer_success(code=201).body, 201)
+    return call.answer_body(success_response(code=201).body, 201)
 
 
 def check_bindable(pod: Object, binding: Object) -> None:

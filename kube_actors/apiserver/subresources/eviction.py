@@ -16,7 +16,7 @@ from kube_actors.apiserver.cache import Entry
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.decoding import decode_part
 from kube_actors.apiserver.objects import encode_value
-from kube_actors.apiserver.request import Answer, answer_success
+from kube_actors.apiserver.request import ApiServerResponse, success_response
 from kube_actors.apiserver.transaction import Plan, Stored, change
 from kube_actors.apiserver.verbs import (
     DeleteOptions,
@@ -44,7 +44,7 @@ _ATTEMPTS = 5
 _DISRUPTED_MAX = 2000
 
 
-async def evict(call: Call) -> Answer:
+async def evict(call: Call) -> ApiServerResponse:
     """Answer 201 when the pod goes; raises ``StatusError`` 404, 409, 429 or 500."""
     body = decode_part(call.request, _EVICTION, call.warnings)
     check_namespace(call, body)
@@ -65,7 +65,7 @@ async def evict(call: Call) -> Answer:
             # It has changed since it was looked at: perhaps it serves now.
             if error.code != 409 or options.resource_version or attempt == _ATTEMPTS - 1:
                 raise
-    return call.answer_body(answer_success(code=201).body, 201)
+    return call.answer_body(success_response(code=201).body, 201)
 
 
 async def _read(call: Call) -> Object:

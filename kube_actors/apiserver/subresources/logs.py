@@ -7,7 +7,7 @@ from datetime import datetime
 from kube_actors.actor import ActorError
 from kube_actors.api import Cause, Object, errors
 from kube_actors.apiserver.call import Call
-from kube_actors.apiserver.request import StreamAnswer
+from kube_actors.apiserver.request import StreamResponse
 from kube_actors.apiserver.subresources.kubelets import (
     container_of,
     find_pod,
@@ -17,11 +17,11 @@ from kube_actors.apiserver.subresources.kubelets import (
 from kube_actors.client import ReadLog
 
 
-async def read_log(call: Call) -> StreamAnswer:
+async def read_log(call: Call) -> StreamResponse:
     """Open the log; raises ``StatusError`` 400, 404 or 500."""
     pod = await find_pod(call)
     message = _message(call, pod)
-    return StreamAnswer(_open(call, kubelet_of(call.name, pod), message))
+    return StreamResponse(_open(call, kubelet_of(call.name, pod), message))
 
 
 def _message(call: Call, pod: Object) -> ReadLog:

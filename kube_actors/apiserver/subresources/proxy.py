@@ -27,17 +27,17 @@ from kube_actors.api import (
     with_port,
 )
 from kube_actors.apiserver.aggregation import (
-    Away,
+    BackendUnreachable,
     Response,
     exchange,
+    forwarded_headers,
     framing,
     is_websocket,
     links,
-    passed_on,
 )
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.freshness import catch_up
-from kube_actors.apiserver.request import Answer, ProxyAnswer, Relayed
+from kube_actors.apiserver.request import ApiServerResponse, ProxyResponse, Relayed
 from kube_actors.apiserver.verbs import connected
 from kube_actors.apiserver.webhooks import (
     ServiceReference,
@@ -66,7 +66,7 @@ class _Place:
     secure: bool
 
 
-async def proxy(call: Call) -> Answer | ProxyAnswer:
+async def proxy(call: Call) -> ApiServerResponse | ProxyResponse:
     """Pass a request on; raises ``StatusError`` 400, 403, 404 or 503."""
     head, _, path = call.request.path.partition(f"/{call.name}/proxy")
     await connected(call, _options(call.kind), {"path": path} if path else {})
@@ -75,19 +75,21 @@ async def proxy(call: Call) -> Answer | ProxyAnswer:
         # Relative links of the page would lead elsewhere.
         query = call.request.query.text()
         there = f"{call.request.path}/" + (f"?{query}" if query else "")
-        return Answer(301, b"", "text/plain", headers=(("location", quote(there, safe="/?&=%:")),))
+        return ApiServerResponse(
+            301, b"", "text/plain", headers=(("location", quote(there, safe="/?&=%:")),)
+        )
     await catch_up(call.server, "")
     entry = call.server.cached(call.kind).get(call.namespace, name)
     if entry is None:
         raise errors.not_found(call.kind, name)
     obj = entry.decode()
     if call.kind.plural == "nodes" and port in ("", _KUBELET_PORT):
-        return ProxyAnswer(_as_relayed(call, await _ask_kubelet(call, name, path)))
+        return ProxyResponse(_as_relayed(call, await _ask_kubelet(call, name, path)))
     found = {"pods": _of_pod, "services": _of_service, "nodes": _of_node}[call.kind.plural]
     place = found(call, obj, port)
     place = attrs.evolve(place, secure=scheme == "https")
     prefix = f"{head}/{call.name}/proxy"
-    return ProxyAnswer(_relayed(call, place, path or "/", prefix))
+    return ProxyResponse(_relayed(call, place, path or "/", prefix))
 
 
 def _options(kind: Kind) -> Kind:
@@ -187,7 +189,7 @@ def _simulated(name: str) -> errors.StatusError:
     return errors.service_unavailable(text)
 
 
-async def _ask_kubelet(call: Call, node: str, path: str) -> Answer:
+async def _ask_kubelet(call: Call, node: str, path: str) -> ApiServerResponse:
     """Answer for a kubelet, which has no HTTP of its own."""
     lists = path in ("/pods", "/pods/")
     if not lists and path not in ("/healthz", "/metrics"):
@@ -199,13 +201,13 @@ async def _ask_kubelet(call: Call, node: str, path: str) -> Answer:
         text = f"error trying to reach service: {error}"
         raise errors.service_unavailable(text) from None
     if lists:
-        return Answer(200, told.body)
+        return ApiServerResponse(200, told.body)
     assert isinstance(told, MetricsText)
-    return Answer(200, b"ok" if path == "/healthz" else told.text, "text/plain")
+    return ApiServerResponse(200, b"ok" if path == "/healthz" else told.text, "text/plain")
 
 
 @asynccontextmanager
-async def _as_relayed(call: Call, answer: Answer) -> AsyncIterator[Relayed]:
+async def _as_relayed(call: Call, answer: ApiServerResponse) -> AsyncIterator[Relayed]:
     async def body() -> AsyncGenerator[bytes, None]:
         for begin in range(0, len(answer.body), _PIECE_BYTES):
             yield answer.body[begin : begin + _PIECE_BYTES]
@@ -232,7 +234,7 @@ async def _relayed(call: Call, place: _Place, path: str, prefix: str) -> AsyncIt
             where = place.host.encode(), quote(prefix, safe=_PATH_SAFE).encode()
             async with response.relayed(call.request.method) as there:
                 headers = [
-                    (name, links.led_back(*where, value) if name == b"location" else value)
+                    (name, links.rewrite_url(*where, value) if name == b"location" else value)
                     for name, value in there.headers
                 ]
                 if there.pieces is None or not _is_page(response):
@@ -241,7 +243,7 @@ async def _relayed(call: Call, place: _Place, path: str, prefix: str) -> AsyncIt
                 headers, page = await _page(call, response, headers, there.pieces, where)
                 async with aclosing(_resumed(page, there.pieces)) as whole:
                     yield attrs.evolve(there, headers=headers, pieces=whole)
-    except Away as error:
+    except BackendUnreachable as error:
         raise errors.service_unavailable(f"error trying to reach service: {error}") from None
 
 
@@ -258,7 +260,9 @@ async def _page(
     pieces: AsyncIterator[bytes],
     where: tuple[bytes, bytes],
 ) -> tuple[_Headers, bytes]:
-    """Return HTML with rewritten links, or its unchanged beginning; raises ``Away``."""
+    """Return HTML with rewritten links, or its unchanged beginning; raises
+    ``BackendUnreachable``.
+    """
     read = bytearray()
     try:
         async for piece in pieces:
@@ -266,9 +270,9 @@ async def _page(
             if len(read) > links.PAGE_BYTES_MAX:
                 return headers, bytes(read)
     except (anyio.EndOfStream, anyio.BrokenResourceError):
-        raise Away("unexpected EOF") from None
+        raise BackendUnreachable("unexpected EOF") from None
     encoding = response.headers.get("content-encoding", "")
-    work = partial(links.page_led_back, *where, bytes(read), encoding)
+    work = partial(links.rewrite_html, *where, bytes(read), encoding)
     page = await call.server.side_thread.run(work)
     if page is None:
         return headers, bytes(read)
@@ -289,6 +293,6 @@ def _lines(call: Call, place: _Place, path: str, prefix: str) -> Iterator[bytes]
     yield f"{request.method} {target} HTTP/1.1\r\nHost: {place.host}\r\n".encode()
     yield framing(request)
     yield f"X-Forwarded-Uri: {quote(prefix + path, safe=_PATH_SAFE)}\r\n".encode()
-    yield from (b"%b: %b\r\n" % each for each in passed_on(request))
+    yield from (b"%b: %b\r\n" % each for each in forwarded_headers(request))
     yield b"\r\n"
     yield request.body

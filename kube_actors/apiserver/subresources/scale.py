@@ -19,7 +19,7 @@ from kube_actors.apiserver.decoding import check_small, decode_part, media_type
 from kube_actors.apiserver.freshness import catch_up
 from kube_actors.apiserver.objects import check_uid, check_version
 from kube_actors.apiserver.output import table_of_one
-from kube_actors.apiserver.request import Answer
+from kube_actors.apiserver.request import ApiServerResponse
 from kube_actors.apiserver.transaction import Plan, Stored, change
 from kube_actors.apiserver.verbs import (
     APPLY,
@@ -83,7 +83,7 @@ def _replaced(obj: Object, path: tuple[str, ...], value: int) -> Object:
     return {**obj, name: child}
 
 
-async def get_scale(call: Call) -> Answer:
+async def get_scale(call: Call) -> ApiServerResponse:
     """GET scale: read as fresh as a get of the workload. Raises StatusError 404."""
     call.warnings.extend(await catch_up(call.server, ""))
     entry = call.server.cached(call.kind).get(call.namespace, call.name)
@@ -97,14 +97,14 @@ async def get_scale(call: Call) -> Answer:
     return _answer(call, obj)
 
 
-def _answer(call: Call, obj: Object) -> Answer:
+def _answer(call: Call, obj: Object) -> ApiServerResponse:
     shown = scale_of(call.kind, obj)
     if call.output.style == "table":
         shown = table_of_one(call.output, SCALE, shown, call.server.clock.now(), SCALES)
     return call.answer_body(orjson.dumps(shown))
 
 
-async def update_scale(call: Call) -> Answer:
+async def update_scale(call: Call) -> ApiServerResponse:
     """PUT scale: only ``spec.replicas`` of the workload changes, guarded by a resourceVersion if
     one is given.
     """
@@ -112,7 +112,7 @@ async def update_scale(call: Call) -> Answer:
     return await _change(call, lambda scale: body)
 
 
-async def patch_scale(call: Call) -> Answer:
+async def patch_scale(call: Call) -> ApiServerResponse:
     """PATCH scale: the patch is applied to the Scale. Raises StatusError 415 for other types."""
     check_small(call.request, "Scale")
     kind = media_type(call.request.content_type)
@@ -128,7 +128,7 @@ async def patch_scale(call: Call) -> Answer:
     raise errors.unsupported_media_type((*PATCH_TYPES, APPLY))
 
 
-async def _apply(call: Call) -> Answer:
+async def _apply(call: Call) -> ApiServerResponse:
     wanted = configuration(call, SCALE)
     force = bool(call.request.query.flag("force"))
 
@@ -148,7 +148,7 @@ async def _apply(call: Call) -> Answer:
     return await _changed(call, decide)
 
 
-async def _change(call: Call, edit: Callable[[Object], Any]) -> Answer:
+async def _change(call: Call, edit: Callable[[Object], Any]) -> ApiServerResponse:
     async def decide(stored: Stored) -> Plan | None:
         await call.prepare(stored.value)
         old = call.served(stored)
@@ -178,7 +178,9 @@ def _shown(call: Call) -> Call:
     return attrs.evolve(call, shown=partial(scale_of, call.kind))
 
 
-async def _changed(call: Call, decide: Callable[[Stored], Awaitable[Plan | None]]) -> Answer:
+async def _changed(
+    call: Call, decide: Callable[[Stored], Awaitable[Plan | None]]
+) -> ApiServerResponse:
     stored = await change(
         call.server, call.storage, call.namespace, call.name, decide, dry_run=call.dry_run
     )

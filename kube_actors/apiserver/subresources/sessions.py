@@ -12,7 +12,7 @@ from kube_actors.actor import ActorError, Blob, StreamReader
 from kube_actors.api import Kind, Object, errors
 from kube_actors.apiserver.auth import Attributes
 from kube_actors.apiserver.call import Call
-from kube_actors.apiserver.request import Talk, TalkAnswer
+from kube_actors.apiserver.request import SessionResponse, StreamingSession
 from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.subresources.kubelets import (
     container_of,
@@ -29,7 +29,7 @@ from kube_actors.client import (
     SessionOpened,
     SessionOutput,
     SessionSize,
-    say,
+    send_to_session,
 )
 
 _STREAMS = ("stdin", "stdout", "stderr", "tty")
@@ -52,18 +52,18 @@ _ATTACH = _kind("PodAttachOptions", **_OPTIONS)
 _FORWARD = _kind("PodPortForwardOptions", ports={"type": "array", "items": {"type": "integer"}})
 
 
-async def execute(call: Call) -> TalkAnswer:
+async def execute(call: Call) -> SessionResponse:
     """Run a command in a container; raises ``StatusError`` 400, 403 or 404."""
     command = call.request.query.all("command")
     return await _open(call, _EXEC, {"command": list(command)} if command else {})
 
 
-async def attach(call: Call) -> TalkAnswer:
+async def attach(call: Call) -> SessionResponse:
     """Attach to a container's main process; raises ``StatusError`` 400, 403 or 404."""
     return await _open(call, _ATTACH, {})
 
 
-async def forward(call: Call) -> TalkAnswer:
+async def forward(call: Call) -> SessionResponse:
     """Connect to ports of a pod; raises ``StatusError`` 400, 403 or 404."""
     await _authorize(call)
     asked = ",".join(call.request.query.all("ports")).replace(",", " ").split()
@@ -74,7 +74,7 @@ async def forward(call: Call) -> TalkAnswer:
     pod = await find_pod(call)
     talk = partial(_talk, call.server, kubelet_of(call.name, pod))
     message = partial(OpenSession, call.namespace, call.name, "", uid=pod["metadata"]["uid"])
-    return TalkAnswer(
+    return SessionResponse(
         talk(message(only_look=True)),
         talk(message(only_look=True)),
         dial=lambda port: talk(message(stdin=True, stdout=True, port=_port(port))),
@@ -93,7 +93,7 @@ async def _authorize(call: Call) -> None:
     await call.server.authorizer.authorize(call.user, asked, call.server.read_index.wait)
 
 
-async def _open(call: Call, kind: Kind, options: Object) -> TalkAnswer:
+async def _open(call: Call, kind: Kind, options: Object) -> SessionResponse:
     server, query = call.server, call.request.query
     await _authorize(call)
     streams = tuple(each for each in _STREAMS if query.flag(each))
@@ -119,16 +119,18 @@ async def _open(call: Call, kind: Kind, options: Object) -> TalkAnswer:
     )
     kubelet = kubelet_of(call.name, pod)
     look = _talk(server, kubelet, message(only_look=True))
-    return TalkAnswer(_talk(server, kubelet, message()), look, streams)
+    return SessionResponse(_talk(server, kubelet, message()), look, streams)
 
 
 @asynccontextmanager
-async def _talk(server: Server, kubelet: str, message: OpenSession) -> AsyncIterator[Talk]:
+async def _talk(
+    server: Server, kubelet: str, message: OpenSession
+) -> AsyncIterator[StreamingSession]:
     try:
         async with server.open_stream(kubelet, message) as stream:
             opened = await anext(stream)
             assert isinstance(opened, SessionOpened)
-            yield KubeletTalk(server, kubelet, stream, opened.number, message.port)
+            yield KubeletSession(server, kubelet, stream, opened.number, message.port)
     except KubeletRefused as error:
         code, reason = (404, "NotFound") if error.reason == "NotFound" else (500, "")
         raise errors.StatusError(code, reason, error.text, None) from error
@@ -138,7 +140,7 @@ async def _talk(server: Server, kubelet: str, message: OpenSession) -> AsyncIter
         raise errors.StatusError(500, "", text, None) from error
 
 
-class KubeletTalk:
+class KubeletSession:
     """The apiserver's side of one kubelet session."""
 
     def __init__(
@@ -202,5 +204,5 @@ class KubeletTalk:
 
     async def _say(self, said: SessionInput | SessionSize) -> None:
         # How the session has ended is for its output to say.
-        if not (self._over or await say(self._open, said, self._stream)):
+        if not (self._over or await send_to_session(self._open, said, self._stream)):
             self._over = True

@@ -16,7 +16,7 @@ from kube_actors.apiserver.admission import restrict_token
 from kube_actors.apiserver.auth import Attributes, audiences, service_account_claims
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.decoding import decode_part
-from kube_actors.apiserver.request import Answer
+from kube_actors.apiserver.request import ApiServerResponse
 from kube_actors.apiserver.verbs import changed_as_sent, judged_as_sent
 
 _KIND = Kind(
@@ -33,7 +33,7 @@ _MOUNTED_S, _EXTENDED_S = 3607, 365 * 24 * 3600
 _BINDABLE = {"Pod": "pods", "Secret": "secrets", "Node": "nodes"}
 
 
-async def request_token(call: Call) -> Answer:
+async def request_token(call: Call) -> ApiServerResponse:
     """Answer 201 with the token in the status; raises ``StatusError`` 400, 403, 404, 409 or 422."""
     server = call.server
     signer = server.tokens.signer

@@ -27,7 +27,7 @@ _TRIES = 256
 
 
 @attrs.frozen
-class Placed:
+class TxnAdditions:
     """Guards and writes to add to the object's transaction; ``reads`` are for its failure."""
 
     guards: tuple[Compare, ...] = ()
@@ -35,7 +35,7 @@ class Placed:
     reads: tuple[Range, ...] = ()
 
 
-NOTHING = Placed()
+NOTHING = TxnAdditions()
 
 
 def _is_service(call: "Call") -> bool:
@@ -51,12 +51,12 @@ def _ip_key(ip: str) -> bytes:
     return object_key(_GROUP, _PLURAL, "", ip)
 
 
-def on_create(call: "Call", obj: Object) -> Placed:
+def on_create(call: "Call", obj: Object) -> TxnAdditions:
     """Allocate a new Service's addresses and ports, in place; raises ``StatusError`` 422."""
     return _place(call, obj, {}) if _is_service(call) else NOTHING
 
 
-def on_update(call: "Call", new: Object, old: Object) -> Placed:
+def on_update(call: "Call", new: Object, old: Object) -> TxnAdditions:
     """Allocate and release for a changed Service, in place; raises ``StatusError`` 422."""
     if not _is_service(call) or call.target.subresource:
         return NOTHING
@@ -98,7 +98,7 @@ def _ports(spec: dict[str, Any]) -> list[int]:
     return list(dict.fromkeys(filter(None, (*found, spec.get("healthCheckNodePort")))))
 
 
-def _place(call: "Call", new: Object, old: Object) -> Placed:
+def _place(call: "Call", new: Object, old: Object) -> TxnAdditions:
     before = old.get("spec") or {}
     spec = dict(new.get("spec") or {})
     guards: list[Compare] = []
@@ -119,7 +119,7 @@ def _place(call: "Call", new: Object, old: Object) -> Placed:
     writes.extend(Put(port_key(port), owner) for port in added)
     writes.extend(DeleteRange(_ip_key(ip)) for ip in had_ips if ip not in _ips(spec))
     writes.extend(DeleteRange(port_key(port)) for port in had_ports if port not in kept)
-    return Placed(tuple(guards), tuple(writes))
+    return TxnAdditions(tuple(guards), tuple(writes))
 
 
 def port_guards(ports: list[int], revision: int) -> list[Compare]:

@@ -12,7 +12,7 @@ from kube_actors.api import errors
 from kube_actors.apiserver.cache import Entry
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.objects import encode_value, object_key
-from kube_actors.apiserver.request import Answer, AnyAnswer
+from kube_actors.apiserver.request import AnyAnswer, ApiServerResponse
 from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.verbs.lists import Page, answer_list
 from kube_actors.apiserver.verbs.reads import selection
@@ -29,7 +29,7 @@ async def list_components(call: Call) -> AnyAnswer:
     return answer_list(call, Page(found, call.server.cache.revision))
 
 
-async def get_component(call: Call) -> Answer:
+async def get_component(call: Call) -> ApiServerResponse:
     """Answer one part; raises ``StatusError`` 404."""
     for entry in await _entries(call):
         if entry.name == call.name:

@@ -15,7 +15,7 @@ from kube_actors.apiserver.auth import Attributes
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.decoding import decode_object
 from kube_actors.apiserver.objects import generate_name, object_key, rules
-from kube_actors.apiserver.request import Answer
+from kube_actors.apiserver.request import ApiServerResponse
 from kube_actors.apiserver.transaction import (
     Stored,
     absent,
@@ -29,7 +29,7 @@ from kube_actors.apiserver.transaction import (
 from kube_actors.apiserver.verbs import admission as admitting
 from kube_actors.apiserver.verbs import allocation, escalation, field_manager
 from kube_actors.apiserver.verbs.admission import resource_quota
-from kube_actors.apiserver.verbs.allocation import Placed
+from kube_actors.apiserver.verbs.allocation import TxnAdditions
 from kube_actors.store.messages import Compare, InvalidRequest, Put, Range, Ranged, Txn, TxnDone
 
 _ATTEMPTS = 8
@@ -37,7 +37,7 @@ _ATTEMPTS_CONTENDED = 64
 """Where an address, a port or a quota was taken first: each failure has let somebody else pass."""
 
 
-async def create(call: Call) -> Answer:
+async def create(call: Call) -> ApiServerResponse:
     """Answer 201 with the object; raises ``StatusError``."""
     obj = await call.aside(partial(decode_object, call.request, call.kind, call.warnings))
     stored = await create_object(call, obj)
@@ -182,9 +182,9 @@ async def _commit(
     call: Call,
     key: bytes,
     namespace: tuple[Compare, ...],
-    placed: Placed,
+    placed: TxnAdditions,
     value: bytes,
-    charge: Placed,
+    charge: TxnAdditions,
 ) -> TxnDone:
     guards = (*namespace, *placed.guards, *charge.guards)
     return await transact(

@@ -15,7 +15,7 @@ from kube_actors.api.strategy import graceful_deletion_s
 from kube_actors.apiserver.admission import refuse_immortal, restrict_delete
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.custom import DEFINITIONS
-from kube_actors.apiserver.request import Answer, AnyAnswer, answer_success
+from kube_actors.apiserver.request import AnyAnswer, ApiServerResponse, success_response
 from kube_actors.apiserver.transaction import Plan, Stored, change
 from kube_actors.apiserver.verbs import admission, allocation
 from kube_actors.apiserver.verbs.admission import resource_quota
@@ -33,7 +33,7 @@ _JOB_WARNING = (
 )
 
 
-async def delete(call: Call) -> Answer:
+async def delete(call: Call) -> ApiServerResponse:
     """Delete an object and return it or a Status; raises ``StatusError``."""
     options = _options(call)
     if call.kind.plural == "namespaces" and not call.kind.group:
@@ -43,7 +43,7 @@ async def delete(call: Call) -> Answer:
         metadata = stored.decode()["metadata"]
         details = {"name": call.name, "group": call.kind.group, "kind": call.kind.plural}
         details["uid"] = metadata.get("uid", "")
-        answer = answer_success({key: value for key, value in details.items() if value})
+        answer = success_response({key: value for key, value in details.items() if value})
         return call.answer_body(answer.body)
     return call.answer(stored, 202 if options.cascades and not gone else 200)
 

@@ -43,7 +43,7 @@ class _Unknown(Exception):
         self.obj, self.api_version = obj, api_version
 
 
-async def told(call: Call, work: Callable[[Convert], T], stored: bytes = b"") -> T:
+async def run_with_conversion(call: Call, work: Callable[[Convert], T], stored: bytes = b"") -> T:
     """Run pure ``work`` that converts objects of the call's kind to other versions.
 
     If a conversion needs a webhook, it is called and ``work`` is rerun. Exceptions of ``work``

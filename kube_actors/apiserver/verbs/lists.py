@@ -18,7 +18,13 @@ from kube_actors.apiserver.cache import Entry
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.objects import encode_token
 from kube_actors.apiserver.output import PROTOBUF, partial, recorded, table
-from kube_actors.apiserver.request import JSON, YAML, Answer, KeptPieces, PiecesAnswer
+from kube_actors.apiserver.request import (
+    JSON,
+    YAML,
+    ApiServerResponse,
+    BufferedChunks,
+    ChunkedResponse,
+)
 from kube_actors.apiserver.transaction import Stored
 
 PIECE_BYTES = 64 * 1024
@@ -38,7 +44,7 @@ class Page:
     remaining: int | None = None
 
 
-def answer_list(call: Call, page: Page) -> Answer | PiecesAnswer:
+def answer_list(call: Call, page: Page) -> ApiServerResponse | ChunkedResponse:
     """Answer a page in the caller's form: at once when it is short, else in pieces."""
     pieces = _pieces(call, page)
     first = next(pieces)
@@ -47,15 +53,15 @@ def answer_list(call: Call, page: Page) -> Answer | PiecesAnswer:
         return call.answer_body(first)
     held, warnings = _held_bytes(page), recorded(call.warnings)
     if call.output.media != YAML:
-        return PiecesAnswer(chain((first, second), pieces), held, JSON, warnings)
+        return ChunkedResponse(chain((first, second), pieces), held, JSON, warnings)
 
     async def rewrite(piece: bytes) -> bytes:
         return await call.server.side_thread.run(lambda: _as_yaml(piece))
 
-    return PiecesAnswer(_closed(call, page), held, YAML, warnings, rewrite=rewrite)
+    return ChunkedResponse(_closed(call, page), held, YAML, warnings, rewrite=rewrite)
 
 
-async def answer_stored(call: Call, page: Page) -> Answer | PiecesAnswer:
+async def answer_stored(call: Call, page: Page) -> ApiServerResponse | ChunkedResponse:
     """Answer a page of a kind that is stored, which may have a protobuf.
 
     That begins with its length, so it is made at once, while others run. What there is no room to
@@ -69,7 +75,7 @@ async def answer_stored(call: Call, page: Page) -> Answer | PiecesAnswer:
         return protobuf.message({**head, "items": orjson.loads(b"[%b]" % encode(batch))})
 
     first = protobuf.message({**head, "metadata": _metadata(page)})
-    kept, others, size, count = KeptPieces(), call.server.kept_lists, len(first), 0
+    kept, others, size, count = BufferedChunks(), call.server.kept_lists, len(first), 0
     others.add(kept)
     for count, piece in enumerate(map(binary, _batches(page.entries)), 1):
         size += len(piece)
@@ -80,13 +86,15 @@ async def answer_stored(call: Call, page: Page) -> Answer | PiecesAnswer:
         await anyio.lowlevel.checkpoint()
     first = protobuf.envelope_head(head["apiVersion"], head["kind"], size) + first
     if count <= 1:
-        return Answer(200, b"".join((first, *kept.pieces)), PROTOBUF, recorded(call.warnings))
+        return ApiServerResponse(
+            200, b"".join((first, *kept.pieces)), PROTOBUF, recorded(call.warnings)
+        )
     again = map(binary, islice(_batches(page.entries), len(kept.pieces), None))
     pieces = chain((first,), _given_away(kept), again)
-    return PiecesAnswer(pieces, _held_bytes(page) + kept.size, PROTOBUF, recorded(call.warnings))
+    return ChunkedResponse(pieces, _held_bytes(page) + kept.size, PROTOBUF, recorded(call.warnings))
 
 
-def _given_away(kept: KeptPieces) -> Iterator[bytes]:
+def _given_away(kept: BufferedChunks) -> Iterator[bytes]:
     while kept.pieces:
         yield kept.pieces.popleft()
 

@@ -24,7 +24,7 @@ from kube_actors.apiserver.objects import (
     resource_prefix,
     split_key,
 )
-from kube_actors.apiserver.request import Answer, AnyAnswer
+from kube_actors.apiserver.request import AnyAnswer, ApiServerResponse
 from kube_actors.apiserver.transaction import Stored
 from kube_actors.apiserver.verbs.list_options import check_list
 from kube_actors.apiserver.verbs.lists import Page, answer_stored
@@ -41,7 +41,7 @@ _CONTINUE_EXPIRED = (
 )
 
 
-async def get(call: Call) -> Answer:
+async def get(call: Call) -> ApiServerResponse:
     """Answer one object; raises ``StatusError`` 404."""
     call.warnings.extend(await catch_up(call.server, call.request.query.get("resourceVersion")))
     call.confirm_kind()

@@ -12,17 +12,17 @@ from kube_actors.apiserver.apply_cache import digest
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.decoding import field_validation, structured
 from kube_actors.apiserver.objects import check_versions, rules
-from kube_actors.apiserver.request import Answer
+from kube_actors.apiserver.request import ApiServerResponse
 from kube_actors.apiserver.transaction import Plan, Stored, change
 from kube_actors.apiserver.verbs import escalation
 from kube_actors.apiserver.verbs.creation import create_instead
-from kube_actors.apiserver.verbs.field_manager import told, writer
+from kube_actors.apiserver.verbs.field_manager import run_with_conversion, writer
 from kube_actors.apiserver.verbs.updates import checked_name, plan_change
 
 _ATTEMPTS = 8
 
 
-async def apply(call: Call) -> Answer:
+async def apply(call: Call) -> ApiServerResponse:
     """Answer 200 with the object, 201 if it is new; raises ``StatusError``."""
     by, intents = writer(call), call.server.intents
     terms = (call.request.path, call.request.query.text(), by.manager)
@@ -46,7 +46,7 @@ async def apply(call: Call) -> Answer:
             return old, old if is_same(call.kind, old, new) and not call.warnings else new
 
         await call.prepare(stored.value)
-        old, new = await told(call, merged, stored.value)
+        old, new = await run_with_conversion(call, merged, stored.value)
         if new is old:
             intents.meet(intent, stored.revision, call.pins)
         check_versions(call.kind, new, old, patched=True)
@@ -72,7 +72,7 @@ async def apply(call: Call) -> Answer:
 
 
 async def _create(call: Call, wanted: Object) -> Stored:
-    new = await told(call, partial(_applied, call, None, wanted, writer(call)))
+    new = await run_with_conversion(call, partial(_applied, call, None, wanted, writer(call)))
     if uid := new["metadata"].get("uid"):
         detail = (
             f"uid mismatch: the provided object specified uid {uid}, and no existing object was "

@@ -24,7 +24,7 @@ from kube_actors.apiserver.objects import (
     may_create_on_update,
     rules,
 )
-from kube_actors.apiserver.request import Answer
+from kube_actors.apiserver.request import ApiServerResponse
 from kube_actors.apiserver.transaction import Plan, Stored, change
 from kube_actors.apiserver.verbs import admission as admitting
 from kube_actors.apiserver.verbs import allocation, escalation, field_manager
@@ -34,7 +34,7 @@ from kube_actors.apiserver.verbs.deletion import delete_now, finished
 from kube_actors.apiserver.verbs.options import PATCH_TYPES
 
 
-async def update(call: Call) -> Answer:
+async def update(call: Call) -> ApiServerResponse:
     """Answer 200 with the new object; raises ``StatusError``."""
     given = await call.aside(partial(decode_object, call.request, call.kind, call.warnings))
     checked_name(call, given)
@@ -81,7 +81,9 @@ async def plan_update(call: Call, given: Object, old: Object, stored: bytes) -> 
     ``stored`` is ``old`` as it is stored.
     """
     tracked = partial(_tracked, call, given, old, field_manager.writer(call))
-    return await plan_change(call, await field_manager.told(call, tracked, stored), old, stored)
+    return await plan_change(
+        call, await field_manager.run_with_conversion(call, tracked, stored), old, stored
+    )
 
 
 def _tracked(call: Call, given: Object, old: Object, writer: Writer, convert: Convert) -> Object:
@@ -137,7 +139,7 @@ async def plan_change(call: Call, given: Object, old: Object, stored: bytes) -> 
     )
 
 
-async def patch(call: Call) -> Answer:
+async def patch(call: Call) -> ApiServerResponse:
     """Answer 200 with the patched object; raises ``StatusError``."""
     apply = await call.aside(partial(patcher, call))
     await escalation.catch_up(call)

@@ -16,7 +16,7 @@ from kube_actors.apiserver.cache import Entry
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.freshness import catch_up
 from kube_actors.apiserver.objects import encode_value, object_key
-from kube_actors.apiserver.request import Answer, AnyAnswer
+from kube_actors.apiserver.request import AnyAnswer, ApiServerResponse
 from kube_actors.apiserver.server import Server
 from kube_actors.apiserver.verbs.lists import Page, answer_list
 from kube_actors.apiserver.verbs.reads import selection
@@ -34,7 +34,7 @@ async def list_usage(call: Call) -> AnyAnswer:
     return answer_list(call, Page(await _entries(call), call.server.cache.revision))
 
 
-async def get_usage(call: Call) -> Answer:
+async def get_usage(call: Call) -> ApiServerResponse:
     """Answer what one node or pod uses; raises ``StatusError`` 404 if nobody knows."""
     for entry in await _entries(call):
         return call.answer_body(call.form().encode(entry.value, entry.revision))

@@ -1,15 +1,15 @@
 """watch: from the present state or from a revision, over the watch cache."""
 
 from kube_actors.api import errors
-from kube_actors.apiserver.cache import Bookmark, Refusal, Watcher
+from kube_actors.apiserver.cache import Bookmark, ErrorWatcher, Watcher
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.freshness import catch_up, parse_revision
-from kube_actors.apiserver.request import WatchAnswer
+from kube_actors.apiserver.request import WatchResponse
 from kube_actors.apiserver.verbs.list_options import wants_initial_events
 from kube_actors.apiserver.verbs.reads import selection
 
 
-async def watch(call: Call) -> WatchAnswer:
+async def watch(call: Call) -> WatchResponse:
     """Open a watch; raises ``StatusError`` 400, 422 or 504, and 410 for a view.
 
     Others learn by the first event that their revision is too old, as from kube-apiserver.
@@ -31,7 +31,7 @@ async def watch(call: Call) -> WatchAnswer:
     if initial and bookmarks:
         end = Bookmark(call.kind.api_version, call.kind.kind, revision, True)
     form = call.stream_form()
-    watcher: Watcher | Refusal
+    watcher: Watcher | ErrorWatcher
     try:
         watcher = resource.watch(
             chosen,
@@ -44,8 +44,8 @@ async def watch(call: Call) -> WatchAnswer:
     except errors.StatusError as error:
         if call.output.style == "stored":
             raise
-        watcher = Refusal(error)
-    return WatchAnswer(
+        watcher = ErrorWatcher(error)
+    return WatchResponse(
         watcher,
         float(timeout_s or server.config.watch_timeout_s),
         call.output.stream_type,

@@ -16,7 +16,7 @@ from kube_actors.apiserver.webhooks.endpoints import (
     is_simulated,
     slices_of,
 )
-from kube_actors.apiserver.webhooks.failures import WebhookFailed, told
+from kube_actors.apiserver.webhooks.failures import WebhookFailed, describe_connection_error
 from kube_actors.apiserver.webhooks.hook import Hook, ServiceReference
 from kube_actors.apiserver.webhooks.simulated import SimulatedBackend, WebhookScript
 
@@ -32,5 +32,5 @@ __all__ = [
     "endpoints",
     "is_simulated",
     "slices_of",
-    "told",
+    "describe_connection_error",
 ]

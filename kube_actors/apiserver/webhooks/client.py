@@ -15,7 +15,7 @@ from kube_actors.api import errors
 from kube_actors.api.manifest import decode_yaml
 from kube_actors.apiserver.cache import WatchCache
 from kube_actors.apiserver.webhooks.endpoints import endpoint_of
-from kube_actors.apiserver.webhooks.failures import WebhookFailed, told
+from kube_actors.apiserver.webhooks.failures import WebhookFailed, describe_connection_error
 from kube_actors.apiserver.webhooks.hook import Hook
 from kube_actors.apiserver.webhooks.simulated import SimulatedBackend
 from kube_actors.network import HttpConnection, MalformedResponse, StaleConnection
@@ -131,7 +131,7 @@ class WebhookClient:
             anyio.BrokenResourceError,
             anyio.ClosedResourceError,
         ) as error:
-            raise WebhookFailed(told(error, host, port)) from None
+            raise WebhookFailed(describe_connection_error(error, host, port)) from None
 
     async def _ask(self, connection: HttpConnection, request: bytes) -> Reply:
         await connection.request(request)

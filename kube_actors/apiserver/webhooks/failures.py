@@ -24,7 +24,7 @@ class WebhookFailed(Exception):
         self.code = code
 
 
-def told(error: BaseException, host: str, port: int) -> str:
+def describe_connection_error(error: BaseException, host: str, port: int) -> str:
     """Return Go's error message for a failed connection to ``host`` and ``port``."""
     if isinstance(error, ssl.SSLCertVerificationError):
         return f"tls: failed to verify certificate: x509: {_certificate(error, host)}"

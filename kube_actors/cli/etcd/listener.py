@@ -20,7 +20,7 @@ from kube_actors.cluster.etcd import (
     serve_endpoint,
     serve_members,
 )
-from kube_actors.cluster.processes import PkiRefused
+from kube_actors.cluster.processes import PkiError
 from kube_actors.store import member_address
 from kube_actors.store.messages import ROOT
 
@@ -66,7 +66,7 @@ async def serve_cluster(
                 cluster.actor, masters, listen, tls=tls, cluster_id=cluster_id, name="master"
             )
             urls = await stack.enter_async_context(served)
-        except (CannotListen, PkiRefused) as error:
+        except (CannotListen, PkiError) as error:
             raise click.ClickException(str(error)) from None
         yield usage_lines(urls, directory if listen.secure else None)
 

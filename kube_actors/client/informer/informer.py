@@ -16,13 +16,13 @@ import anyio
 import orjson
 from attrs import frozen
 
-from kube_actors.actor import ActorError, Blob, Parking
+from kube_actors.actor import ActorError, Blob, WaitQueue
 from kube_actors.actor.loop import Timers
 from kube_actors.api import Kind, Object, StatusError, from_status
 from kube_actors.client.backoff import Backoff
 from kube_actors.client.client import Client
 from kube_actors.client.informer.record import Record, record_of
-from kube_actors.client.informer.view import Key, View
+from kube_actors.client.informer.view import Indexer, Key
 from kube_actors.client.messages import STORED, WatchBatch, WatchEvent
 from kube_actors.client.watch import INITIAL_EVENTS_END, Watch
 
@@ -54,7 +54,7 @@ class InformerStatistics:
     resource_version: int
 
 
-class _Patience:
+class _IdleTimeout:
     """Idle timeout for a watch. A server that sends not even bookmarks has lost the store."""
 
     __slots__ = ("_timer", "_timers", "_watch", "heard_s", "lost")
@@ -63,7 +63,7 @@ class _Patience:
         self._timers, self._watch = timers, watch
         self.heard_s, self.lost = timers.now(), False
 
-    def __enter__(self) -> "_Patience":
+    def __enter__(self) -> "_IdleTimeout":
         self._timer = self._timers.after(_IDLE_MAX_S, self._look)
         return self
 
@@ -117,7 +117,7 @@ class Informer(Generic[T]):
         self._namespace = namespace
         self._label_selector = label_selector
         self._field_selector = field_selector
-        self._view: View[T] = View(indexes or {})
+        self._view: Indexer[T] = Indexer(indexes or {})
         self._keep_stored = keep_stored
         self._stored: dict[Key, Record] = {}
         self._handlers: list[Handler[T]] = []
@@ -186,7 +186,7 @@ class Informer(Generic[T]):
         self._handlers.append(handler)
 
     async def run(
-        self, synced: Callable[[], None] | None = None, parking: Parking | None = None
+        self, synced: Callable[[], None] | None = None, parking: WaitQueue | None = None
     ) -> None:
         """Keep the cache up to date until cancelled.
 
@@ -222,7 +222,7 @@ class Informer(Generic[T]):
             return len(self._client.door.apiservers) == 1
         return error.code == 410 or error.code in _UNWATCHABLE
 
-    async def _watch_once(self, backoff: Backoff, parking: Parking | None) -> None:
+    async def _watch_once(self, backoff: Backoff, parking: WaitQueue | None) -> None:
         """Watch until the server ends it, it falls silent, or it fails."""
         taking_stock = self._revision == 0
         if taking_stock:
@@ -246,7 +246,7 @@ class Informer(Generic[T]):
         if parking is not None:
             watch.stream.wait_in(parking)
         timers = self._client.actor.runtime.timers
-        with _Patience(timers, watch) as patience:
+        with _IdleTimeout(timers, watch) as patience:
             began_s, empty = timers.now(), True
             async with watch:
                 while True:

@@ -12,7 +12,7 @@ Key = tuple[str, str]
 IndexFunction = Callable[[T], Iterable[str]]
 
 
-class View(Generic[T]):
+class Indexer(Generic[T]):
     """An indexed collection of objects, keyed by (namespace, name)."""
 
     def __init__(self, indexes: Mapping[str, IndexFunction[T]]) -> None:

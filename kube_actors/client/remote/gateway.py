@@ -27,7 +27,7 @@ from kube_actors.client.messages import ApiRefused, ApiRequest, ApiResponse, Log
 from kube_actors.client.remote.access import find_access
 from kube_actors.client.remote.transport import Transport, closing, is_proxied, refusal
 from kube_actors.client.remote.watches import relay_watch
-from kube_actors.client.transport import Door
+from kube_actors.client.transport import FailoverTransport
 
 _ADDRESS = Address("apiserver/remote")
 _LOOK_S = 5.0
@@ -66,7 +66,7 @@ async def connect(kubeconfig: str | Path | None = None, context: str = "") -> As
             root.start(Child(_ADDRESS, partial(_serve, transport)))
             # No patience: the transport has made the retries that the server asked for.
             times = {"attempt_s": _REQUEST_S, "write_s": _REQUEST_S, "patience_s": 0.0}
-            door = Door(
+            door = FailoverTransport(
                 actor, (_ADDRESS,), "system:admin", ("system:masters",), metrics=None, **times
             )
             yield Client(actor, (_ADDRESS,), door=door, namespace=access.config.namespace)

@@ -17,7 +17,7 @@ from kube_actors.actor import Blob, Delivery
 from kube_actors.api import StatusError, errors
 from kube_actors.client.messages import STORED, ApiRefused, ApiRequest, ApiResponse
 from kube_actors.client.remote.access import Access
-from kube_actors.client.streaming import is_passed_on
+from kube_actors.client.streaming import is_forwarded_header
 from kube_actors.client.transport import status_of
 from kube_actors.kubeconfig import BadKubeconfig, without_password
 from kube_actors.serialization import trusting
@@ -131,7 +131,7 @@ class Transport:
         if not is_proxied(request):
             own[b"content-type"] = request.content_type.encode()
         given = ((name.lower().encode(), value.encode()) for name, value in request.headers)
-        own |= {name: value for name, value in given if is_passed_on(name, value)}
+        own |= {name: value for name, value in given if is_forwarded_header(name, value)}
         return self.http.build_request(
             request.method,
             quote(request.path, safe="/:"),

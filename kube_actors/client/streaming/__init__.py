@@ -4,8 +4,8 @@ This package has the session messages, the SPDY framing and the client side.
 """
 
 from kube_actors.client.streaming import spdy
-from kube_actors.client.streaming.pods import PodTalks
-from kube_actors.client.streaming.proxied import OF_ONE_HOP, ProxyResponse, is_passed_on
+from kube_actors.client.streaming.pods import PodStreaming
+from kube_actors.client.streaming.proxied import OF_ONE_HOP, ProxyResponse, is_forwarded_header
 from kube_actors.client.streaming.sessions import (
     OpenSession,
     SessionEnded,
@@ -13,7 +13,7 @@ from kube_actors.client.streaming.sessions import (
     SessionOpened,
     SessionOutput,
     SessionSize,
-    say,
+    send_to_session,
 )
 from kube_actors.client.streaming.stream import PodStream
 
@@ -21,14 +21,14 @@ __all__ = [
     "OF_ONE_HOP",
     "OpenSession",
     "PodStream",
-    "PodTalks",
+    "PodStreaming",
     "ProxyResponse",
     "SessionEnded",
     "SessionInput",
     "SessionOpened",
     "SessionOutput",
     "SessionSize",
-    "is_passed_on",
-    "say",
+    "is_forwarded_header",
+    "send_to_session",
     "spdy",
 ]

@@ -11,7 +11,7 @@ from anyio.to_thread import run_sync
 
 from kube_actors.actor.loop import only
 from kube_actors.client.streaming.archives import PIECE_BYTES, packed, unpack
-from kube_actors.client.streaming.shielding import seen_through
+from kube_actors.client.streaming.shielding import run_shielded
 from kube_actors.client.streaming.stream import PodStream
 
 Begin = Callable[[Sequence[str], bool], AbstractAsyncContextManager[PodStream]]
@@ -20,7 +20,9 @@ Begin = Callable[[Sequence[str], bool], AbstractAsyncContextManager[PodStream]]
 _COMPLAINT_BYTES_MAX = 4096
 
 
-async def completed(begin: Begin, command: Sequence[str], stdin: bytes) -> CompletedProcess[bytes]:
+async def run_to_completion(
+    begin: Begin, command: Sequence[str], stdin: bytes
+) -> CompletedProcess[bytes]:
     """Run a command and capture its stdout and stderr."""
     said: dict[str, list[bytes]] = {"stdout": [], "stderr": []}
 
@@ -33,10 +35,10 @@ async def completed(begin: Begin, command: Sequence[str], stdin: bytes) -> Compl
 
 
 async def copy_in(begin: Begin, source: Path, target: str) -> None:
-    """See ``PodTalks.copy_to``."""
+    """See ``PodStreaming.copy_to``."""
     directory, name = _split(target + source.name if target.endswith("/") else target)
     with closing(packed(source, name)) as pieces:
-        first = await seen_through(lambda: run_sync(next, pieces, b""))
+        first = await run_shielded(lambda: run_sync(next, pieces, b""))
 
         async def feed(stream: PodStream) -> None:
             piece = first
@@ -48,7 +50,7 @@ async def copy_in(begin: Begin, source: Path, target: str) -> None:
 
 
 async def copy_out(begin: Begin, source: str, target: Path) -> None:
-    """See ``PodTalks.copy_from``."""
+    """See ``PodStreaming.copy_from``."""
     directory, name = _split(source)
     beside = target if await anyio.Path(target).is_dir() else target.parent
     gathered = bytearray()
@@ -63,7 +65,7 @@ async def copy_out(begin: Begin, source: str, target: Path) -> None:
 
         await _tar(begin, ["-chf", "-", "-C", directory, f"./{name}"], keep=keep)
         await keep(b"")
-        await seen_through(lambda: run_sync(unpack, archive, name, target))
+        await run_shielded(lambda: run_sync(unpack, archive, name, target))
 
 
 def _split(path: str) -> tuple[str, str]:

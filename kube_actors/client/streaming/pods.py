@@ -18,10 +18,10 @@ from kube_actors.api import BUILTIN, Object, StatusError, errors
 from kube_actors.client.conditions import Condition
 from kube_actors.client.messages import ApiRequest
 from kube_actors.client.paths import object_path
-from kube_actors.client.streaming.commands import Begin, completed, copy_in, copy_out
+from kube_actors.client.streaming.commands import Begin, copy_in, copy_out, run_to_completion
 from kube_actors.client.streaming.proxied import ProxyResponse, proxied
-from kube_actors.client.streaming.shielding import seen_through
-from kube_actors.client.streaming.stream import PodStream, open_stream, opened
+from kube_actors.client.streaming.shielding import run_shielded
+from kube_actors.client.streaming.stream import PodStream, open_api_stream, open_stream
 from kube_actors.client.transport import status_of
 from kube_actors.client.verbs import Query, Verbs, query_of
 from kube_actors.client.waiting import wait_for
@@ -30,7 +30,7 @@ _ON_ITS_WAY = (None, "ContainerCreating", "PodInitializing")
 _REMOVE_S = 5.0
 
 
-class PodTalks(ABC):
+class PodStreaming(ABC):
     """Mixin with the pod streaming methods: logs, exec, copy, port-forward and HTTP proxy."""
 
     @property
@@ -91,7 +91,7 @@ class PodTalks(ABC):
         path = _path(namespace, pod, "log")
         request = ApiRequest("GET", path, (*query, ("follow", "true")), accept="*/*")
         async with (
-            opened(self._api.door, request) as chunks,
+            open_api_stream(self._api.door, request) as chunks,
             aclosing(bytes(each.data) async for each in chunks) as pieces,
         ):
             yield pieces
@@ -120,7 +120,7 @@ class PodTalks(ABC):
         Raises:
             TypeError: ``command`` is a single string.
         """
-        return await completed(self._begin(namespace, pod, container), command, stdin)
+        return await run_to_completion(self._begin(namespace, pod, container), command, stdin)
 
     def exec_stream(
         self,
@@ -284,7 +284,7 @@ class PodTalks(ABC):
             uid = (await self._api.create(pod))["metadata"]["uid"]
 
         try:
-            await seen_through(create, _REMOVE_S)
+            await run_shielded(create, _REMOVE_S)
             await self._started(namespace, name, name, timeout_s)
             async with self.attach(namespace, name, container=name, stdin=True, tty=tty) as stream:
                 yield stream

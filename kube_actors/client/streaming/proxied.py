@@ -7,8 +7,8 @@ from contextlib import aclosing, asynccontextmanager
 from attrs import field, frozen
 
 from kube_actors.client.messages import ApiRequest
-from kube_actors.client.streaming.stream import opened
-from kube_actors.client.transport import Door
+from kube_actors.client.streaming.stream import open_api_stream
+from kube_actors.client.transport import FailoverTransport
 
 _NAME, _LINE_END = re.compile(rb"[-a-z0-9!#$%&'*+.^_`|~]+"), re.compile(rb"[\r\n\0]")
 OF_ONE_HOP = frozenset(
@@ -21,7 +21,7 @@ OF_ONE_HOP = frozenset(
 """Hop-by-hop and authentication headers, which are not forwarded."""
 
 
-def is_passed_on(name: bytes, value: bytes) -> bool:
+def is_forwarded_header(name: bytes, value: bytes) -> bool:
     """Check whether a request header (with a lower-case name) is forwarded to the backend."""
     if name in OF_ONE_HOP or name.startswith(b"impersonate-"):
         return False
@@ -45,9 +45,9 @@ class ProxyResponse:
 
 
 @asynccontextmanager
-async def proxied(door: Door, request: ApiRequest) -> AsyncIterator[ProxyResponse]:
+async def proxied(door: FailoverTransport, request: ApiRequest) -> AsyncIterator[ProxyResponse]:
     """Send the request once. Raises like ``opened``, and a 503 if the body is truncated."""
-    async with opened(door, request) as items:
+    async with open_api_stream(door, request) as items:
         head = await anext(items)
         async with aclosing(bytes(each.data) async for each in items) as pieces:
             yield ProxyResponse(head.status, head.headers, pieces)

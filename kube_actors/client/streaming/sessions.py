@@ -62,7 +62,7 @@ class SessionEnded:
 
 @message("kubelet.session_input")
 class SessionInput:
-    """A chunk of input, sent with ``say``; ``last`` closes the input after ``data``."""
+    """A chunk of input, sent with ``send_to_session``; ``last`` closes the input after ``data``."""
 
     session: int
     data: Blob
@@ -71,14 +71,14 @@ class SessionInput:
 
 @message("kubelet.session_size")
 class SessionSize:
-    """A terminal resize, sent with ``say``."""
+    """A terminal resize, sent with ``send_to_session``."""
 
     session: int
     columns: int
     rows: int
 
 
-async def say(
+async def send_to_session(
     open_stream: Callable[[Any], AbstractAsyncContextManager[AsyncIterator[Any]]],
     said: SessionInput | SessionSize,
     output: StreamReader,

@@ -11,7 +11,7 @@ from kube_actors.actor.loop import only
 T = TypeVar("T")
 
 
-async def seen_through(step: Callable[[], Awaitable[T]], patience_s: float = math.inf) -> T:
+async def run_shielded(step: Callable[[], Awaitable[T]], patience_s: float = math.inf) -> T:
     """Run ``step``, delaying a cancellation by up to ``patience_s`` to let it finish.
 
     It runs in its own task, because no shield stops asyncio's ``Task.cancel`` and ``timeout``.

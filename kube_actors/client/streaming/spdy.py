@@ -42,7 +42,7 @@ NO_SETTINGS = _HEAD.pack(_VERSION_3 | _SETTINGS, 4) + bytes(4)
 """A frame that changes nothing and is not answered."""
 
 
-class NotSpdy(ValueError):
+class SpdyProtocolError(ValueError):
     """The data is not a valid SPDY frame, so the rest of the connection cannot be parsed."""
 
 
@@ -96,14 +96,14 @@ class Framer:
         self._deflater = zlib.compressobj(memLevel=1, zdict=DICTIONARY)
 
     def feed(self, data: bytes) -> Iterator[Event | None]:
-        """Parse bytes and yield events, None for an ignored frame; raises ``NotSpdy``."""
+        """Parse bytes and yield events, None for an ignored frame; raises ``SpdyProtocolError``."""
         buffer = self._buffer
         buffer += data
         while len(buffer) >= _HEAD.size:
             first, second = _HEAD.unpack_from(buffer)
             length, last = second & (_FIN - 1), bool(second & _FIN)
             if first & _CONTROL and (first >> 16 != _VERSION_3 >> 16 or length > CONTROL_BYTES_MAX):
-                raise NotSpdy(f"a control frame {first:#x} of {length} bytes")
+                raise SpdyProtocolError(f"a control frame {first:#x} of {length} bytes")
             body = bytes(buffer[_HEAD.size : _HEAD.size + length])
             if len(body) < length:
                 if body and not first & _CONTROL:
@@ -135,14 +135,14 @@ class Framer:
         try:
             block = self._inflater.decompress(packed, CONTROL_BYTES_MAX)
         except zlib.error as error:
-            raise NotSpdy(f"headers: {error}") from None
+            raise SpdyProtocolError(f"headers: {error}") from None
         texts, at = [], 4
         while at < len(block):
             begin, at = at + 4, at + 4 + int.from_bytes(block[at : at + 4])
             texts.append(block[begin:at].decode("latin-1"))
         whole = at == len(block) < CONTROL_BYTES_MAX and not self._inflater.eof
         if not whole or len(texts) != 2 * int.from_bytes(block[:4]):
-            raise NotSpdy("headers that are too long, or not as long as they say")
+            raise SpdyProtocolError("headers that are too long, or not as long as they say")
         return {name.lower(): value for name, value in zip(texts[::2], texts[1::2], strict=True)}
 
     def reply(self, stream: int) -> bytes:

@@ -12,8 +12,13 @@ from anyio.abc import ByteStream
 from kube_actors.actor import Blob, StreamReader
 from kube_actors.api import errors, from_status
 from kube_actors.client.messages import ApiRefused, ApiRequest, ApiResponse
-from kube_actors.client.streaming.sessions import SessionInput, SessionOutput, SessionSize, say
-from kube_actors.client.transport import Door, status_of
+from kube_actors.client.streaming.sessions import (
+    SessionInput,
+    SessionOutput,
+    SessionSize,
+    send_to_session,
+)
+from kube_actors.client.transport import FailoverTransport, status_of
 
 _PIECE_BYTES = 1 << 18
 
@@ -26,7 +31,7 @@ class PodStream(ByteStream):
         exit_code: The command's exit code, once it has ended.
     """
 
-    def __init__(self, items: StreamReader, door: Door, number: int) -> None:
+    def __init__(self, items: StreamReader, door: FailoverTransport, number: int) -> None:
         self._items, self._number = items, number
         self._open = partial(door.actor.stream, items.target)
         self._over = False
@@ -75,7 +80,7 @@ class PodStream(ByteStream):
         await self.send_eof()
 
     async def _say(self, said: SessionInput | SessionSize) -> bool:
-        self._over = self._over or not await say(self._open, said, self._items)
+        self._over = self._over or not await send_to_session(self._open, said, self._items)
         return not self._over
 
 
@@ -92,7 +97,9 @@ def _exit_code(status: dict[str, Any]) -> int:
 
 
 @asynccontextmanager
-async def opened(door: Door, request: ApiRequest) -> AsyncIterator[StreamReader]:
+async def open_api_stream(
+    door: FailoverTransport, request: ApiRequest
+) -> AsyncIterator[StreamReader]:
     """Open a stream on one server, without retries. Raises ``StatusError``, ``ActorError``."""
     # Find a live server with a read, which is safe to retry and needs no permission.
     await door.request(ApiRequest("GET", "/version"))
@@ -104,7 +111,7 @@ async def opened(door: Door, request: ApiRequest) -> AsyncIterator[StreamReader]
 
 
 @asynccontextmanager
-async def open_stream(door: Door, request: ApiRequest) -> AsyncIterator[PodStream]:
-    """Open an exec, attach or port-forward session; raises like ``opened``."""
-    async with opened(door, request) as items:
+async def open_stream(door: FailoverTransport, request: ApiRequest) -> AsyncIterator[PodStream]:
+    """Open an exec, attach or port-forward session; raises like ``open_api_stream``."""
+    async with open_api_stream(door, request) as items:
         yield PodStream(items, door, (await anext(items)).number)

@@ -7,11 +7,11 @@ from kube_actors.cluster.addresses.api_endpoint import run_api_endpoint
 from kube_actors.cluster.addresses.claiming import claimed_plan
 from kube_actors.cluster.addresses.dns import (
     announce_dns,
-    answering_dns,
+    dns_endpoint,
     dns_objects,
-    dns_place,
     dns_sockets,
     pods_dns,
+    probe_cluster_dns,
     run_cluster_dns,
     shared_socket,
 )
@@ -24,20 +24,20 @@ from kube_actors.cluster.addresses.plan import (
     real_plan,
     reclaim_block,
 )
-from kube_actors.cluster.addresses.wiring import Wiring, wired
+from kube_actors.cluster.addresses.wiring import PodNetwork, open_pod_network
 
 __all__ = [
     "AddressPlan",
     "BlockClaim",
     "NoFreeBlock",
     "SIMULATED_PLAN",
-    "Wiring",
+    "PodNetwork",
     "announce_dns",
-    "answering_dns",
+    "probe_cluster_dns",
     "claim_block",
     "claimed_plan",
     "dns_objects",
-    "dns_place",
+    "dns_endpoint",
     "dns_sockets",
     "pods_dns",
     "real_plan",
@@ -45,5 +45,5 @@ __all__ = [
     "run_api_endpoint",
     "run_cluster_dns",
     "shared_socket",
-    "wired",
+    "open_pod_network",
 ]

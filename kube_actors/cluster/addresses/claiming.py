@@ -15,7 +15,7 @@ from kube_actors.cluster.addresses.plan import (
     reclaim_block,
 )
 from kube_actors.cluster.config import ClusterConfig, InvalidConfig
-from kube_actors.cluster.directory import keep_number, kept_number
+from kube_actors.cluster.directory import read_stored_number, store_number
 
 logger = logging.getLogger(__name__)
 
@@ -31,26 +31,26 @@ def claimed_plan(config: ClusterConfig, seed: int) -> Iterator[AddressPlan]:
     """
     version = 6 if (ipv6 := config.ip_family == "ipv6") else 4
     if config.data_dir is None or not (config.data_dir / "store").exists():
-        keep_number(config.data_dir, "ip-version", version)
-    elif (made := kept_number(config.data_dir, "ip-version") or 4) != version:
+        store_number(config.data_dir, "ip-version", version)
+    elif (made := read_stored_number(config.data_dir, "ip-version") or 4) != version:
         raise InvalidConfig(f"{config.data_dir} was made with IPv{made} first: use that family")
     if all(node.runtime == "simulated" for node in config.nodes):
         yield SIMULATED_PLAN.in_family(ipv6=ipv6)
         return
     # Stored Services keep their addresses, so reuse the previous block.
-    kept = kept_number(config.data_dir, "block")
+    kept = read_stored_number(config.data_dir, "block")
     first = _FIRST[config.pod_network]
     if (
         kept is not None
-        and (kept_number(config.data_dir, "network") or _FIRST["loopback"]) != first
+        and (read_stored_number(config.data_dir, "network") or _FIRST["loopback"]) != first
     ):
         raise InvalidConfig(f"{config.data_dir} was made with the other pod network: use that one")
     claim = _claim(kept, seed)
     try:
         if claim.block != kept:
             if config.pod_network != "loopback":
-                keep_number(config.data_dir, "network", first)
-            keep_number(config.data_dir, "block", claim.block)
+                store_number(config.data_dir, "network", first)
+            store_number(config.data_dir, "block", claim.block)
         yield real_plan(claim.block, first).in_family(ipv6=ipv6)
     finally:
         claim.close()

@@ -49,7 +49,7 @@ def shared_socket(kind: int) -> socket.socket:
     return made
 
 
-async def answering_dns(plan: AddressPlan) -> tuple[str, ...]:
+async def probe_cluster_dns(plan: AddressPlan) -> tuple[str, ...]:
     """Return the pods' nameservers if another process on this host serves cluster DNS."""
     try:
         await (await anyio.connect_tcp(plan.dns_address, PORT)).aclose()
@@ -63,7 +63,7 @@ def pods_dns(sockets: DnsSockets | None) -> tuple[str, ...]:
     return (sockets.address,) if sockets is not None and sockets.port == PORT else ()
 
 
-def dns_place(sockets: DnsSockets | None) -> str:
+def dns_endpoint(sockets: DnsSockets | None) -> str:
     """Return address and port, "" without a server."""
     return with_port(sockets.address, sockets.port) if sockets is not None else ""
 
@@ -84,10 +84,10 @@ async def run_cluster_dns(
 async def announce_dns(client: Client, address: str, port: int) -> None:
     """Create or update the API objects of cluster DNS for this address."""
     for wanted in dns_objects(address, port):
-        await insist(client, wanted)
+        await apply_with_retry(client, wanted)
 
 
-async def insist(client: Client, wanted: Object) -> None:
+async def apply_with_retry(client: Client, wanted: Object) -> None:
     """Apply an object, retrying until it succeeds. A permanent rejection is only logged."""
     name, namespace = wanted["metadata"]["name"], wanted["metadata"].get("namespace")
     replaced = False

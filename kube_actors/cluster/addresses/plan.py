@@ -11,7 +11,7 @@ import socket
 
 import attrs
 
-from kube_actors.api import twin
+from kube_actors.api import ipv6_counterpart
 from kube_actors.host import close_on_fork
 
 FIRST_BLOCK = 16
@@ -60,7 +60,7 @@ class AddressPlan:
         limit = ipaddress.IPv4Network((self.pods_from, 16 if self.real else 8), strict=False)
         if not block.subnet_of(limit):
             raise ValueError(f"no pod addresses left for node {number}: use fewer nodes")
-        return twin(str(block)) if self.ipv6 else str(block)
+        return ipv6_counterpart(str(block)) if self.ipv6 else str(block)
 
     @property
     def ipv6(self) -> bool:
@@ -69,7 +69,9 @@ class AddressPlan:
 
     def in_family(self, *, ipv6: bool) -> "AddressPlan":
         """Return this plan, or with ``ipv6`` its IPv6 counterpart."""
-        twins = attrs.evolve(self, services=twin(self.services), nodes=twin(self.nodes))
+        twins = attrs.evolve(
+            self, services=ipv6_counterpart(self.services), nodes=ipv6_counterpart(self.nodes)
+        )
         return twins if ipv6 else self
 
 

@@ -15,12 +15,12 @@ from kube_actors.actor import Actor, Child, Supervisor
 from kube_actors.api import stacked
 from kube_actors.client import Client, objects_of
 from kube_actors.cluster.addresses.claiming import claimed_plan
-from kube_actors.cluster.addresses.dns import dns_sockets, insist, run_cluster_dns
+from kube_actors.cluster.addresses.dns import apply_with_retry, dns_sockets, run_cluster_dns
 from kube_actors.cluster.addresses.plan import SIMULATED_PLAN, AddressPlan
 from kube_actors.cluster.config import ClusterConfig, InvalidConfig, NodeSpec
 from kube_actors.cluster.faults import Faults
 from kube_actors.dns import DnsSockets, Resolve
-from kube_actors.network import Fabric, NodeNetwork, carry_late
+from kube_actors.network import ClusterNetwork, NodeNetwork, carry_late
 from kube_actors.proxy import (
     on_loopback,
     run_load_balancer,
@@ -49,7 +49,7 @@ subjects: [{{kind: User, name: "{USER}"}}]
 
 
 @define
-class Wiring:
+class PodNetwork:
     """The pod networking resources of one cluster.
 
     ``api`` is the address at which pods reach the API, served by ``listener`` if there is a
@@ -60,7 +60,7 @@ class Wiring:
     api: tuple[str, int]
     dual_stack: bool = False
     dns: DnsSockets | None = None
-    fabric: Fabric | None = None
+    fabric: ClusterNetwork | None = None
     listener: SocketListener | None = None
     nodes: dict[str, NodeNetwork] = Factory(dict)
     suffix: str = ""
@@ -111,13 +111,13 @@ class Wiring:
 
     async def _start_policies(self, root: Supervisor, client: Client) -> None:
         for each in objects_of(_RIGHTS):
-            await insist(client, each)
+            await apply_with_retry(client, each)
         # Every policy that restricts egress lets DNS through by these.
         dns = Peer(ip_address(self.plan.dns_address), "kube-system", {"k8s-app": "kube-dns"})
         known = partial(run_network_policies, nodes=list(self.nodes.values()), others=(dns,))
         root.start(Child("network-policies", partial(known, apiservers=client.door.apiservers)))
 
-    async def _follow(self, fabric: Fabric, faults: Faults, actor: Actor) -> None:
+    async def _follow(self, fabric: ClusterNetwork, faults: Faults, actor: Actor) -> None:
         def delay_s(source: str, target: str) -> float:
             loss, late_s = links.get((source, target), (0.0, 0.0))
             return late_s if actor.random.random() >= loss else 0.0
@@ -145,10 +145,12 @@ class Wiring:
 
 
 @asynccontextmanager
-async def wired(config: ClusterConfig, seed: int, api: tuple[str, int]) -> AsyncIterator[Wiring]:
+async def open_pod_network(
+    config: ClusterConfig, seed: int, api: tuple[str, int]
+) -> AsyncIterator[PodNetwork]:
     """Set up the pod network for the cluster's lifetime. Raises InvalidConfig, NoFreeBlock."""
     async with AsyncExitStack() as stack:
-        wiring = Wiring(stack.enter_context(claimed_plan(config, seed)), api, config.dual_stack)
+        wiring = PodNetwork(stack.enter_context(claimed_plan(config, seed)), api, config.dual_stack)
         try:
             if config.pod_network == "namespaces":
                 await _build(wiring, config, stack)
@@ -159,10 +161,10 @@ async def wired(config: ClusterConfig, seed: int, api: tuple[str, int]) -> Async
         yield wiring
 
 
-async def _build(wiring: Wiring, config: ClusterConfig, stack: AsyncExitStack) -> None:
+async def _build(wiring: PodNetwork, config: ClusterConfig, stack: AsyncExitStack) -> None:
     plan = wiring.plan
     wiring.fabric = fabric = stack.enter_context(
-        closing(Fabric(plan.node_address(0), dual_stack=config.dual_stack))
+        closing(ClusterNetwork(plan.node_address(0), dual_stack=config.dual_stack))
     )
     own = (
         f"address add {each} dev lo"

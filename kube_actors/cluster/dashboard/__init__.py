@@ -3,7 +3,7 @@
 Viewers poll for changes. There is no per-viewer state, and no cost while nobody is viewing.
 """
 
-from kube_actors.cluster.dashboard.app import Page
-from kube_actors.cluster.dashboard.inspector import Lookout
+from kube_actors.cluster.dashboard.app import DashboardApp
+from kube_actors.cluster.dashboard.inspector import InspectionHandler
 
-__all__ = ["Lookout", "Page"]
+__all__ = ["InspectionHandler", "DashboardApp"]

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from kube_actors.api import errors
-from kube_actors.cluster.load_balancer import FrontDoor, bearer_of, refuse
+from kube_actors.cluster.load_balancer import ApiLoadBalancer, bearer_token, send_error
 
 _ASSETS = Path(__file__).parent / "assets"
 _FILES = {
@@ -18,14 +18,14 @@ _QUESTIONS = ("status", "rows", "history", "traffic", "chaos", "chaos/api")
 _POLICY = b"default-src 'self'; img-src data:; frame-ancestors 'none'"
 
 
-class Page:
+class DashboardApp:
     """The dashboard app. Mount it at any path and open ``PATH/#`` followed by ``token``.
 
     The token allows viewing workloads and injecting faults, but no access to the API or Secrets.
     Browsers never send it automatically, which prevents cross-site request forgery.
     """
 
-    def __init__(self, door: FrontDoor, secret: str) -> None:
+    def __init__(self, door: ApiLoadBalancer, secret: str) -> None:
         self._door = door
         self.token = hmac.new(secret.encode(), b"page", hashlib.sha256).hexdigest()[:32]
 
@@ -42,8 +42,8 @@ class Page:
             await send({"type": "http.response.start", "status": 200, "headers": headers})
             await send({"type": "http.response.body", "body": (_ASSETS / name).read_bytes()})
         elif path not in _QUESTIONS:
-            await refuse(send, errors.no_such_path())
-        elif hmac.compare_digest(bearer_of(scope) or b"", self.token.encode()):
+            await send_error(send, errors.no_such_path())
+        elif hmac.compare_digest(bearer_token(scope) or b"", self.token.encode()):
             await self._door.answer_debug(path, receive, send)
         else:
-            await refuse(send, errors.unauthorized())
+            await send_error(send, errors.unauthorized())

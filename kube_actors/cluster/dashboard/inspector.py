@@ -5,17 +5,17 @@ from typing import Any
 from kube_actors.actor import Actor, Address
 from kube_actors.cluster.dashboard.recorder import Recorder
 from kube_actors.cluster.dashboard.rows import history, rows
-from kube_actors.cluster.load_balancer import FrontDoor
+from kube_actors.cluster.load_balancer import ApiLoadBalancer
 from kube_actors.debug import REQUESTS, ApiChaos
 from kube_actors.store import Store, StoreClient
 
 
-class Lookout:
+class InspectionHandler:
     """Handler of the inspection requests; ``engine`` is an external store, if there is one."""
 
     QUESTIONS = ("chaos/api", "history", "rows", "trace", "traffic")
 
-    def __init__(self, actor: Actor, door: FrontDoor, engine: Store | None) -> None:
+    def __init__(self, actor: Actor, door: ApiLoadBalancer, engine: Store | None) -> None:
         self._actor, self._door, self._engine = actor, door, engine
         self._recorder = Recorder(door.faults)
 

@@ -4,7 +4,7 @@ from collections import deque
 from itertools import islice
 from typing import Any
 
-from kube_actors.apiserver.faults import RuleBook
+from kube_actors.apiserver.faults import FaultRuleSet
 from kube_actors.debug import REQUESTS, AskedTrace, Trace, Traced
 
 LINES_MAX, _AT_ONCE = 10_000, 1000
@@ -13,7 +13,7 @@ LINES_MAX, _AT_ONCE = 10_000, 1000
 class Recorder:
     """The buffer of recent API requests of one cluster."""
 
-    def __init__(self, book: RuleBook) -> None:
+    def __init__(self, book: FaultRuleSet) -> None:
         self._book = book
         self._lines: deque[Traced] = deque(maxlen=LINES_MAX)
         self._count = 0

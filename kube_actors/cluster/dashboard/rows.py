@@ -12,7 +12,7 @@ from attrs import frozen
 
 from kube_actors.api import Object
 from kube_actors.apiserver.objects import decode_value, prefix_end, resource_prefix
-from kube_actors.client import pod_trouble
+from kube_actors.client import pod_unready_reason
 from kube_actors.debug import REQUESTS
 from kube_actors.store import Store
 from kube_actors.store.messages import Compacted, KeyValue, Range, Watch
@@ -91,7 +91,7 @@ def _row(kv: KeyValue) -> dict[str, Any] | None:
     name = "/".join(filter(None, (meta.get("namespace"), meta["name"])))
     match obj["kind"]:
         case "Pod":
-            why = pod_trouble(obj)
+            why = pod_unready_reason(obj)
             state = "Terminating" if "deletionTimestamp" in meta else status.get("phase", "")
             said = {"state": state, "well": not why, "why": why, "node": spec.get("nodeName", "")}
         case "Node":

@@ -22,14 +22,14 @@ from kube_actors.actor import (
     Supervisor,
 )
 from kube_actors.actor.loop import only
-from kube_actors.cluster.config import QUOTA_BYTES, InvalidConfig, taken
-from kube_actors.cluster.directory import cluster_directory, keep_masters, kept_number
+from kube_actors.cluster.config import QUOTA_BYTES, InvalidConfig, check_argument
+from kube_actors.cluster.directory import cluster_directory, read_stored_number, record_master_count
 from kube_actors.cluster.disks import StoreDisks
 from kube_actors.cluster.etcd.address import EtcdListen
 from kube_actors.cluster.etcd.endpoints import issue_certificates, serve_members
 from kube_actors.cluster.faults import Machine
 from kube_actors.cluster.keys import cluster_number, keys_for
-from kube_actors.cluster.lifecycle import Life
+from kube_actors.cluster.lifecycle import Lifecycle
 from kube_actors.cluster.master import run_store_member
 from kube_actors.cluster.readiness import NotReady
 from kube_actors.store import MemberConfig, StoreClient, member_address
@@ -39,7 +39,7 @@ POLL_S = 0.02
 _WILDCARDS = ("0.0.0.0", "::")
 
 
-class StoreServer(Life):
+class StoreServer(Lifecycle):
     """A Raft group of store members in this event loop, each with an etcd endpoint.
 
     Use it with ``async with``, or ``start`` and ``stop`` it. It needs the extra ``etcd``.
@@ -88,11 +88,13 @@ class StoreServer(Life):
         import_module("kube_actors.etcd")
         self._data_dir = None if data_dir is None else Path(data_dir).absolute()
         if members is None:
-            members = kept_number(self._data_dir, "masters") or 1
-        taken(type(members) is int and members in (1, 3, 5), "members", "1, 3 or 5", members)
+            members = read_stored_number(self._data_dir, "masters") or 1
+        check_argument(
+            type(members) is int and members in (1, 3, 5), "members", "1, 3 or 5", members
+        )
         counted = isinstance(quota_bytes, int) and quota_bytes >= 0
-        taken(counted, "quota_bytes", "a number of bytes, or 0", quota_bytes)
-        taken(isinstance(listen, str | EtcdListen | None), "listen", "a string", listen)
+        check_argument(counted, "quota_bytes", "a number of bytes, or 0", quota_bytes)
+        check_argument(isinstance(listen, str | EtcdListen | None), "listen", "a string", listen)
         if isinstance(listen, str):
             listen = EtcdListen.parse(
                 listen, (), insecure=insecure, option="listen", opt_in="insecure=True"
@@ -112,7 +114,7 @@ class StoreServer(Life):
     async def _live(self) -> AsyncIterator[None]:
         try:
             with cluster_directory(self._data_dir) as directory:
-                keep_masters(self._data_dir, len(self._machines))
+                record_master_count(self._data_dir, len(self._machines))
                 async with self._serving(directory):
                     yield
         except BaseExceptionGroup as group:

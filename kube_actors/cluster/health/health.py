@@ -6,8 +6,8 @@ import anyio
 
 from kube_actors.actor import Actor, ActorError
 from kube_actors.client import ApiRequest
-from kube_actors.cluster.health.journal import Journal
-from kube_actors.cluster.load_balancer import FrontDoor
+from kube_actors.cluster.health.journal import HealthLogger
+from kube_actors.cluster.load_balancer import ApiLoadBalancer
 from kube_actors.debug import MemberState, StoreState
 from kube_actors.store import Store
 from kube_actors.store.messages import GetStatus, MemberStatus
@@ -30,12 +30,12 @@ class Health:
     """
 
     def __init__(
-        self, actor: Actor, masters: int, door: FrontDoor, engine: Store | None = None
+        self, actor: Actor, masters: int, door: ApiLoadBalancer, engine: Store | None = None
     ) -> None:
         self._actor = actor
         self._engine = engine
         self._door = door
-        self._journal = Journal()
+        self._journal = HealthLogger()
         door.serving = self._journal.follow
         self._known: dict[int, MemberStatus | None] = dict.fromkeys(range(1, masters + 1))
         self.serving: frozenset[int] = frozenset()

@@ -16,7 +16,7 @@ ELECTION_S = 3.0
 """If a responsive majority accepts no writes for this long, it is more than an election."""
 
 
-class Journal:
+class HealthLogger:
     """Logs changes against the last reported state; the initial state is not logged."""
 
     def __init__(self) -> None:

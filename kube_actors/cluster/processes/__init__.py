@@ -6,7 +6,7 @@ The actors are the same as in one process, connected over TCP with certificates 
 from kube_actors.cluster.processes.join import parse_endpoint, parse_join
 from kube_actors.cluster.processes.master import MasterOptions, MasterProcess
 from kube_actors.cluster.processes.node import NodeOptions, NodeProcess
-from kube_actors.cluster.processes.pki_directory import PkiDirectory, PkiRefused
+from kube_actors.cluster.processes.pki_directory import PkiDirectory, PkiError
 
 __all__ = [
     "MasterOptions",
@@ -14,7 +14,7 @@ __all__ = [
     "NodeOptions",
     "NodeProcess",
     "PkiDirectory",
-    "PkiRefused",
+    "PkiError",
     "parse_endpoint",
     "parse_join",
 ]

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 import attrs
 
-from kube_actors.cluster.config import MASTER_COUNTS, InvalidConfig, masters_refused
+from kube_actors.cluster.config import MASTER_COUNTS, InvalidConfig, master_count_error
 
 Endpoint = tuple[str, int]
 
@@ -107,7 +107,7 @@ def parse_join(given: Sequence[str]) -> Join:
         raise InvalidConfig("two masters have the same address in --join: give each its own")
     join = Join(masters, numbers)
     if not numbers and len(masters) not in MASTER_COUNTS:
-        raise InvalidConfig(masters_refused(len(masters)))
+        raise InvalidConfig(master_count_error(len(masters)))
     if len(join.places) < len(masters):
         raise InvalidConfig("two masters have the same number in --join: `store members` has them")
     return join

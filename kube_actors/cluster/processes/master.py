@@ -24,8 +24,8 @@ from kube_actors.apiserver.http import serve
 from kube_actors.apiserver.oidc import TokenIssuer
 from kube_actors.client import Client
 from kube_actors.cluster.addresses import (
-    Wiring,
-    dns_place,
+    PodNetwork,
+    dns_endpoint,
     dns_sockets,
     real_plan,
     run_api_endpoint,
@@ -38,20 +38,20 @@ from kube_actors.cluster.config import (
     InvalidConfig,
     Timings,
     check_election,
-    masters_refused,
+    master_count_error,
 )
-from kube_actors.cluster.dashboard import Lookout
+from kube_actors.cluster.dashboard import InspectionHandler
 from kube_actors.cluster.directory import (
-    DirectoryRefused,
+    DataDirectoryError,
     cluster_directory,
-    keep_masters,
-    keep_number,
-    kept_number,
+    read_stored_number,
+    record_master_count,
+    store_number,
 )
 from kube_actors.cluster.faults import Machine
 from kube_actors.cluster.health import Health
 from kube_actors.cluster.keys import ADMIN_GROUP, ADMIN_USER, ClusterKeys, cluster_number
-from kube_actors.cluster.load_balancer import FrontDoor, dialled, reached_at
+from kube_actors.cluster.load_balancer import ApiLoadBalancer, advertised_address, connect_host
 from kube_actors.cluster.master import MasterPlan, run_master
 from kube_actors.cluster.processes.join import Endpoint, Join
 from kube_actors.cluster.processes.master_list import MasterList
@@ -113,7 +113,7 @@ class MasterProcess:
         self.network: TcpNetwork
         self.client: Client
         self.health: Health
-        self.app: FrontDoor
+        self.app: ApiLoadBalancer
         self.url = ""
         self.removed = anyio.Event()
         """Set when the Raft group has removed this master."""
@@ -121,7 +121,7 @@ class MasterProcess:
         self._machine = Machine(f"master/{self.number}")
         self._reached_at: tuple[str, int]
         self._keys: ClusterKeys
-        self._wiring: Wiring
+        self._wiring: PodNetwork
 
     async def __aenter__(self) -> "MasterProcess":
         self._life = self._live()
@@ -176,7 +176,7 @@ class MasterProcess:
         }
         nodes = await node_states(self.client, self._knows_node)
         return ClusterStatus(
-            self.health.describe(), masters, nodes, dns_place(self._wiring.dns)
+            self.health.describe(), masters, nodes, dns_endpoint(self._wiring.dns)
         ).plain()
 
     def _knows_node(self, name: str) -> bool:
@@ -200,7 +200,7 @@ class MasterProcess:
             _keep_cluster(directory, self.cluster, options.pki)
             _keep_place(directory, options.join, name, promote=not options.learner)
             api = await self._listen()
-            self._wiring = Wiring(plan, options.listen, dns=dns, suffix=f"/{self.number}")
+            self._wiring = PodNetwork(plan, options.listen, dns=dns, suffix=f"/{self.number}")
             async with (
                 api,
                 TcpNetwork(
@@ -237,8 +237,8 @@ class MasterProcess:
         actor = self.actor
         # Use only the local API server: a stopped peer would block the status.
         apiservers = (Address(f"apiserver/{self.number}"),)
-        self.app = FrontDoor(ADMIN_GROUP, self._keys.admin_token, self._debug)
-        self._lookout = Lookout(actor, self.app, None)
+        self.app = ApiLoadBalancer(ADMIN_GROUP, self._keys.admin_token, self._debug)
+        self._lookout = InspectionHandler(actor, self.app, None)
         self._administration = StoreAdministration(actor, self.masters, _refuse_rebuild)
         self.client = Client(actor, apiservers, user=ADMIN_USER, groups=(ADMIN_GROUP,))
         self.health = Health(actor, self.masters, self.app)
@@ -248,7 +248,7 @@ class MasterProcess:
         plan = MasterPlan(
             number=self.number,
             masters=max(self.options.join.places),
-            founders=kept_number(directory, "masters") or 0,
+            founders=read_stored_number(directory, "masters") or 0,
             timings=self.options.timings,
             disk=lambda: disk,
             api=self._api_config(),
@@ -294,8 +294,8 @@ class MasterProcess:
     async def _listen(self) -> Any:
         host, port = self.options.listen
         listener = await anyio.create_tcp_listener(local_host=host, local_port=port, backlog=1024)
-        self._reached_at = reached_at(listener)
-        self.url = f"https://{with_port(dialled(host), self._reached_at[1])}"
+        self._reached_at = advertised_address(listener)
+        self.url = f"https://{with_port(connect_host(host), self._reached_at[1])}"
         return listener
 
     async def _debug(self, what: str, asked: object) -> dict[str, Any] | AsyncIterator[bytes]:
@@ -304,7 +304,7 @@ class MasterProcess:
             return await self.status()
         if what.startswith("store/"):
             return await self._administration.answer(what.removeprefix("store/"), asked)
-        if what in Lookout.QUESTIONS:
+        if what in InspectionHandler.QUESTIONS:
             return await self._lookout.answer(what, asked)
         if what == "chaos":
             raise ValueError(
@@ -318,11 +318,11 @@ def _keep_cluster(directory: Path, cluster: int, pki: PkiDirectory) -> None:
 
     Otherwise a member could mistake another cluster's log for the continuation of its own.
     """
-    kept = kept_number(directory, "cluster")
+    kept = read_stored_number(directory, "cluster")
     if kept is None:
-        keep_number(directory, "cluster", cluster)
+        store_number(directory, "cluster", cluster)
     elif kept != cluster:
-        raise DirectoryRefused(
+        raise DataDirectoryError(
             f"{directory} holds the data of another cluster than that of {pki.path}/ca.crt: give "
             "the --data-dir or the --pki that belongs here, or an empty --data-dir"
         )
@@ -335,21 +335,21 @@ def _keep_place(directory: Path, join: Join, name: str, *, promote: bool) -> Non
     member that the group added.
     """
     number, founders = join.number(name), len(join.founders)
-    kept = kept_number(directory, "number")
+    kept = read_stored_number(directory, "number")
     joining = kept is None and name in join.numbers
     if not join.numbers:
-        keep_masters(directory, founders)
+        record_master_count(directory, founders)
     elif kept is None and not joining:
         if founders not in MASTER_COUNTS:
-            raise InvalidConfig(masters_refused(founders))
-        keep_masters(directory, founders)
+            raise InvalidConfig(master_count_error(founders))
+        record_master_count(directory, founders)
     if kept is None:
         if joining:
             # Before the number, which says that this is done.
             _join_as(directory / "store", number, promote=promote)
-        keep_number(directory, "number", number)
+        store_number(directory, "number", number)
     elif kept != number:
-        raise DirectoryRefused(
+        raise DataDirectoryError(
             f"{directory} holds the data of master {kept}, this is master {number}: every master "
             f"has a directory of its own, and keeps its number: --join {name}@{kept}=HOST:PORT"
         )
@@ -361,7 +361,7 @@ def _join_as(store: Path, number: int, *, promote: bool) -> None:
 
 
 def _check_host(options: MasterOptions) -> None:
-    host = dialled(options.listen[0])
+    host = connect_host(options.listen[0])
     hosts = options.pki.hosts(options.name)
     if host not in hosts:
         raise InvalidConfig(

@@ -26,7 +26,7 @@ from kube_actors.actor import (
 from kube_actors.actor.loop import HostClock
 from kube_actors.api import StatusError
 from kube_actors.client import Client
-from kube_actors.cluster.addresses import SIMULATED_PLAN, answering_dns, real_plan
+from kube_actors.cluster.addresses import SIMULATED_PLAN, probe_cluster_dns, real_plan
 from kube_actors.cluster.cluster import RESTARTS_MAX
 from kube_actors.cluster.config import CRI_SOCKET, InvalidConfig, NodeSpec, Timings
 from kube_actors.cluster.directory import cluster_directory, sweep_scratch
@@ -136,7 +136,9 @@ class NodeProcess:
                     await self.network.wait_for(*plan.apiservers)
                     # A master binds the DNS port before it connects to its peers.
                     block = real_plan(options.pki.block())
-                    known = attrs.evolve(plan, dns=await answering_dns(block) if plan.real else ())
+                    known = attrs.evolve(
+                        plan, dns=await probe_cluster_dns(block) if plan.real else ()
+                    )
                     await run_node(system, known, machine, directory, options.images, actor)
 
                 root.start(Child(plan.name, run, rests=True))

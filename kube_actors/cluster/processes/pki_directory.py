@@ -41,12 +41,12 @@ _NAME = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")
 _CLIENT_NAME = re.compile(r"[A-Za-z0-9][-_.@A-Za-z0-9]{0,62}")
 
 
-class PkiRefused(OSError):
+class PkiError(OSError):
     """The directory cannot be used as asked; the message says why and what to do."""
 
 
 @attrs.frozen
-class Issued:
+class IssuedCertificate:
     """A description of one issued certificate, for display."""
 
     name: str
@@ -69,7 +69,7 @@ class PkiDirectory:
         """
         directory = cls(path)
         if path.exists() and (not path.is_dir() or any(path.iterdir())):
-            raise PkiRefused(f"{path} is not empty: nothing is overwritten, choose another path")
+            raise PkiError(f"{path} is not empty: nothing is overwritten, choose another path")
         make_private_directory(path)
         # One that was there, empty, may have been made for everybody.
         path.chmod(0o700)
@@ -93,18 +93,18 @@ class PkiDirectory:
         entropy: Entropy,
         valid_s: float = YEAR_S,
         node: bool = False,
-    ) -> Issued:
+    ) -> IssuedCertificate:
         """Issue the certificate of the process ``name``, reachable at ``hosts``.
 
         A ``node`` certificate cannot be used to impersonate the API server.
         """
         if not _NAME.fullmatch(name) or name in RESERVED:
-            raise PkiRefused(
+            raise PkiError(
                 f"{name!r} cannot name a process: use lower-case letters, digits and dashes, and "
                 f"none of {', '.join(RESERVED)}"
             )
         if (self.path / f"{name}.crt").exists() or (self.path / f"{name}.key").exists():
-            raise PkiRefused(
+            raise PkiError(
                 f"{self.path / name}.crt already exists: remove it and its key to reissue it"
             )
         authority = self._pair("ca")
@@ -123,13 +123,13 @@ class PkiDirectory:
 
     def issue_etcd_client(
         self, name: str, *, now_s: float, entropy: Entropy, valid_s: float = YEAR_S
-    ) -> Issued:
+    ) -> IssuedCertificate:
         """Issue ``etcd-NAME.crt`` and its key, which are valid only for the etcd endpoints.
 
         etcd's Auth API sees the holder as user ``name``. The CA is created if it is missing.
         """
         if not _CLIENT_NAME.fullmatch(name) or f"etcd-{name}" == ETCD_AUTHORITY:
-            raise PkiRefused(
+            raise PkiError(
                 f"{name!r} cannot name a client: use letters, digits and -_.@, and not 'ca'"
             )
         if not self.etcd_authority.exists():
@@ -149,13 +149,13 @@ class PkiDirectory:
         name = "kube-actors-etcd-clients"
         self._keep_pair(ETCD_AUTHORITY, create_authority(name, now_s=now_s, entropy=entropy))
 
-    def show(self) -> list[Issued]:
+    def show(self) -> list[IssuedCertificate]:
         """Describe every certificate, the authority first."""
         found = [
             _issued(path.stem, self._certificate(path)) for path in sorted(self.path.glob("*.crt"))
         ]
         if not found:
-            raise PkiRefused(f"no certificates in {self.path}: make them with `pki init`")
+            raise PkiError(f"no certificates in {self.path}: make them with `pki init`")
         return sorted(found, key=lambda each: (not each.authority, each.name))
 
     # What processes read.
@@ -165,19 +165,19 @@ class PkiDirectory:
         certificate, key = self.path / f"{name}.crt", self.path / f"{name}.key"
         for path in (self.path / "ca.crt", certificate, key):
             if not path.exists():
-                raise PkiRefused(f"no {path}: issue it with `kube-actors pki issue`")
+                raise PkiError(f"no {path}: issue it with `kube-actors pki issue`")
             self._read(path.name)
         if key.stat().st_mode & 0o077:
             logger.warning("%s may be read by others: chmod 600 %s", key, key)
         if name not in self.hosts(name):
-            raise PkiRefused(
+            raise PkiError(
                 f"{certificate} is for {', '.join(self.hosts(name)) or 'nobody'}, not for {name}: "
                 "the others would refuse it; issue one with `kube-actors pki issue`"
             )
         try:
             return mutual_tls(str(self.path / "ca.crt"), str(certificate), str(key))
         except OSError as error:
-            raise PkiRefused(
+            raise PkiError(
                 f"{certificate} and {key} cannot be used ({error}): one of them is damaged or they "
                 "are not a pair; remove both and issue them anew with `kube-actors pki issue`"
             ) from error
@@ -185,7 +185,7 @@ class PkiDirectory:
     def keys(self, name: str) -> ClusterKeys:
         """Return the keys of master ``name``, including the CA's private key if it is present."""
         if "kubernetes.default.svc" not in self.hosts(name):
-            raise PkiRefused(
+            raise PkiError(
                 f"{self.path / name}.crt is a node's and cannot serve the API: remove it and its "
                 f"key, then `kube-actors pki issue {self.path} {name}` without --node"
             )
@@ -200,7 +200,7 @@ class PkiDirectory:
                 admin_token=token_in(self.path / "admin.token", self._read("admin.token")),
             )
         except ValueError as error:
-            raise PkiRefused(f"a key in {self.path} is damaged ({error})") from error
+            raise PkiError(f"a key in {self.path} is damaged ({error})") from error
 
     def hosts(self, name: str) -> tuple[str, ...]:
         """Return the subject alternative names in the certificate of ``name``."""
@@ -220,7 +220,7 @@ class PkiDirectory:
         try:
             return int(self._read(file))
         except ValueError as error:
-            raise PkiRefused(f"{self.path / file} does not hold a number") from error
+            raise PkiError(f"{self.path / file} does not hold a number") from error
 
     def _next_number(self) -> int:
         taken = [self._number(path.name) for path in self.path.glob("*.number")]
@@ -233,11 +233,11 @@ class PkiDirectory:
         try:
             return x509.load_pem_x509_certificate(self._read(path.name))
         except ValueError as error:
-            raise PkiRefused(f"{path} is not a valid certificate ({error})") from error
+            raise PkiError(f"{path} is not a valid certificate ({error})") from error
 
     def _check_format(self) -> None:
         if problem := format_problem(self.path):
-            raise PkiRefused(problem)
+            raise PkiError(problem)
 
     def _read(self, file: str) -> bytes:
         self._check_format()
@@ -250,9 +250,7 @@ class PkiDirectory:
             )
             if isinstance(error, PermissionError):
                 mend = "run as its owner, or make the user of this process its owner"
-            raise PkiRefused(
-                f"cannot read {self.path / file} ({error.strerror}): {mend}"
-            ) from error
+            raise PkiError(f"cannot read {self.path / file} ({error.strerror}): {mend}") from error
 
     def _keep_pair(self, name: str, pair: KeyPair) -> None:
         self._keep(f"{name}.key", pair.key_pem)
@@ -264,16 +262,16 @@ class PkiDirectory:
         try:
             descriptor = private_opener(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL)
         except FileExistsError:
-            raise PkiRefused(f"{path} already exists: nothing is overwritten") from None
+            raise PkiError(f"{path} already exists: nothing is overwritten") from None
         except OSError as error:
-            raise PkiRefused(f"cannot write {path}: {error.strerror}") from error
+            raise PkiError(f"cannot write {path}: {error.strerror}") from error
         with os.fdopen(descriptor, "wb") as file_:
             file_.write(data)
             file_.flush()
             sync_file(file_.fileno())
 
 
-def _issued(name: str, certificate: x509.Certificate) -> Issued:
+def _issued(name: str, certificate: x509.Certificate) -> IssuedCertificate:
     hosts: tuple[str, ...] = ()
     authority = False
     for extension in certificate.extensions:
@@ -281,4 +279,4 @@ def _issued(name: str, certificate: x509.Certificate) -> Issued:
             hosts = tuple(str(each.value) for each in extension.value)
         elif isinstance(extension.value, x509.BasicConstraints):
             authority = extension.value.ca
-    return Issued(name, hosts, certificate.not_valid_after_utc, authority)
+    return IssuedCertificate(name, hosts, certificate.not_valid_after_utc, authority)

@@ -37,7 +37,7 @@ class RoleRecord(Record):
 
 
 @frozen
-class Gathering:
+class AggregationState:
     """An aggregating ClusterRole and its desired rules."""
 
     role: RoleRecord
@@ -62,7 +62,7 @@ def gathering_keys(view: View, old: RoleRecord | None, new: RoleRecord | None) -
     return tuple(role.name for role in view.indexed("clusterroles", "gathers", "yes"))
 
 
-def gather(view: View, key: Key) -> Gathering | None:
+def gather(view: View, key: Key) -> AggregationState | None:
     """Compute one role's aggregated rules."""
     role = view.get("clusterroles", "", key)
     if role is None or not role.selectors:
@@ -70,12 +70,12 @@ def gather(view: View, key: Key) -> Gathering | None:
     known = (
         (each.name, each.labels, orjson.loads(each.rules)) for each in view.values("clusterroles")
     )
-    return Gathering(
+    return AggregationState(
         role, kept_json(aggregated_rules(role.name, orjson.loads(role.selectors), known))
     )
 
 
-def reconcile(state: Gathering, _round: Round) -> tuple[Effect, ...]:
+def reconcile(state: AggregationState, _round: Round) -> tuple[Effect, ...]:
     """Replace the role's rules if they differ from the aggregated ones."""
     role = state.role
     if role.rules == state.wanted:
@@ -84,7 +84,7 @@ def reconcile(state: Gathering, _round: Round) -> tuple[Effect, ...]:
     return (Patch("ClusterRole", "", role.name, body, gone_ok=True),)
 
 
-CLUSTERROLE_AGGREGATION: Controller[Gathering] = Controller(
+CLUSTERROLE_AGGREGATION: Controller[AggregationState] = Controller(
     name="clusterrole-aggregation",
     account="clusterrole-aggregation-controller",
     watches=(Watch("clusterroles", role_record, gathering_keys, {"gathers": _gathers}),),

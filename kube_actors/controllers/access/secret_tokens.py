@@ -50,7 +50,7 @@ class TokenSecret(Record):
 
 
 @frozen
-class Kept:
+class TokenSecretState:
     """Reconcile input: a Secret, its account's cached UID, the CA certificate and the signer."""
 
     secret: TokenSecret
@@ -73,7 +73,7 @@ def token_secret(obj: Object) -> TokenSecret:
     )
 
 
-def reconcile(state: Kept, round_: Round) -> tuple[Effect, ...]:
+def reconcile(state: TokenSecretState, round_: Round) -> tuple[Effect, ...]:
     """Fill a Secret, or delete the one of an account that is gone."""
     secret, uid = state.secret, state.uid
     if not uid or secret.account_uid not in ("", uid):
@@ -112,15 +112,17 @@ def _keys_of_account(view: View, old: Record | None, new: Record | None) -> list
     return [key_of(secret.namespace, secret.name) for secret in found]
 
 
-def secret_tokens(sign: SignToken | None, certificate: str) -> Controller[Kept]:
+def secret_tokens(sign: SignToken | None, certificate: str) -> Controller[TokenSecretState]:
     """Create the controller; ``certificate`` is the cluster's CA as PEM."""
 
-    def gather(view: View, key: str) -> Kept | None:
+    def gather(view: View, key: str) -> TokenSecretState | None:
         secret = view.get("secrets", *split_key(key))
         if secret is None:
             return None
         account = view.get("serviceaccounts", secret.namespace, secret.account)
-        return Kept(secret, account.uid if account is not None else "", certificate, sign)
+        return TokenSecretState(
+            secret, account.uid if account is not None else "", certificate, sign
+        )
 
     return Controller(
         name="serviceaccount-token",

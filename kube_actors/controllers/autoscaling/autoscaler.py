@@ -20,7 +20,13 @@ from kube_actors.api import (
 )
 from kube_actors.api.manifest import kept_json
 from kube_actors.api.selectors import parse_label_selector
-from kube_actors.controllers.autoscaling.behavior import Moment, Past, limit, longest_s, stabilize
+from kube_actors.controllers.autoscaling.behavior import (
+    Moment,
+    ScaleHistory,
+    limit,
+    longest_s,
+    stabilize,
+)
 from kube_actors.controllers.autoscaling.metrics import (
     NoProposal,
     Proposal,
@@ -89,11 +95,11 @@ class _Judgement:
         self.spec, self.round = autoscaler["spec"], round_
         self.owner: Reference = reference_to(autoscaler)
         self.status: dict[str, Any] = {"desiredReplicas": 0, **(autoscaler.get("status") or {})}
-        self.past: Past = round_.memory or Past()
+        self.past: ScaleHistory = round_.memory or ScaleHistory()
         self.refusal = next((each.message for each in round_.failures("update", kind="Scale")), "")
         if self.refusal:
             # What was remembered as a change has not come about.
-            self.past = Past(self.past.recommended, self.past.changed[:-1])
+            self.past = ScaleHistory(self.past.recommended, self.past.changed[:-1])
 
     def say(self, type_: str, status: str, reason: str, message: str) -> None:
         """Set a condition."""
@@ -197,9 +203,9 @@ class _Judgement:
         behavior, now_s = self.spec.get("behavior") or {}, self.round.now_s
         known = self.past.since(now_s - longest_s(behavior))
         recommended = known.recommended or (Moment(now_s, current),)
-        known = Past(recommended, known.changed)
+        known = ScaleHistory(recommended, known.changed)
         stable = stabilize(behavior, current, wanted, known, now_s)
-        self.past = Past((*recommended, Moment(now_s, wanted)), known.changed)
+        self.past = ScaleHistory((*recommended, Moment(now_s, wanted)), known.changed)
         self.say("AbleToScale", "True", stable.reason, stable.message)
         found = limit(behavior, current, stable.replicas, bounds, known, now_s)
         limited = "False" if found.replicas == stable.replicas else "True"
@@ -265,7 +271,7 @@ def _resize(judged: _Judgement, path: str, scale: Object, wanted: int, why: str)
         judged.say("AbleToScale", "True", "SucceededRescale", text)
         judged.status["lastScaleTime"] = judged.round.timestamp
     moment = Moment(judged.round.now_s, wanted - current)
-    judged.past = Past(judged.past.recommended, (*judged.past.changed, moment))
+    judged.past = ScaleHistory(judged.past.recommended, (*judged.past.changed, moment))
     said = f"New size: {wanted}; reason: {why}"
     told = Announce(
         judged.owner, "SuccessfulRescale", said, "FailedRescale", said + "; error: {error}"

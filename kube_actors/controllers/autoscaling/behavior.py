@@ -28,19 +28,19 @@ class Moment:
 
 
 @frozen
-class Past:
+class ScaleHistory:
     """Recommendations and changes of the last minutes, the oldest first."""
 
     recommended: tuple[Moment, ...] = ()
     changed: tuple[Moment, ...] = ()
 
-    def since(self, since_s: float) -> "Past":
+    def since(self, since_s: float) -> "ScaleHistory":
         """Forget what was before."""
         kept = (
             tuple(one for one in moments if one.at_s >= since_s)
             for moments in (self.recommended, self.changed)
         )
-        return Past(*kept)
+        return ScaleHistory(*kept)
 
 
 @frozen
@@ -69,7 +69,7 @@ def longest_s(behavior: Mapping[str, Any]) -> int:
 
 
 def stabilize(
-    behavior: Mapping[str, Any], current: int, wanted: int, past: Past, now_s: float
+    behavior: Mapping[str, Any], current: int, wanted: int, past: ScaleHistory, now_s: float
 ) -> Verdict:
     """Apply the stabilization windows: use the recent recommendation nearest the current size."""
     lowest = highest = wanted
@@ -93,7 +93,7 @@ def limit(
     current: int,
     wanted: int,
     bounds: tuple[int, int],
-    past: Past,
+    past: ScaleHistory,
     now_s: float,
 ) -> Verdict:
     """Keep within ``bounds`` (least, most) and within the rate of change."""
@@ -120,7 +120,9 @@ def limit(
     return Verdict(wanted, "DesiredWithinRange", text)
 
 
-def _reach(rules: Mapping[str, Any], current: int, past: Past, now_s: float, *, up: bool) -> int:
+def _reach(
+    rules: Mapping[str, Any], current: int, past: ScaleHistory, now_s: float, *, up: bool
+) -> int:
     """Return how far the policies of one direction let it go now."""
     chosen = rules.get("selectPolicy", "Max")
     if chosen == "Disabled":

@@ -42,7 +42,7 @@ class WantingPod(Record):
 
 
 @frozen
-class Wants:
+class PodClaimTemplates:
     """A pod, and the template of each claim that it wants; None where there is none."""
 
     pod: WantingPod
@@ -59,14 +59,16 @@ def _wanting_pod(pod: Object) -> WantingPod:
     return WantingPod(*identity(pod), () if "deletionTimestamp" in pod["metadata"] else wanted)
 
 
-def _gather(view: View, key: str) -> Wants | None:
+def _gather(view: View, key: str) -> PodClaimTemplates | None:
     pod = view.get("pods", *split_key(key))
     if pod is None or not pod.wanted:
         return None
-    return Wants(pod, tuple(view.get(_TEMPLATES, pod.namespace, name) for _, name in pod.wanted))
+    return PodClaimTemplates(
+        pod, tuple(view.get(_TEMPLATES, pod.namespace, name) for _, name in pod.wanted)
+    )
 
 
-def reconcile(state: Wants, _round: Round) -> tuple[Effect, ...]:
+def reconcile(state: PodClaimTemplates, _round: Round) -> tuple[Effect, ...]:
     """Make each claim whose template is there."""
     pod, told = state.pod, []
     about, failed = (
@@ -123,7 +125,7 @@ def _waiting(view: View, old: Whole | None, new: Whole | None) -> Iterable[str]:
     return [key_of(pod.namespace, pod.name) for pod in pods]
 
 
-DEVICE_CLAIMS: Controller[Wants] = Controller(
+DEVICE_CLAIMS: Controller[PodClaimTemplates] = Controller(
     name="resourceclaim",
     source="resource_claim",
     account="resource-claim-controller",

@@ -27,7 +27,7 @@ class Written:
     gone: bool = False
 
 
-class Fences:
+class Expectations:
     """Pending expectations per key. ``get`` reads the cache: (kind, namespace, name) → record."""
 
     def __init__(self, get: Callable[[str, str, str], Any], patience_s: float) -> None:

@@ -26,9 +26,9 @@ from kube_actors.controllers.loop.controller import Controller, Failure, Key, Ro
 from kube_actors.controllers.loop.custom_kinds import CustomKinds
 from kube_actors.controllers.loop.effects import Question, Reference, Remember
 from kube_actors.controllers.loop.execution import Executor, Outcome, resource_of
-from kube_actors.controllers.loop.expectations import Fences
+from kube_actors.controllers.loop.expectations import Expectations
 from kube_actors.controllers.loop.informer_view import InformerView
-from kube_actors.controllers.loop.rate_limiter import Pace
+from kube_actors.controllers.loop.rate_limiter import KeyRateLimiter
 
 QUESTION_ROUNDS_MAX = 8
 _REQUEUE_AFTER_FAILURE_S_MIN = 1.0
@@ -51,9 +51,13 @@ class Loop:
         self._queue = queue
         self._executor = executor
         self._clock = clock
-        self._fences = Fences(view.by_resource, patience_s)
+        self._fences = Expectations(view.by_resource, patience_s)
         self._failures: dict[Key, Failure] = {}
-        self._pace = Pace(controller.interval_s, burst=1) if controller.interval_s else Pace()
+        self._pace = (
+            KeyRateLimiter(controller.interval_s, burst=1)
+            if controller.interval_s
+            else KeyRateLimiter()
+        )
         self._deferred: dict[Key, None] = {}
         self._gone: dict[Key, int] = {}
         self._memory: dict[Key, Any] = {}

@@ -16,7 +16,7 @@ BURST = 30
 _SWEEP_MIN = 64
 
 
-class Pace:
+class KeyRateLimiter:
     """Token buckets: each key gets ``burst`` reconciles at once, plus one per ``interval_s``."""
 
     def __init__(self, interval_s: float = INTERVAL_S, burst: int = BURST) -> None:

@@ -12,7 +12,7 @@ from zlib import crc32
 
 from attrs import frozen
 
-from kube_actors.api import Object, stacked, twin, untwinned
+from kube_actors.api import Object, ipv6_counterpart, stacked, untwinned
 from kube_actors.controllers.loop import (
     Controller,
     Effect,
@@ -87,7 +87,7 @@ def reconcile(state: Allocation, round_: Round) -> tuple[Effect, ...]:
             break
         given[node.uid] = block
         taken.add(block)
-        first = twin(str(block)) if state.ipv6_alone else str(block)
+        first = ipv6_counterpart(str(block)) if state.ipv6_alone else str(block)
         spec = {"podCIDR": first, "podCIDRs": stacked(first, state.dual_stack)}
         body = {"metadata": {"uid": node.uid}, "spec": spec}
         patches.append(Patch("Node", "", node.name, body, gone_ok=True))

@@ -63,7 +63,7 @@ class TolerantPod(Record):
 
 
 @frozen
-class Exposure:
+class EvictionState:
     """A pod and the NoExecute taints of its node."""
 
     pod: TolerantPod
@@ -94,7 +94,7 @@ def tainted_node(obj: Object) -> TaintedNode:
 
 
 def eviction_due_s(
-    state: Exposure, now_s: float, seen: Iterable[tuple[Taint, float]] = ()
+    state: EvictionState, now_s: float, seen: Iterable[tuple[Taint, float]] = ()
 ) -> float | None:
     """Return when the pod has to go: None never, a time in the past at once."""
     due: list[float] = []
@@ -109,7 +109,7 @@ def eviction_due_s(
     return min(due, default=None)
 
 
-def reconcile(state: Exposure, round_: Round) -> tuple[Effect, ...]:
+def reconcile(state: EvictionState, round_: Round) -> tuple[Effect, ...]:
     """Delete the pod if its time has come, else wait for that time."""
     pod = state.pod
     before = dict(round_.memory or ())
@@ -140,7 +140,7 @@ def reconcile(state: Exposure, round_: Round) -> tuple[Effect, ...]:
     )
 
 
-def gather(view: View, key: str) -> Exposure | None:
+def gather(view: View, key: str) -> EvictionState | None:
     """Find a pod's taints; None when it is on no tainted node."""
     pod: TolerantPod | None = view.get("pods", *split_key(key))
     if pod is None or not pod.node:
@@ -148,7 +148,7 @@ def gather(view: View, key: str) -> Exposure | None:
     node: TaintedNode | None = view.get("nodes", "", pod.node)
     if node is None or not node.taints:
         return None
-    return Exposure(pod, node.taints)
+    return EvictionState(pod, node.taints)
 
 
 def _pod_keys(view: View, old: TolerantPod | None, new: TolerantPod | None) -> tuple[str, ...]:
@@ -164,7 +164,7 @@ def _node_keys(view: View, old: TaintedNode | None, new: TaintedNode | None) -> 
     return tuple(key_of(pod.namespace, pod.name) for pod in view.indexed("pods", "node", new.name))
 
 
-TAINT_EVICTION: Controller[Exposure] = Controller(
+TAINT_EVICTION: Controller[EvictionState] = Controller(
     name="taint-eviction",
     account="node-controller",
     watches=(

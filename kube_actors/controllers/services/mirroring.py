@@ -46,7 +46,7 @@ ADDRESSES_MAX = 1000
 
 
 @frozen
-class HandWritten(Record):
+class MirroredEndpoints(Record):
     """An Endpoints object; ``subsets`` is its list as JSON, empty if it is not to be mirrored."""
 
     labels: Mapping[str, str]
@@ -55,7 +55,7 @@ class HandWritten(Record):
 
 
 @frozen
-class Unselecting(Record):
+class MirroredService(Record):
     """A Service; ``unselecting`` means it has no selector, so users write its Endpoints."""
 
     unselecting: bool
@@ -65,31 +65,31 @@ class Unselecting(Record):
 class Mirror:
     """An Endpoints object (None: there is nothing to mirror), and the slices that mirror it."""
 
-    endpoints: HandWritten | None
+    endpoints: MirroredEndpoints | None
     slices: Sequence[SliceRecord]
 
 
-def hand_written(obj: Object) -> HandWritten:
+def hand_written(obj: Object) -> MirroredEndpoints:
     """Cache what is mirrored of an Endpoints object."""
     meta = obj["metadata"]
     labels, notes = meta.get("labels") or {}, meta.get("annotations") or {}
     left_alone = labels.get(SKIP) == "true" or LEADER in notes
     subsets = [] if left_alone else obj.get("subsets") or []
     mirrored = {key: text for key, text in notes.items() if key not in NOT_MIRRORED}
-    return HandWritten(*identity(obj), labels, kept_json(subsets), mirrored)
+    return MirroredEndpoints(*identity(obj), labels, kept_json(subsets), mirrored)
 
 
-def unselecting(obj: Object) -> Unselecting:
+def unselecting(obj: Object) -> MirroredService:
     """Cache whether a Service selects pods."""
-    return Unselecting(*identity(obj), not (obj.get("spec") or {}).get("selector"))
+    return MirroredService(*identity(obj), not (obj.get("spec") or {}).get("selector"))
 
 
 def gather(view: View, key: str) -> Mirror | None:
     """Collect what is to be mirrored under a name, and its slices."""
     namespace, name = split_key(key)
-    service: Unselecting | None = view.get("services", namespace, name)
+    service: MirroredService | None = view.get("services", namespace, name)
     slices = view.indexed("endpointslices", "service", key)
-    endpoints: HandWritten | None = view.get("endpoints", namespace, name)
+    endpoints: MirroredEndpoints | None = view.get("endpoints", namespace, name)
     if service is None or not service.unselecting:
         endpoints = None
     return Mirror(endpoints, slices) if endpoints is not None or slices else None

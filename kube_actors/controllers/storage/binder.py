@@ -35,7 +35,7 @@ from kube_actors.controllers.loop import (
     own_key,
     split_key,
 )
-from kube_actors.controllers.storage.reclaiming import Offered, look_after
+from kube_actors.controllers.storage.reclaiming import VolumeState, sync_volume
 from kube_actors.controllers.storage.records import (
     BIND_COMPLETED,
     BOUND_BY_CONTROLLER,
@@ -54,7 +54,7 @@ CLAIMS, VOLUMES, CLASSES = "persistentvolumeclaims", "persistentvolumes", "stora
 
 
 @frozen
-class Wanting:
+class ClaimState:
     """A claim, the volume it names or else the matching volumes, and its storage class."""
 
     claim: ClaimRecord
@@ -63,7 +63,7 @@ class Wanting:
     storage_class: ClassRecord | None
 
 
-def _gather(view: View, key: str) -> Wanting | Offered | None:
+def _gather(view: View, key: str) -> ClaimState | VolumeState | None:
     namespace, name = split_key(key)
     if not namespace:
         volume: VolumeRecord | None = view.get(VOLUMES, "", name)
@@ -72,23 +72,23 @@ def _gather(view: View, key: str) -> Wanting | Offered | None:
         wanted = volume.volume.claimed
         found = view.get(CLAIMS, wanted[0], wanted[1]) if wanted else None
         own = found.claim if found and volume.volume.is_kept_for(found.claim) else None
-        return Offered(volume, own)
+        return VolumeState(volume, own)
     claim: ClaimRecord | None = view.get(CLAIMS, namespace, name)
     if claim is None:
         return None
     asked = claim.claim
     if asked.volume:
-        return Wanting(claim, view.get(VOLUMES, "", asked.volume), (), None)
+        return ClaimState(claim, view.get(VOLUMES, "", asked.volume), (), None)
     storage_class = view.get(CLASSES, "", asked.storage_class) if asked.storage_class else None
     offered = (*view.indexed(VOLUMES, "kept", key), *view.indexed(VOLUMES, "kept", ""))
     suiting = [record for record in offered if record.volume.suits(asked)]
-    return Wanting(claim, None, suiting, storage_class)
+    return ClaimState(claim, None, suiting, storage_class)
 
 
-def reconcile(state: Wanting | Offered, round_: Round) -> tuple[Effect, ...]:
+def reconcile(state: ClaimState | VolumeState, round_: Round) -> tuple[Effect, ...]:
     """Decide about one claim or one volume."""
-    if isinstance(state, Offered):
-        return look_after(state, round_)
+    if isinstance(state, VolumeState):
+        return sync_volume(state, round_)
     record = state.claim
     claim = record.claim
     if record.phase in ("Bound", "Lost"):
@@ -319,7 +319,7 @@ def _open_claims(view: View, _old: Any, _new: Any) -> Iterable[str]:
     return [key_of(one.namespace, one.name) for one in view.indexed(CLAIMS, "open", "yes")]
 
 
-VOLUME_BINDER: Controller[Wanting | Offered] = Controller(
+VOLUME_BINDER: Controller[ClaimState | VolumeState] = Controller(
     name="persistentvolume-binder",
     source="persistentvolume-controller",
     account="persistent-volume-binder",

@@ -49,7 +49,7 @@ class ClaimingPod(Record):
 
 
 @frozen
-class Held:
+class ProtectionState:
     """A protected object, its finalizer, and whether the cache shows it in use."""
 
     kind: str
@@ -99,7 +99,7 @@ def _keys_of_pod(_view: View, old: ClaimingPod | None, new: ClaimingPod | None) 
     return [key for key in (_claim_keys(old) if old else ()) if split_key(key)[1] not in kept]
 
 
-def reconcile(state: Held, round_: Round) -> tuple[Effect, ...]:
+def reconcile(state: ProtectionState, round_: Round) -> tuple[Effect, ...]:
     """Add the protection finalizer, or remove it from a deleted, unused object."""
     record, finalizer = state.record, state.finalizer
     if not record.deleting:
@@ -117,23 +117,23 @@ def reconcile(state: Held, round_: Round) -> tuple[Effect, ...]:
     return (finalized(state, tuple(each for each in record.finalizers if each != finalizer)),)
 
 
-def finalized(state: Held, finalizers: tuple[str, ...]) -> Patch:
+def finalized(state: ProtectionState, finalizers: tuple[str, ...]) -> Patch:
     """Leave an object these finalizers."""
     record = state.record
     body = {"metadata": {"finalizers": list(finalizers) or None}}
     return Patch(state.kind, record.namespace, record.name, body, gone_ok=True)
 
 
-def _claim(view: View, key: str) -> Held | None:
+def _claim(view: View, key: str) -> ProtectionState | None:
     found = view.get("persistentvolumeclaims", *split_key(key))
     if found is None:
         return None
-    return Held(CLAIM, CLAIM_FINALIZER, found, bool(view.indexed("pods", "claim", key)))
+    return ProtectionState(CLAIM, CLAIM_FINALIZER, found, bool(view.indexed("pods", "claim", key)))
 
 
-def _volume(view: View, key: str) -> Held | None:
+def _volume(view: View, key: str) -> ProtectionState | None:
     found = view.get("persistentvolumes", "", key)
-    return None if found is None else Held(VOLUME, VOLUME_FINALIZER, found, found.bound)
+    return None if found is None else ProtectionState(VOLUME, VOLUME_FINALIZER, found, found.bound)
 
 
 @frozen
@@ -151,18 +151,18 @@ def _classes_left(_view: View, old: Attributed | None, new: Attributed | None) -
     return old.classes if old is not None and old != new else ()
 
 
-def _attributes_class(view: View, key: str) -> Held | None:
+def _attributes_class(view: View, key: str) -> ProtectionState | None:
     found = view.get("volumeattributesclasses", "", key)
     used = any(view.count(kind, "class", key) for kind in _ATTRIBUTED)
     return (
         None
         if found is None
-        else Held("VolumeAttributesClass", "kubernetes.io/vac-protection", found, used)
+        else ProtectionState("VolumeAttributesClass", "kubernetes.io/vac-protection", found, used)
     )
 
 
 _ATTRIBUTED = ("persistentvolumeclaims", "persistentvolumes")
-VAC_PROTECTION: Controller[Held] = Controller(
+VAC_PROTECTION: Controller[ProtectionState] = Controller(
     name="volumeattributesclass-protection",
     account="volumeattributesclass-protection-controller",
     watches=(
@@ -176,7 +176,7 @@ VAC_PROTECTION: Controller[Held] = Controller(
     reconcile=reconcile,
     idle_without="volumeattributesclasses",
 )
-PVC_PROTECTION: Controller[Held] = Controller(
+PVC_PROTECTION: Controller[ProtectionState] = Controller(
     name="persistentvolumeclaim-protection",
     account="pvc-protection-controller",
     watches=(
@@ -187,7 +187,7 @@ PVC_PROTECTION: Controller[Held] = Controller(
     reconcile=reconcile,
     idle_without="persistentvolumeclaims",
 )
-PV_PROTECTION: Controller[Held] = Controller(
+PV_PROTECTION: Controller[ProtectionState] = Controller(
     name="persistentvolume-protection",
     account="pv-protection-controller",
     watches=(Watch("persistentvolumes", protected, own_key, updated=True),),

@@ -20,14 +20,14 @@ _UNFOLLOWED = {
 
 
 @frozen
-class Offered:
+class VolumeState:
     """A volume and the claim in its ``claimRef``, if cached."""
 
     volume: VolumeRecord
     claim: Claim | None
 
 
-def look_after(state: Offered, round_: Round) -> tuple[Effect, ...]:
+def sync_volume(state: VolumeState, round_: Round) -> tuple[Effect, ...]:
     """Update a volume's phase, and reclaim it if its claim is gone."""
     record, wanted = state.volume, state.volume.volume.claimed
     if not wanted or not wanted[2]:

@@ -14,11 +14,11 @@ from kube_actors.etcd.gateway.transports import Disconnected, HttpTransport
 from kube_actors.etcd.schema import Parser, pb
 from kube_actors.grpc import (
     MESSAGE_BYTES_MAX,
-    Answers,
     Code,
     GrpcError,
     GrpcServer,
     Peer,
+    ResponseWriter,
     Streaming,
     Unary,
 )
@@ -133,7 +133,7 @@ class _Call:
         if isinstance(method, Unary):
             self._body = await _encoded(await method.handler(await anext(requests), peer))
         else:
-            await method.handler(requests, Answers(self), peer)
+            await method.handler(requests, ResponseWriter(self), peer)
 
     async def _read(self, queue: Any, call: anyio.CancelScope) -> None:
         """Queue the further requests, then wait for the client to leave."""

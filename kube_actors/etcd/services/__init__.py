@@ -6,7 +6,7 @@ words. gRPC's health service is here too.
 
 from kube_actors.etcd.services.administration import Administration
 from kube_actors.etcd.services.auth import AuthService
-from kube_actors.etcd.services.authenticator import Visitors
+from kube_actors.etcd.services.authenticator import Authenticator
 from kube_actors.etcd.services.cluster import ClusterService
 from kube_actors.etcd.services.concurrency import ConcurrencyService
 from kube_actors.etcd.services.health import HealthService
@@ -32,6 +32,6 @@ __all__ = [
     "Administration",
     "Entropy",
     "VERSION",
-    "Visitors",
+    "Authenticator",
     "WatchService",
 ]

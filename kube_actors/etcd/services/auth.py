@@ -5,7 +5,7 @@ from functools import partial
 from typing import Any
 
 from kube_actors.etcd.schema import Parser, pb
-from kube_actors.etcd.services.authenticator import Visitors
+from kube_actors.etcd.services.authenticator import Authenticator
 from kube_actors.etcd.services.origin import Origin
 from kube_actors.etcd.services.passwords import Entropy, Passwords
 from kube_actors.grpc import Code, GrpcError, Methods, Peer, Unary
@@ -60,7 +60,7 @@ class AuthService:
     """Every method of etcdserverpb.Auth. Passwords are hashed here: no log holds one."""
 
     def __init__(
-        self, store: StoreClient, visitors: Visitors, origin: Origin, entropy: Entropy
+        self, store: StoreClient, visitors: Authenticator, origin: Origin, entropy: Entropy
     ) -> None:
         self._store = store
         self._visitors = visitors

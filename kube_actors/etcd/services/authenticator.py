@@ -15,7 +15,7 @@ _GATEWAY = b"grpcgateway-accept"
 """A proxy's certificate says who the proxy is."""
 
 
-class Visitors:
+class Authenticator:
     """Asks ``store`` for them. Every method raises AccessRefused for who may not."""
 
     def __init__(self, store: StoreClient) -> None:

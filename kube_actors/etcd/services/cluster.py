@@ -12,7 +12,7 @@ from kube_actors.etcd.failures import (
 )
 from kube_actors.etcd.schema import Parser, pb
 from kube_actors.etcd.services.administration import Administration
-from kube_actors.etcd.services.authenticator import Visitors
+from kube_actors.etcd.services.authenticator import Authenticator
 from kube_actors.etcd.services.origin import Origin
 from kube_actors.grpc import Code, GrpcError, Methods, Peer, Unary
 from kube_actors.store.messages import (
@@ -33,7 +33,9 @@ _ID_MAX = (1 << 63) - 1
 class ClusterService:
     """MemberList, MemberAdd, MemberRemove, MemberUpdate and MemberPromote."""
 
-    def __init__(self, administration: Administration, visitors: Visitors, origin: Origin) -> None:
+    def __init__(
+        self, administration: Administration, visitors: Authenticator, origin: Origin
+    ) -> None:
         self._administration = administration
         self._visitors = visitors
         self._origin = origin

@@ -22,9 +22,9 @@ from kube_actors.actor import (
 from kube_actors.etcd.failures import to_grpc
 from kube_actors.etcd.key_values import fill_kv
 from kube_actors.etcd.schema import Parser, pb
-from kube_actors.etcd.services.authenticator import Visitors
+from kube_actors.etcd.services.authenticator import Authenticator
 from kube_actors.etcd.services.origin import Origin
-from kube_actors.grpc import Answers, Code, GrpcError, Methods, Peer, Streaming, Unary
+from kube_actors.grpc import Code, GrpcError, Methods, Peer, ResponseWriter, Streaming, Unary
 from kube_actors.store import StoreClient
 from kube_actors.store.messages import (
     Compacted,
@@ -67,7 +67,7 @@ _TRANSIENT = (*_ELECTING, ActorCrashed, Compacted, DeadlineExceeded, Unreachable
 class ConcurrencyService:
     """Lock and Unlock; Campaign, Proclaim, Leader, Observe and Resign."""
 
-    def __init__(self, store: StoreClient, visitors: Visitors, origin: Origin) -> None:
+    def __init__(self, store: StoreClient, visitors: Authenticator, origin: Origin) -> None:
         self._store = store
         self._visitors = visitors
         self._origin = origin
@@ -134,7 +134,9 @@ class ConcurrencyService:
             raise GrpcError(Code.UNKNOWN, NO_LEADER)
         return await self._leader_response(found.kvs[0], found.revision)
 
-    async def observe(self, requests: AsyncIterator[Any], answers: Answers, peer: Peer) -> None:
+    async def observe(
+        self, requests: AsyncIterator[Any], answers: ResponseWriter, peer: Peer
+    ) -> None:
         """Stream the current leader, then its proclamations and its successors, in order."""
         request = await anext(requests, None)
         if request is None:

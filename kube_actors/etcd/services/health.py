@@ -8,7 +8,7 @@ import anyio
 from kube_actors.actor import ActorError
 from kube_actors.etcd.schema import Parser, pb
 from kube_actors.etcd.services.origin import Origin
-from kube_actors.grpc import Answers, Methods, Peer, Streaming, Unary
+from kube_actors.grpc import Methods, Peer, ResponseWriter, Streaming, Unary
 
 SERVING, NOT_SERVING = 1, 2
 POLL_S = 1.0
@@ -32,7 +32,9 @@ class HealthService:
         """Check: SERVING unless this member is read-only or does not answer."""
         return pb.HealthCheckResponse(status=await self._state())
 
-    async def watch(self, requests: AsyncIterator[Any], answers: Answers, peer: Peer) -> None:
+    async def watch(
+        self, requests: AsyncIterator[Any], answers: ResponseWriter, peer: Peer
+    ) -> None:
         """Say the state, and say it again whenever it is another."""
         said = 0
         while True:

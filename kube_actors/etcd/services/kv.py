@@ -13,7 +13,7 @@ from kube_actors.etcd.key_values import (
     txn_of,
 )
 from kube_actors.etcd.schema import Parser, pb
-from kube_actors.etcd.services.authenticator import Visitors
+from kube_actors.etcd.services.authenticator import Authenticator
 from kube_actors.etcd.services.origin import Origin
 from kube_actors.etcd.services.request_checks import check_delete, check_put, check_range, check_txn
 from kube_actors.grpc import Methods, Peer, Unary
@@ -31,7 +31,7 @@ from kube_actors.store.messages import (
 class KvService:
     """Range, Put, DeleteRange, Txn and Compact."""
 
-    def __init__(self, visitors: Visitors, origin: Origin) -> None:
+    def __init__(self, visitors: Authenticator, origin: Origin) -> None:
         self._visitors = visitors
         self._origin = origin
 

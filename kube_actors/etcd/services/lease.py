@@ -5,9 +5,9 @@ from typing import Any
 
 from kube_actors.etcd.failures import LEASE_TTL_TOO_LARGE
 from kube_actors.etcd.schema import Parser, pb
-from kube_actors.etcd.services.authenticator import Visitors
+from kube_actors.etcd.services.authenticator import Authenticator
 from kube_actors.etcd.services.origin import Origin
-from kube_actors.grpc import Answers, Code, GrpcError, Methods, Peer, Streaming, Unary
+from kube_actors.grpc import Code, GrpcError, Methods, Peer, ResponseWriter, Streaming, Unary
 from kube_actors.store.messages import (
     LeaseGrant,
     LeaseKeepAlive,
@@ -25,7 +25,7 @@ TTL_S_MAX = 9_000_000_000
 class LeaseService:
     """LeaseGrant, LeaseRevoke, LeaseKeepAlive, LeaseTimeToLive and LeaseLeases."""
 
-    def __init__(self, visitors: Visitors, origin: Origin) -> None:
+    def __init__(self, visitors: Authenticator, origin: Origin) -> None:
         self._visitors = visitors
         self._origin = origin
 
@@ -62,7 +62,9 @@ class LeaseService:
         await self._visitors.ask(peer, LeaseRevoke(request.ID))
         return await self._origin.fill(pb.LeaseRevokeResponse())
 
-    async def keep_alive(self, requests: AsyncIterator[Any], answers: Answers, peer: Peer) -> None:
+    async def keep_alive(
+        self, requests: AsyncIterator[Any], answers: ResponseWriter, peer: Peer
+    ) -> None:
         """Answer each request; a lease that is gone has a TTL of 0."""
         async for request in requests:
             # Before the renewal: it must not look newer than the lease's end.

@@ -11,9 +11,9 @@ from typing import Any
 from kube_actors.etcd.failures import BAD_TRANSFEREE, NO_LEADER, NOT_LEADER
 from kube_actors.etcd.schema import Parser, pb
 from kube_actors.etcd.services.administration import Administration
-from kube_actors.etcd.services.authenticator import Visitors
+from kube_actors.etcd.services.authenticator import Authenticator
 from kube_actors.etcd.services.origin import Origin
-from kube_actors.grpc import Answers, Code, GrpcError, Methods, Peer, Streaming, Unary
+from kube_actors.grpc import Code, GrpcError, Methods, Peer, ResponseWriter, Streaming, Unary
 from kube_actors.store.messages import (
     ActivateAlarm,
     AlarmKind,
@@ -39,7 +39,9 @@ _NUMBERS = {kind: number for number, kind in _KINDS.items()}
 class MaintenanceService:
     """Alarm, Status, Defragment, Hash, HashKV, Snapshot, MoveLeader; Downgrade is refused."""
 
-    def __init__(self, administration: Administration, visitors: Visitors, origin: Origin) -> None:
+    def __init__(
+        self, administration: Administration, visitors: Authenticator, origin: Origin
+    ) -> None:
         self._administration = administration
         self._visitors = visitors
         self._origin = origin
@@ -123,7 +125,9 @@ class MaintenanceService:
         )
         return await self._origin.fill(answer)
 
-    async def snapshot(self, requests: AsyncIterator[Any], answers: Answers, peer: Peer) -> None:
+    async def snapshot(
+        self, requests: AsyncIterator[Any], answers: ResponseWriter, peer: Peer
+    ) -> None:
         """Stream the member's state, padded to whole pages, then its digest, as etcd does."""
         await self._visitors.check_administrator(peer)
         async for _ in requests:

@@ -14,9 +14,9 @@ from kube_actors.actor import ActorError
 from kube_actors.etcd.failures import as_status, refused_access
 from kube_actors.etcd.key_values import fill_event
 from kube_actors.etcd.schema import Parser, pb
-from kube_actors.etcd.services.authenticator import Visitors
+from kube_actors.etcd.services.authenticator import Authenticator
 from kube_actors.etcd.services.origin import Origin
-from kube_actors.grpc import Answers, GrpcError, Methods, Peer, Streaming
+from kube_actors.grpc import GrpcError, Methods, Peer, ResponseWriter, Streaming
 from kube_actors.store import StoreClient, WatchSessionClient
 from kube_actors.store.messages import (
     AccessRefused,
@@ -34,7 +34,7 @@ EMPTY_RANGE = "mvcc: watcher range is empty"
 class WatchService:
     """Many watches on one stream."""
 
-    def __init__(self, store: StoreClient, visitors: Visitors, origin: Origin) -> None:
+    def __init__(self, store: StoreClient, visitors: Authenticator, origin: Origin) -> None:
         self._store = store
         self._visitors = visitors
         self._origin = origin
@@ -43,7 +43,9 @@ class WatchService:
         """The one method of etcdserverpb.Watch."""
         return {"/etcdserverpb.Watch/Watch": Streaming(Parser(pb.WatchRequest), self.watch)}
 
-    async def watch(self, requests: AsyncIterator[Any], answers: Answers, peer: Peer) -> None:
+    async def watch(
+        self, requests: AsyncIterator[Any], answers: ResponseWriter, peer: Peer
+    ) -> None:
         """Serve until the client cancels the call; watches outlive its last request, as in etcd."""
         await self._origin.status()
         failures: list[ActorError | GrpcError] = []
@@ -59,7 +61,7 @@ class WatchService:
         if failures:
             raise failures[0]
 
-    async def _tell(self, session: WatchSessionClient, answers: Answers) -> None:
+    async def _tell(self, session: WatchSessionClient, answers: ResponseWriter) -> None:
         joining = Joining()
         async for item in session:
             if pieces := joining.take(item, self._answer(item)):
@@ -69,7 +71,7 @@ class WatchService:
         self,
         session: WatchSessionClient,
         requests: AsyncIterator[Any],
-        answers: Answers,
+        answers: ResponseWriter,
         peer: Peer,
         failures: list[ActorError | GrpcError],
         scope: anyio.CancelScope,
@@ -82,7 +84,7 @@ class WatchService:
             scope.cancel()
 
     async def _do(
-        self, session: WatchSessionClient, request: Any, answers: Answers, peer: Peer
+        self, session: WatchSessionClient, request: Any, answers: ResponseWriter, peer: Peer
     ) -> None:
         match request.WhichOneof("request_union"):
             case "create_request":
@@ -96,7 +98,7 @@ class WatchService:
                 return
 
     async def _create(
-        self, session: WatchSessionClient, asked: Any, answers: Answers, peer: Peer
+        self, session: WatchSessionClient, asked: Any, answers: ResponseWriter, peer: Peer
     ) -> None:
         key, end = asked.key or b"\0", asked.range_end
         try:
@@ -121,7 +123,7 @@ class WatchService:
         except InvalidRequest as error:
             await self._refuse(answers, error.text)
 
-    async def _refuse(self, answers: Answers, reason: str) -> None:
+    async def _refuse(self, answers: ResponseWriter, reason: str) -> None:
         answer = pb.WatchResponse(
             watch_id=INVALID_WATCH, created=True, canceled=True, cancel_reason=reason
         )

@@ -1,8 +1,8 @@
 """Pod lifecycle logic: pure functions that compute a pod's next actions and its status.
 
 ``Observed`` holds the kubelet's knowledge of a pod. ``decide`` turns it into a ``Plan``, and
-``compute_status`` into the pod's status; ``Room`` rejects pods that do not fit. Nothing here is
-async, so every rule has a table test.
+``compute_status`` into the pod's status; ``NodeAllocation`` rejects pods that do not fit. Nothing
+here is async, so every rule has a table test.
 """
 
 from kube_actors.node.lifecycle.actions import (
@@ -21,9 +21,16 @@ from kube_actors.node.lifecycle.actions import (
     StopSandbox,
     decide,
 )
-from kube_actors.node.lifecycle.admission import Offer, Room, Share, offer_of, share_of, unsuited
-from kube_actors.node.lifecycle.assessment import Patience, images_of
-from kube_actors.node.lifecycle.eviction import STORAGE, Written, eviction_rank, exceeded_limit
+from kube_actors.node.lifecycle.admission import (
+    NodeAllocation,
+    NodeInfo,
+    PodAllocation,
+    offer_of,
+    share_of,
+    unsuited,
+)
+from kube_actors.node.lifecycle.assessment import BackoffPolicies, images_of
+from kube_actors.node.lifecycle.eviction import STORAGE, DiskUsage, eviction_rank, exceeded_limit
 from kube_actors.node.lifecycle.observation import (
     Eviction,
     Observed,
@@ -32,14 +39,14 @@ from kube_actors.node.lifecycle.observation import (
     Resize,
     recover_runs,
 )
-from kube_actors.node.lifecycle.preemption import CRITICAL, Tenant, preempted
+from kube_actors.node.lifecycle.preemption import CRITICAL, PreemptionCandidate, preempted
 from kube_actors.node.lifecycle.restarts import Role, definition_of, is_outdated, roles
 from kube_actors.node.lifecycle.security import limits_of, security_of, unenforced, with_namespaces
 from kube_actors.node.lifecycle.status import RESIZING, compute_status
 
 __all__ = [
     "CRITICAL",
-    "Tenant",
+    "PreemptionCandidate",
     "preempted",
     "Action",
     "Eviction",
@@ -50,23 +57,23 @@ __all__ = [
     "RESIZING",
     "Resize",
     "Signal",
-    "Offer",
-    "Patience",
+    "NodeInfo",
+    "BackoffPolicies",
     "Plan",
     "Problem",
     "Pull",
     "Reclaim",
     "Rejection",
     "Role",
-    "Room",
+    "NodeAllocation",
     "RunSandbox",
     "STORAGE",
-    "Share",
+    "PodAllocation",
     "Start",
     "Stop",
     "StopSandbox",
     "TERMINAL",
-    "Written",
+    "DiskUsage",
     "compute_status",
     "decide",
     "definition_of",

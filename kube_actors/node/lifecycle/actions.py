@@ -13,9 +13,9 @@ from attrs import frozen
 from kube_actors.api import Object, readonly
 from kube_actors.node.lifecycle.assessment import (
     Assessment,
+    BackoffPolicies,
     Containers,
     Need,
-    Patience,
     assess_all,
 )
 from kube_actors.node.lifecycle.observation import Observed
@@ -124,7 +124,7 @@ def grace_period_s(pod: Object, observed: Observed) -> float:
     return min(grace_s, observed.eviction.grace_s) if observed.eviction else grace_s
 
 
-def decide(pod: Object, observed: Observed, patience: Patience, now: float) -> Plan:
+def decide(pod: Object, observed: Observed, patience: BackoffPolicies, now: float) -> Plan:
     """Return what to do for ``pod`` now. Pure; see the module."""
     containers = assess_all(pod, observed, patience, now)
     if is_ending(pod, containers, observed, now):

@@ -45,7 +45,7 @@ _SAFE_SYSCTLS = frozenset(
 
 
 @frozen
-class Offer:
+class NodeInfo:
     """A Node's labels, taints and allocatable resources, which any client may have changed."""
 
     name: str
@@ -54,16 +54,16 @@ class Offer:
     allocatable: Mapping[str, int]
 
 
-def offer_of(node: Object) -> Offer:
+def offer_of(node: Object) -> NodeInfo:
     """Read a Node; of its taints only those concern a kubelet that end pods."""
     meta, allocatable = node["metadata"], (node.get("status") or {}).get("allocatable")
     taints = tuple(each for each in taints_of(node) if each.effect == "NoExecute")
     labels = shared_labels(meta.get("labels"))
-    return Offer(meta["name"], labels, taints, in_units(read_amounts(allocatable)))
+    return NodeInfo(meta["name"], labels, taints, in_units(read_amounts(allocatable)))
 
 
 @frozen
-class Share:
+class PodAllocation:
     """A pod's resource requests and host ports; ``resources`` is its spec's, by container."""
 
     requests: Mapping[str, int]
@@ -71,7 +71,7 @@ class Share:
     resources: Mapping[str, Object]
 
 
-def share_of(spec: Object) -> Share:
+def share_of(spec: Object) -> PodAllocation:
     """Read what a pod asks for; the pods of one template get the same object."""
     fields = ("name", "resources", "ports", "restartPolicy")
     asked: Object = {
@@ -82,14 +82,14 @@ def share_of(spec: Object) -> Share:
 
 
 @remembered(2048)
-def _share(asked: bytes) -> Share:
+def _share(asked: bytes) -> PodAllocation:
     spec = orjson.loads(asked)
-    return Share(
+    return PodAllocation(
         {"pods": 1, **in_units(pod_requests(spec))}, host_ports_of(spec), resources_by_name(spec)
     )
 
 
-def unsuited(pod: Object, offer: Offer) -> Rejection | None:
+def unsuited(pod: Object, offer: NodeInfo) -> Rejection | None:
     """Return why the pod cannot run on this node regardless of other pods, or None."""
     spec = pod["spec"]
     for sysctl in (spec.get("securityContext") or {}).get("sysctls") or ():
@@ -112,7 +112,7 @@ def _predicate(name: str, text: str) -> Rejection:
     return Rejection(name, f"Predicate {name} failed: node(s) {text}")
 
 
-class Room:
+class NodeAllocation:
     """The total resources and host ports allocated to the node's non-terminal pods."""
 
     __slots__ = ("_ports", "_used")
@@ -121,18 +121,18 @@ class Room:
         self._used: Counter[str] = Counter()
         self._ports: list[HostPort] = []
 
-    def take(self, share: Share) -> None:
+    def take(self, share: PodAllocation) -> None:
         """Count a share, whether it fits or not."""
         self._used.update(share.requests)
         self._ports += share.ports
 
-    def give_back(self, share: Share) -> None:
+    def give_back(self, share: PodAllocation) -> None:
         """Release a pod's resources and host ports."""
         self._used.subtract(share.requests)
         for port in share.ports:
             self._ports.remove(port)
 
-    def missing(self, share: Share, offer: Offer) -> dict[str, int]:
+    def missing(self, share: PodAllocation, offer: NodeInfo) -> dict[str, int]:
         """Return how much more of each resource one more share would need, if any."""
         return {
             name: more
@@ -142,7 +142,7 @@ class Room:
             and (more := self._used[name] + asked - offer.allocatable[name]) > 0
         }
 
-    def lacking(self, share: Share, offer: Offer) -> Rejection | None:
+    def lacking(self, share: PodAllocation, offer: NodeInfo) -> Rejection | None:
         """Return why one more share does not fit; what the node does not know of is not counted."""
         for name in self.missing(share, offer):
             asked, used, capacity = share.requests[name], self._used[name], offer.allocatable[name]
@@ -152,11 +152,13 @@ class Room:
             return _predicate("NodePorts", "didn't have free ports for the requested pod ports")
         return None
 
-    def has_taken_ports(self, share: Share) -> bool:
+    def has_taken_ports(self, share: PodAllocation) -> bool:
         """Check whether a pod requests a host port that is in use."""
         return any(ports_collide(wanted, taken) for wanted in share.ports for taken in self._ports)
 
-    def resize(self, held: Share, wanted: Share, offer: Offer) -> Rejection | None:
+    def resize(
+        self, held: PodAllocation, wanted: PodAllocation, offer: NodeInfo
+    ) -> Rejection | None:
         """Exchange one share for the other; or say why never (Infeasible) or not now (Deferred)."""
         for name, asked in wanted.requests.items():
             if asked > (capacity := offer.allocatable.get(name, asked)):

@@ -26,7 +26,7 @@ ERROR_SHOWN_S = 1.0
 
 
 @frozen
-class Patience:
+class BackoffPolicies:
     """The backoff policies for container restarts and image pulls."""
 
     restart: BackoffPolicy
@@ -105,7 +105,9 @@ def images_of(pod: Object, container: Container) -> Iterator[tuple[ImageSpec, st
             yield ImageSpec(source["reference"], volume=f"volume/{name}"), source["pullPolicy"]
 
 
-def assess_all(pod: Object, observed: Observed, patience: Patience, now: float) -> Containers:
+def assess_all(
+    pod: Object, observed: Observed, patience: BackoffPolicies, now: float
+) -> Containers:
     """Say what each container needs at ``now`` (unix seconds), not whether its turn has come."""
     every = roles(pod["spec"])
     current = current_round(every, observed)
@@ -120,7 +122,7 @@ def _assess(
     role: Role,
     current: int,
     observed: Observed,
-    patience: Patience,
+    patience: BackoffPolicies,
     now: float,
 ) -> Assessment:
     name = container["name"]
@@ -151,7 +153,7 @@ def _assess(
 
 
 def _to_start(
-    pod: Object, observed: Observed, patience: Patience, now: float, found: Assessment
+    pod: Object, observed: Observed, patience: BackoffPolicies, now: float, found: Assessment
 ) -> Assessment:
     """The container should run: what stands between it and its start?"""
     problem = observed.problems.get(found.name)
@@ -167,7 +169,7 @@ def _to_have(
     spec: ImageSpec,
     policy: str,
     observed: Observed,
-    patience: Patience,
+    patience: BackoffPolicies,
     now: float,
     found: Assessment,
 ) -> Assessment:

@@ -13,7 +13,7 @@ STORAGE = "ephemeral-storage"
 
 
 @frozen
-class Written:
+class DiskUsage:
     """A pod's disk usage, in total and in bytes by volume and by container.
 
     A container's usage is its log plus what it wrote outside volumes.
@@ -34,7 +34,7 @@ def eviction_rank(priority: int, used: int, requested: int | None) -> tuple[bool
     return requested is not None and excess <= 0, priority, -excess
 
 
-def exceeded_limit(spec: Object, written: Written) -> str:
+def exceeded_limit(spec: Object, written: DiskUsage) -> str:
     """Say which limit of local storage a pod is above; "" for none."""
     for volume in spec.get("volumes") or ():
         name, limit = volume["name"], (volume.get("emptyDir") or {}).get("sizeLimit")

@@ -16,7 +16,7 @@ Amounts = Mapping[str, int]
 
 
 @frozen
-class Tenant:
+class PreemptionCandidate:
     """A preemption candidate: its UID, QoS class and resource requests."""
 
     uid: str
@@ -24,11 +24,13 @@ class Tenant:
     requests: Amounts
 
 
-def preempted(lacking: Amounts, tenants: Sequence[Tenant]) -> list[Tenant]:
+def preempted(
+    lacking: Amounts, tenants: Sequence[PreemptionCandidate]
+) -> list[PreemptionCandidate]:
     """Return the pods to evict to free ``lacking``; none if evicting all would not suffice."""
     if _left(lacking, tenants):
         return []
-    chosen: list[Tenant] = []
+    chosen: list[PreemptionCandidate] = []
     for rank, quality in enumerate(_CLASSES):
         lower = [each for each in tenants if each.quality in _CLASSES[rank + 1 :]]
         candidates = [each for each in tenants if each.quality == quality]
@@ -38,14 +40,14 @@ def preempted(lacking: Amounts, tenants: Sequence[Tenant]) -> list[Tenant]:
     return chosen
 
 
-def _left(lacking: Amounts, gone: Iterable[Tenant]) -> dict[str, int]:
+def _left(lacking: Amounts, gone: Iterable[PreemptionCandidate]) -> dict[str, int]:
     given = [each.requests for each in gone]
     left = {name: need - sum(g.get(name, 0) for g in given) for name, need in lacking.items()}
     return {name: need for name, need in left.items() if need > 0}
 
 
-def _closest(lacking: Amounts, candidates: Iterable[Tenant]) -> Tenant:
-    def distance(tenant: Tenant) -> tuple[float, int, int]:
+def _closest(lacking: Amounts, candidates: Iterable[PreemptionCandidate]) -> PreemptionCandidate:
+    def distance(tenant: PreemptionCandidate) -> tuple[float, int, int]:
         left = _left(lacking, (tenant,))
         squares = sum((need / lacking[name]) ** 2 for name, need in left.items())
         return squares, tenant.requests.get("memory", 0), tenant.requests.get("cpu", 0)

@@ -22,7 +22,12 @@ from kube_actors.node.lifecycle.actions import (
     is_ending,
     is_over,
 )
-from kube_actors.node.lifecycle.assessment import Assessment, Containers, Patience, assess_all
+from kube_actors.node.lifecycle.assessment import (
+    Assessment,
+    BackoffPolicies,
+    Containers,
+    assess_all,
+)
 from kube_actors.node.lifecycle.container_status import container_status, finalize, is_ready
 from kube_actors.node.lifecycle.observation import Observed
 from kube_actors.node.lifecycle.restarts import Role, may_restart_all
@@ -44,7 +49,9 @@ _LISTS = {
 }
 
 
-def compute_status(pod: Object, observed: Observed, patience: Patience, now: float) -> Status:
+def compute_status(
+    pod: Object, observed: Observed, patience: BackoffPolicies, now: float
+) -> Status:
     """Return the whole ``status`` to report. Pure: the pod is not changed."""
     old: Status = pod.get("status") or {}
     status: Status = dict(old)

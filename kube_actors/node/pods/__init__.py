@@ -9,7 +9,7 @@ from kube_actors.node.pods.context import NodeContext
 from kube_actors.node.pods.entry import PodEntry
 from kube_actors.node.pods.events import Events
 from kube_actors.node.pods.metrics import MEANINGS as POD_MEANINGS
-from kube_actors.node.pods.metrics import PodNumbers
+from kube_actors.node.pods.metrics import PodWorkerMetrics
 from kube_actors.node.pods.queue import PodQueue
 from kube_actors.node.pods.worker import PodWorker
 
@@ -19,7 +19,7 @@ __all__ = [
     "NodeContext",
     "POD_MEANINGS",
     "PodEntry",
-    "PodNumbers",
+    "PodWorkerMetrics",
     "PodQueue",
     "PodWorker",
 ]

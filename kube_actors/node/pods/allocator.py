@@ -23,12 +23,12 @@ from kube_actors.node.lifecycle import (
     CRITICAL,
     TERMINAL,
     Eviction,
-    Offer,
+    NodeAllocation,
+    NodeInfo,
+    PodAllocation,
+    PreemptionCandidate,
     Rejection,
     Resize,
-    Room,
-    Share,
-    Tenant,
     offer_of,
     preempted,
     share_of,
@@ -47,9 +47,9 @@ class Allocator:
 
     def __init__(self, context: NodeContext) -> None:
         self._context = context
-        self._room = Room()
+        self._room = NodeAllocation()
         self._deferred: dict[str, None] = {}
-        self.offer = Offer(context.config.node_name, {}, (), {})
+        self.offer = NodeInfo(context.config.node_name, {}, (), {})
 
     def accept(self, entry: PodEntry, pod: Object) -> None:
         """Count a pod that runs already, and admit a new one if nothing speaks against it."""
@@ -94,7 +94,7 @@ class Allocator:
                 lacking.subtract(other.share.requests)
             elif other.priority() < priority:
                 quality = quality_of_service(other.object())
-                tenants.append(Tenant(other.uid, quality, other.share.requests))
+                tenants.append(PreemptionCandidate(other.uid, quality, other.share.requests))
         chosen = preempted(+lacking, tenants)
         for tenant in chosen:
             victim = context.pods[tenant.uid]
@@ -125,7 +125,7 @@ class Allocator:
             return None
         return Rejection("Evicted", f"The node had condition: [{' '.join(sorted(troubles))}]. ")
 
-    def _give(self, entry: PodEntry, share: Share) -> None:
+    def _give(self, entry: PodEntry, share: PodAllocation) -> None:
         entry.share = share
         self._room.take(share)
 

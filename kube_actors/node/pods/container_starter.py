@@ -18,7 +18,7 @@ from kube_actors.node.env import (
 )
 from kube_actors.node.images import logins_for
 from kube_actors.node.lifecycle import (
-    Patience,
+    BackoffPolicies,
     Problem,
     Pull,
     Role,
@@ -51,7 +51,7 @@ class ContainerStarter:
     def __init__(
         self,
         context: NodeContext,
-        patience: Patience,
+        patience: BackoffPolicies,
         volumes: VolumeMounter,
         referenced: ReferencedObjects,
     ) -> None:

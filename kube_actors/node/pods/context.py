@@ -7,7 +7,7 @@ from kube_actors.client import Client
 from kube_actors.node.config import KubeletConfig
 from kube_actors.node.pods.entry import PodEntry
 from kube_actors.node.pods.events import Events
-from kube_actors.node.pods.metrics import PodNumbers
+from kube_actors.node.pods.metrics import PodWorkerMetrics
 from kube_actors.node.pods.queue import PodQueue
 from kube_actors.node.runtimes import ContainerRuntime
 
@@ -23,7 +23,7 @@ class NodeContext:
     pods: dict[str, PodEntry]
     queue: PodQueue
     events: Events
-    numbers: PodNumbers
+    numbers: PodWorkerMetrics
     troubles: set[str]
     """The Node's conditions that are not as they should be: Ready, and those of pressure."""
 

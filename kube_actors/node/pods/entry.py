@@ -11,7 +11,7 @@ from kube_actors.api import Object, containers_of
 from kube_actors.client import Record
 from kube_actors.node.backoff import Backoff
 from kube_actors.node.env import Reference
-from kube_actors.node.lifecycle import Eviction, Problem, Rejection, Resize, Share
+from kube_actors.node.lifecycle import Eviction, PodAllocation, Problem, Rejection, Resize
 from kube_actors.node.probes import ProbeSpec, ProbeTrack, ProbeView, view
 from kube_actors.node.runtimes import ProbeKind
 
@@ -52,7 +52,7 @@ class PodEntry:
     name: str
     record: Record
     accepted_at: float
-    share: Share | None = None
+    share: PodAllocation | None = None
     unresized: Rejection | None = None
     resize: Resize | None = None
     eviction: Eviction | None = None

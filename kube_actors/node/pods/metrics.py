@@ -1,9 +1,9 @@
 """Pod worker metrics, with the upstream kubelet's names and histogram buckets."""
 
-from kube_actors.actor import Metrics, read_meanings
+from kube_actors.actor import Metrics, read_help_texts
 from kube_actors.node.lifecycle import Action, Pull, RunSandbox, Start, Stop, StopSandbox
 
-MEANINGS = read_meanings("""\
+MEANINGS = read_help_texts("""\
 kubelet_pod_start_duration_seconds Time from seeing a pod first to reporting that it runs.
 kubelet_pod_worker_duration_seconds Time to bring a pod to what its spec says.
 kubelet_runtime_operations_duration_seconds Time that the runtime took, by operation.
@@ -25,7 +25,7 @@ _STARTS = ("kubelet_pod_start_duration_seconds", (), _START_S)
 _SYNCS = ("kubelet_pod_worker_duration_seconds", (("operation_type", "sync"),), _WORK_S)
 
 
-class PodNumbers:
+class PodWorkerMetrics:
     """Puts them into the kubelet's ``metrics``; all times are in seconds."""
 
     def __init__(self, metrics: Metrics) -> None:

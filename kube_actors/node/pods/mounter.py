@@ -21,7 +21,7 @@ from kube_actors.node.pods.entry import PodEntry
 from kube_actors.node.pods.managed_files import managed_mounts
 from kube_actors.node.pods.referenced_objects import ReferencedObjects
 from kube_actors.node.pods.tokens import TokenUnavailable
-from kube_actors.node.runtimes import Distant, MemoryVolume, Mount
+from kube_actors.node.runtimes import ExternalRuntime, MemoryVolume, Mount
 from kube_actors.node.volumes import (
     File,
     contents,
@@ -65,7 +65,7 @@ class VolumeMounter:
         self._root = config.runtime.root_dir if config.runtime.uses_files else None
         self._claimed: dict[str, dict[str, Path]] = {}
         # Without root no file can be given away, and only our own containers pass for its owner.
-        strangers = self._root and isinstance(config.runtime, Distant) and os.geteuid()
+        strangers = self._root and isinstance(config.runtime, ExternalRuntime) and os.geteuid()
         self._for_owner = 0o044 if strangers else 0
 
     def pod_directory(self, entry: PodEntry) -> Path | None:

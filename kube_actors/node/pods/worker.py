@@ -22,9 +22,9 @@ from kube_actors.node.lifecycle import (
     POST_START_FAILED,
     TERMINAL,
     Action,
+    BackoffPolicies,
     Finish,
     Observed,
-    Patience,
     Plan,
     Problem,
     Pull,
@@ -80,7 +80,7 @@ class PodWorker:
         self._numbers = context.numbers
         self._addresses = addresses
         self._allocator = allocator
-        self._patience = Patience(
+        self._patience = BackoffPolicies(
             BackoffPolicy(config.restart_backoff_s, config.restart_backoff_max_s),
             BackoffPolicy(config.image_backoff_s, config.image_backoff_max_s),
         )

@@ -1,6 +1,6 @@
 """Container runtimes: the ``ContainerRuntime`` protocol and its implementations."""
 
-from kube_actors.node.runtimes.capabilities import Distant, Limiting, Stocked
+from kube_actors.node.runtimes.capabilities import ExternalRuntime, ImageLister, Limiting
 from kube_actors.node.runtimes.process import ProcessRuntime
 from kube_actors.node.runtimes.protocol import (
     ContainerConfig,
@@ -42,7 +42,7 @@ __all__ = [
     "ImageSpec",
     "ImageState",
     "ImageStatus",
-    "Distant",
+    "ExternalRuntime",
     "Limiting",
     "Limits",
     "OF_USER_NAMESPACE",
@@ -63,7 +63,7 @@ __all__ = [
     "SessionConfig",
     "SimulatedRuntime",
     "Stage",
-    "Stocked",
+    "ImageLister",
     "runs_to_completion",
     "User",
     "simulated_usage",

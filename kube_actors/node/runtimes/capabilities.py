@@ -16,14 +16,14 @@ class Limiting(Protocol):
 
 
 @runtime_checkable
-class Distant(Protocol):
+class ExternalRuntime(Protocol):
     """An external runtime; ``outage`` is the reason it is unavailable, or ""."""
 
     outage: str
 
 
 @runtime_checkable
-class Stocked(Protocol):
+class ImageLister(Protocol):
     """A runtime that can list its stored images."""
 
     async def list_images(self) -> Sequence[HeldImage]:

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
 
-from kube_actors.node.lifecycle import STORAGE, Written
+from kube_actors.node.lifecycle import STORAGE, DiskUsage
 from kube_actors.node.runtimes import ContainerStats
 
 _BLOCK_BYTES = 512
@@ -30,7 +30,7 @@ def left_of(resource: str, directory: Path) -> tuple[int, int]:
     return disk.f_ffree, disk.f_files
 
 
-def written_in(directory: Path, elsewhere: Mapping[str, ContainerStats]) -> Written:
+def written_in(directory: Path, elsewhere: Mapping[str, ContainerStats]) -> DiskUsage:
     """Measure a pod's directory; ``elsewhere`` is what an engine keeps for each container."""
     volumes = Counter[str]()
     containers = Counter({name: each.written_bytes for name, each in elsewhere.items()})
@@ -44,7 +44,7 @@ def written_in(directory: Path, elsewhere: Mapping[str, ContainerStats]) -> Writ
                     linked.add(found.st_ino)
                 sums[place.name] += found.st_blocks * _BLOCK_BYTES
                 inodes += 1
-    return Written(volumes.total() + containers.total(), inodes, volumes, containers)
+    return DiskUsage(volumes.total() + containers.total(), inodes, volumes, containers)
 
 
 def _below(top: Path) -> Iterator[os.stat_result]:

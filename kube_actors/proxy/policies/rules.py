@@ -12,7 +12,7 @@ from itertools import product
 
 from attrs import evolve, frozen
 
-from kube_actors.api import Object, containers_of, twin
+from kube_actors.api import Object, containers_of, ipv6_counterpart
 from kube_actors.api.selectors import from_label_selector
 from kube_actors.network import family_of, table
 
@@ -57,7 +57,9 @@ class Policies:
     def _of(self, family: str) -> "Policies":
         if family == "ip":
             return evolve(self, peers=[p for p in self.peers if isinstance(p.address, IPv4Address)])
-        twins = [evolve(p, address=IPv6Address(twin(str(p.address)))) for p in self.peers]
+        twins = [
+            evolve(p, address=IPv6Address(ipv6_counterpart(str(p.address)))) for p in self.peers
+        ]
         return evolve(self, peers=twins, family=family)
 
     def _table(self, pod_cidr: str) -> list[str]:

@@ -2,18 +2,18 @@
 successor and tells it to campaign at once; it gives up after an election timeout.
 """
 
-from kube_actors.raft.errors import TransferRefused
+from kube_actors.raft.errors import TransferRejected
 from kube_actors.raft.messages import TransferLeader
 from kube_actors.raft.rules.replication import hand_over
 from kube_actors.raft.state import RaftState
 
 
 def transfer(state: RaftState, target: int) -> None:
-    """Begin to hand leadership to ``target``. Raises TransferRefused."""
+    """Begin to hand leadership to ``target``. Raises TransferRejected."""
     if target not in state.quorum.members:
-        raise TransferRefused(target, "it is not a voter")
+        raise TransferRejected(target, "it is not a voter")
     if target == state.id:
-        raise TransferRefused(target, "it leads already")
+        raise TransferRejected(target, "it leads already")
     state.transferee = target
     state.lease.broken = True
     state.election_elapsed = 0
@@ -30,5 +30,5 @@ def on_transfer_leader(state: RaftState, message: TransferLeader) -> None:
     if state.is_leader:
         try:
             transfer(state, message.transferee)
-        except TransferRefused:
+        except TransferRejected:
             return

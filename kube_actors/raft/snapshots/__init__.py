@@ -6,22 +6,22 @@ Not to send an ``InstallSnapshot`` whole, give it to a ``SnapshotSending`` and l
 """
 
 from kube_actors.raft.snapshots.chunks import (
-    ChunkRefusal,
+    ChunkRejection,
     SnapshotBlocks,
     SnapshotChunk,
     SnapshotChunkReply,
     SnapshotSource,
 )
-from kube_actors.raft.snapshots.receiving import SnapshotPiece, SnapshotReceiving
+from kube_actors.raft.snapshots.receiving import ReceivedChunk, SnapshotReceiving
 from kube_actors.raft.snapshots.sending import SendingState, SnapshotSending
 
 __all__ = [
-    "ChunkRefusal",
+    "ChunkRejection",
     "SendingState",
     "SnapshotBlocks",
     "SnapshotChunk",
     "SnapshotChunkReply",
-    "SnapshotPiece",
+    "ReceivedChunk",
     "SnapshotReceiving",
     "SnapshotSending",
     "SnapshotSource",

@@ -20,7 +20,7 @@ from kube_actors.raft.messages import SnapshotMetadata
 CHECKSUM_BYTES: Final = 32
 
 
-class ChunkRefusal(IntEnum):
+class ChunkRejection(IntEnum):
     """Why a receiver will take nothing more of a transfer.
 
     SUPERSEDED: it knows a newer term or a newer attempt. DAMAGED: all bytes came and their
@@ -67,7 +67,7 @@ class SnapshotChunkReply:
     attempt: int
     offset: int
     window_bytes: int
-    refused: ChunkRefusal = ChunkRefusal.NO
+    refused: ChunkRejection = ChunkRejection.NO
 
 
 class SnapshotSource(Protocol):

@@ -13,14 +13,14 @@ from kube_actors.raft.errors import BadChunk
 from kube_actors.raft.messages import InstallSnapshot, Snapshot, SnapshotMetadata
 from kube_actors.raft.snapshots.chunks import (
     CHECKSUM_BYTES,
-    ChunkRefusal,
+    ChunkRejection,
     SnapshotChunk,
     SnapshotChunkReply,
 )
 
 
 @frozen
-class SnapshotPiece:
+class ReceivedChunk:
     """Bytes of a snapshot for its place: ``offset`` 0 begins anew, whatever came before."""
 
     metadata: SnapshotMetadata
@@ -33,10 +33,10 @@ class _Transfer:
     chunk: SnapshotChunk  # The first that was seen: who, what, how much.
     arrived: int  # All bytes before it have arrived.
     taken: int
-    pieces: list[SnapshotPiece]
+    pieces: list[ReceivedChunk]
     early: dict[int, bytes]  # By offset, beyond a gap.
     digest: "hashlib._Hash"
-    refused: ChunkRefusal = ChunkRefusal.NO
+    refused: ChunkRejection = ChunkRejection.NO
     installed: bool = False
 
 
@@ -71,7 +71,7 @@ class SnapshotReceiving:
         return (
             transfer is not None
             and not transfer.installed
-            and transfer.refused is ChunkRefusal.NO
+            and transfer.refused is ChunkRejection.NO
             and transfer.taken == transfer.chunk.total_bytes
         )
 
@@ -92,12 +92,12 @@ class SnapshotReceiving:
         newest = (0, 0) if transfer is None else (transfer.chunk.term, transfer.chunk.attempt)
         name = (chunk.term, chunk.attempt)
         if chunk.term < self._term or name < newest:
-            return self._answer(chunk, 0, 0, ChunkRefusal.SUPERSEDED)
+            return self._answer(chunk, 0, 0, ChunkRejection.SUPERSEDED)
         if transfer is None or name > newest:
             transfer = self._begin(chunk)
         elif not _same(chunk, transfer.chunk):
             raise BadChunk(f"attempt {name} of {chunk.source} has changed on its way: {chunk!r}")
-        if transfer.refused is ChunkRefusal.NO and transfer.arrived < chunk.total_bytes:
+        if transfer.refused is ChunkRejection.NO and transfer.arrived < chunk.total_bytes:
             if chunk.metadata.index <= commit_index:
                 transfer.arrived = transfer.taken = chunk.total_bytes
                 transfer.pieces.clear()
@@ -132,12 +132,12 @@ class SnapshotReceiving:
             return before
         transfer = self._transfer = _Transfer(chunk, 0, 0, [], {}, hashlib.sha256())
         if chunk.total_bytes > self._total_bytes_max:
-            transfer.refused = ChunkRefusal.TOO_LARGE
+            transfer.refused = ChunkRejection.TOO_LARGE
         elif not chunk.total_bytes:
             _verify(transfer)
         return transfer
 
-    def take(self) -> tuple[list[SnapshotPiece], SnapshotChunkReply | None]:
+    def take(self) -> tuple[list[ReceivedChunk], SnapshotChunkReply | None]:
         """Take what has arrived in order, and the answer that tells the sender of the room made.
 
         The answer is None if nothing was taken.
@@ -166,9 +166,9 @@ class SnapshotReceiving:
         return self._answer(transfer.chunk, transfer.arrived, window, transfer.refused)
 
     def _answer(
-        self, chunk: SnapshotChunk, offset: int, window: int, refused: ChunkRefusal
+        self, chunk: SnapshotChunk, offset: int, window: int, refused: ChunkRejection
     ) -> SnapshotChunkReply:
-        if refused is not ChunkRefusal.NO:
+        if refused is not ChunkRejection.NO:
             offset = window = 0
         return SnapshotChunkReply(
             self._id, chunk.source, self._term, chunk.attempt, offset, window, refused
@@ -184,7 +184,7 @@ def _same(chunk: SnapshotChunk, other: SnapshotChunk) -> bool:
 
 
 def _resumes(chunk: SnapshotChunk, before: _Transfer) -> bool:
-    unfinished = before.refused is ChunkRefusal.NO and not before.installed
+    unfinished = before.refused is ChunkRejection.NO and not before.installed
     return unfinished and _content(chunk) == _content(before.chunk)
 
 
@@ -209,11 +209,11 @@ def _append(transfer: _Transfer, offset: int, data: bytes) -> None:
     data = data[transfer.arrived - offset :]
     if data:
         transfer.digest.update(data)
-        transfer.pieces.append(SnapshotPiece(transfer.chunk.metadata, transfer.arrived, data))
+        transfer.pieces.append(ReceivedChunk(transfer.chunk.metadata, transfer.arrived, data))
         transfer.arrived += len(data)
 
 
 def _verify(transfer: _Transfer) -> None:
     if transfer.digest.digest() != transfer.chunk.checksum:
-        transfer.refused = ChunkRefusal.DAMAGED
+        transfer.refused = ChunkRejection.DAMAGED
         transfer.pieces.clear()

@@ -10,7 +10,7 @@ from enum import Enum
 from kube_actors.raft.errors import BadChunk
 from kube_actors.raft.messages import InstallSnapshot, MemberId, SnapshotMetadata, Term
 from kube_actors.raft.snapshots.chunks import (
-    ChunkRefusal,
+    ChunkRejection,
     SnapshotChunk,
     SnapshotChunkReply,
     SnapshotSource,
@@ -167,7 +167,7 @@ class SnapshotSending:
             return self._fail(f"term {reply.term} has begun")
         if reply.attempt != self._attempt or reply.term != install.term:
             return False
-        if reply.refused is not ChunkRefusal.NO:
+        if reply.refused is not ChunkRejection.NO:
             return self._fail(f"refused: {reply.refused.name.lower().replace('_', ' ')}")
         self._silent_ticks = 0
         return self._move_to(reply.offset, reply.window_bytes)

@@ -7,7 +7,7 @@ template. Every scheduling decision reads the cache and updates it immediately.
 
 from kube_actors.scheduler.cache.budgets import Budget, project_budget
 from kube_actors.scheduler.cache.domains import Span, Tally
-from kube_actors.scheduler.cache.equivalence import Answer, Answers, Misfit
+from kube_actors.scheduler.cache.equivalence import FilterFailure, NodeResult, NodeResults
 from kube_actors.scheduler.cache.node import NodeInfo, NodeState, project_node
 from kube_actors.scheduler.cache.services import project_service
 from kube_actors.scheduler.cache.snapshot import Snapshot
@@ -18,19 +18,19 @@ from kube_actors.scheduler.cache.storage import (
     project_driver,
     project_limits,
 )
-from kube_actors.scheduler.cache.topology_counts import Carried, Question
+from kube_actors.scheduler.cache.topology_counts import Carried, CountQuery
 
 __all__ = [
     "project_service",
-    "Answer",
-    "Answers",
+    "NodeResult",
+    "NodeResults",
     "Budget",
     "Capacity",
     "Carried",
-    "Misfit",
+    "FilterFailure",
     "NodeInfo",
     "NodeState",
-    "Question",
+    "CountQuery",
     "Snapshot",
     "Span",
     "Storage",

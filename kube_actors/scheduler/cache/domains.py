@@ -11,7 +11,7 @@ import attrs
 from kube_actors.api import Toleration, repelled
 from kube_actors.api.selectors import allows
 from kube_actors.scheduler.cache.node import NodeInfo
-from kube_actors.scheduler.pods import Needs
+from kube_actors.scheduler.pods import NodeRequirements
 
 
 @attrs.frozen(cache_hash=True)
@@ -24,7 +24,7 @@ class Span:
 
     key: str
     beside: tuple[str, ...] = ()
-    needs: Needs | None = None
+    needs: NodeRequirements | None = None
     tolerated: tuple[Toleration, ...] | None = None
 
     def domain_of(self, node: NodeInfo) -> str | None:

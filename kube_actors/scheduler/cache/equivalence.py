@@ -1,7 +1,7 @@
 """Equivalence cache: per-node filter and score results for pods of one template.
 
-These results depend only on the node and the pod's ``Needs``, so they hold for every pod with equal
-needs until that node changes.
+These results depend only on the node and the pod's ``NodeRequirements``, so they hold for every pod
+with equal needs until that node changes.
 """
 
 from collections import OrderedDict
@@ -10,13 +10,13 @@ from typing import NamedTuple
 
 import attrs
 
-from kube_actors.scheduler.pods import Needs
+from kube_actors.scheduler.pods import NodeRequirements
 
 KEPT_MAX = 64
 
 
 @attrs.frozen
-class Misfit:
+class FilterFailure:
     """A plugin's filter failure on one node; ``resolvable`` if preemption there could help."""
 
     filter: str
@@ -24,7 +24,7 @@ class Misfit:
     resolvable: bool = False
 
 
-class Answer(NamedTuple):
+class NodeResult(NamedTuple):
     """One node's filter result and scores.
 
     ``points`` is the weighted sum of the scores that need no normalization across nodes.
@@ -32,14 +32,14 @@ class Answer(NamedTuple):
     number of untolerated PreferNoSchedule taints.
     """
 
-    misfit: Misfit | None
+    misfit: FilterFailure | None
     points: int = 0
     preferred: int = 0
     shunned: int = 0
 
 
-class Answers:
-    """Cached results of all nodes for one ``Needs``, as lists indexed by node slot.
+class NodeResults:
+    """Cached results of all nodes for one ``NodeRequirements``, as lists indexed by node slot.
 
     ``fits`` marks the feasible nodes. ``unasked`` holds the nodes that have changed or were never
     evaluated. ``shunned`` counts the nodes with untolerated PreferNoSchedule taints.
@@ -48,13 +48,13 @@ class Answers:
     __slots__ = ("fits", "points", "said", "shunned", "unasked")
 
     def __init__(self, slots: Iterable[int], size: int) -> None:
-        self.said: list[Answer | None] = [None] * size
+        self.said: list[NodeResult | None] = [None] * size
         self.fits = [False] * size
         self.points = [0] * size
         self.shunned = 0
         self.unasked = dict.fromkeys(slots)
 
-    def put(self, slot: int, answer: Answer) -> None:
+    def put(self, slot: int, answer: NodeResult) -> None:
         """Store a node's result."""
         self.unasked.pop(slot, None)
         before = self.said[slot]
@@ -70,21 +70,21 @@ class Answers:
         self.points.extend([0] * more)
 
 
-class AnswerBook:
-    """LRU cache of ``Answers``, keyed by profile name and ``Needs``."""
+class EquivalenceCache:
+    """LRU cache of ``NodeResults``, keyed by profile name and ``NodeRequirements``."""
 
     def __init__(self) -> None:
-        self._kept: OrderedDict[tuple[str, Needs], Answers] = OrderedDict()
+        self._kept: OrderedDict[tuple[str, NodeRequirements], NodeResults] = OrderedDict()
         self._slots = 0
 
-    def of(self, profile: str, needs: Needs) -> Answers:
+    def of(self, profile: str, needs: NodeRequirements) -> NodeResults:
         """Return the mutable cache entry, to be read and filled before the snapshot changes."""
         key = (profile, needs)
         known = self._kept.get(key)
         if known is not None:
             self._kept.move_to_end(key)
             return known
-        known = self._kept[key] = Answers(range(self._slots), self._slots)
+        known = self._kept[key] = NodeResults(range(self._slots), self._slots)
         if len(self._kept) > KEPT_MAX:
             self._kept.popitem(last=False)
         return known

@@ -7,14 +7,14 @@ at most one.
 
 from collections.abc import Iterator
 
-from kube_actors.scheduler.pods import Company, Scope
+from kube_actors.scheduler.pods import InterPodConstraints, Scope
 
 Shelf = tuple[str, ...]
 
 _OWNER = ""
 
 
-def shelves_of_pod(pod: Company) -> Iterator[Shelf]:
+def shelves_of_pod(pod: InterPodConstraints) -> Iterator[Shelf]:
     """Yield every index key under which a rule that selects this pod may be stored."""
     namespace = pod.namespace
     yield ()

@@ -4,7 +4,7 @@ import attrs
 
 from kube_actors.api import Object
 from kube_actors.api.selectors import from_labels
-from kube_actors.scheduler.pods import Company, Scope, SpreadConstraint
+from kube_actors.scheduler.pods import InterPodConstraints, Scope, SpreadConstraint
 
 
 @attrs.frozen
@@ -38,14 +38,14 @@ class Services:
         if new is not None and new.selector:
             self._asking.setdefault((new.namespace, *new.selector[0]), {})[new.name] = new
 
-    def spread(self, pod: Company) -> tuple[SpreadConstraint, ...]:
+    def spread(self, pod: InterPodConstraints) -> tuple[SpreadConstraint, ...]:
         """Return a pod's spread constraints; the profile's defaults apply if it has siblings."""
         if not pod.by_default:
             return pod.spread
         siblings = self.siblings(pod)
         return tuple(attrs.evolve(each, scope=siblings) for each in pod.spread) if siblings else ()
 
-    def siblings(self, pod: Company) -> Scope | None:
+    def siblings(self, pod: InterPodConstraints) -> Scope | None:
         """Return the scope of pods with the same owner, or else in all the same Services.
 
         None if the pod has neither.

@@ -13,13 +13,13 @@ from typing import Any
 from zlib import crc32
 
 from kube_actors.scheduler.cache.budgets import Budget, Budgets
-from kube_actors.scheduler.cache.equivalence import AnswerBook
+from kube_actors.scheduler.cache.equivalence import EquivalenceCache
 from kube_actors.scheduler.cache.node import NodeInfo, NodeState
 from kube_actors.scheduler.cache.services import Services
 from kube_actors.scheduler.cache.storage import Storage
-from kube_actors.scheduler.cache.topology_counts import Census
+from kube_actors.scheduler.cache.topology_counts import TopologyCounts
 from kube_actors.scheduler.devices import Inventory
-from kube_actors.scheduler.pods import Company, PodInfo, Scope
+from kube_actors.scheduler.pods import InterPodConstraints, PodInfo, Scope
 
 
 class Snapshot:
@@ -34,10 +34,10 @@ class Snapshot:
         self.nodes: dict[str, NodeState] = {}
         self.slots: list[NodeState | None] = []
         self.order: list[int] = []
-        self.answers = AnswerBook()
+        self.answers = EquivalenceCache()
         self.version = 0
         self._namespaces: dict[str, Mapping[str, str]] = {}
-        self.census = Census(self._namespaces)
+        self.census = TopologyCounts(self._namespaces)
         self._ranks: list[tuple[int, str]] = []
         self._free_slots: list[int] = []
         self._where: dict[str, str] = {}
@@ -65,7 +65,7 @@ class Snapshot:
             self.version += 1
             self.census.forget_scopes()
 
-    def means(self, scopes: Iterable[Scope], pod: Company) -> bool:
+    def means(self, scopes: Iterable[Scope], pod: InterPodConstraints) -> bool:
         """Check whether all scopes select a pod, given the current namespace labels."""
         return all(scope.means(pod, self._namespaces) for scope in scopes)
 

@@ -14,7 +14,7 @@ import attrs
 from kube_actors.scheduler.cache.domains import Region, Span, Tally
 from kube_actors.scheduler.cache.node import NodeInfo
 from kube_actors.scheduler.cache.selector_index import Shelf, shelves_of_pod, shelves_of_scope
-from kube_actors.scheduler.pods import Company, Namespaces, PodInfo, PodTerm, Scope
+from kube_actors.scheduler.pods import InterPodConstraints, Namespaces, PodInfo, PodTerm, Scope
 
 TALLIES_MAX = 1024
 
@@ -22,7 +22,7 @@ T = TypeVar("T")
 
 
 @attrs.frozen(cache_hash=True)
-class Question:
+class CountQuery:
     """Query for the number of pods per domain that match all ``scopes``.
 
     ``leaving`` includes terminating pods.
@@ -38,7 +38,7 @@ class _Group:
 
     __slots__ = ("company", "leaving", "places", "tallies")
 
-    def __init__(self, company: Company, leaving: bool) -> None:
+    def __init__(self, company: InterPodConstraints, leaving: bool) -> None:
         self.company = company
         self.leaving = leaving
         self.places: dict[int, int] = {}
@@ -58,17 +58,17 @@ class Carried:
     groups: int = 0
 
 
-class Census:
+class TopologyCounts:
     """Pod counts per topology domain, updated by the snapshot, whose ``namespaces`` it shares."""
 
     def __init__(self, namespaces: Namespaces) -> None:
         self._namespaces = namespaces
         self._nodes: dict[int, NodeInfo] = {}
         self._regions: dict[Span, Region] = {}
-        self._groups: dict[tuple[Company, bool], _Group] = {}
+        self._groups: dict[tuple[InterPodConstraints, bool], _Group] = {}
         self._shelved: dict[Shelf, dict[_Group, None]] = {}
-        self._tallies: OrderedDict[Question, Tally] = OrderedDict()
-        self._asked: dict[Shelf, dict[Question, None]] = {}
+        self._tallies: OrderedDict[CountQuery, Tally] = OrderedDict()
+        self._asked: dict[Shelf, dict[CountQuery, None]] = {}
         self._carried: dict[tuple[str, PodTerm], Carried] = {}
         self._speaking: dict[Shelf, dict[Carried, None]] = {}
 
@@ -110,7 +110,7 @@ class Census:
             del self._groups[key]
             self._forget_group(group)
 
-    def tally(self, question: Question) -> Tally:
+    def tally(self, question: CountQuery) -> Tally:
         """Return the pod counts per domain; they are kept up to date while they stay cached."""
         known = self._tallies.get(question)
         if known is not None:
@@ -129,7 +129,7 @@ class Census:
             self._forget_question(*self._tallies.popitem(last=False))
         return tally
 
-    def speaking_of(self, pod: Company) -> Iterator[Carried]:
+    def speaking_of(self, pod: InterPodConstraints) -> Iterator[Carried]:
         """Yield the terms of placed pods that select this pod."""
         if self._speaking:
             for shelf in shelves_of_pod(pod):
@@ -150,12 +150,12 @@ class Census:
                 region.place(slot, span.domain_of(info))
         return region
 
-    def _means(self, question: Question, group: _Group) -> bool:
+    def _means(self, question: CountQuery, group: _Group) -> bool:
         if group.leaving and not question.leaving:
             return False
         return all(scope.means(group.company, self._namespaces) for scope in question.scopes)
 
-    def _new_group(self, company: Company, leaving: bool) -> _Group:
+    def _new_group(self, company: InterPodConstraints, leaving: bool) -> _Group:
         group = _Group(company, leaving)
         for shelf in shelves_of_pod(company):
             self._shelved.setdefault(shelf, {})[group] = None
@@ -186,7 +186,7 @@ class Census:
                     _take(self._speaking, shelf, carried)
                 self._release(carried.tally)
 
-    def _forget_question(self, question: Question, tally: Tally) -> None:
+    def _forget_question(self, question: CountQuery, tally: Tally) -> None:
         for shelf in shelves_of_scope(question.scopes[0]):
             _take(self._asked, shelf, question)
             for group in self._shelved.get(shelf, ()):
@@ -200,7 +200,7 @@ class Census:
             del self._regions[region.span]
 
 
-def _terms(company: Company) -> dict[tuple[str, PodTerm], None]:
+def _terms(company: InterPodConstraints) -> dict[tuple[str, PodTerm], None]:
     """Return a pod's distinct affinity and anti-affinity terms, each with its kind."""
     return dict.fromkeys(
         [

@@ -9,10 +9,10 @@ from kube_actors.api.schema import validate_definition
 from kube_actors.api.validation import affinity
 from kube_actors.scheduler.configuration.process import seconds
 from kube_actors.scheduler.plugins import Scoring, Strategy
-from kube_actors.serialization import Boundary, Malformed, shown
+from kube_actors.serialization import Malformed, StrictConverter, shown
 
 Settings = dict[str, Any]
-_BOUNDARY = Boundary(camel=True)
+_BOUNDARY = StrictConverter(camel=True)
 
 
 @attrs.frozen

@@ -24,9 +24,9 @@ from kube_actors.scheduler.configuration.process import (
 )
 from kube_actors.scheduler.plugins import DEFAULT_PROFILE, Extender, Profile
 from kube_actors.scheduler.queue import QueueTimes
-from kube_actors.serialization import Boundary, Malformed
+from kube_actors.serialization import Malformed, StrictConverter
 
-_BOUNDARY = Boundary(camel=True)
+_BOUNDARY = StrictConverter(camel=True)
 
 
 @attrs.frozen

@@ -4,7 +4,7 @@ from functools import cache
 
 from kube_actors.api import Object
 from kube_actors.api.selectors import allows
-from kube_actors.scheduler.cache import Misfit, NodeState, Snapshot
+from kube_actors.scheduler.cache import FilterFailure, NodeState, Snapshot
 from kube_actors.scheduler.devices import DeviceClaim, Unallocatable, allocate
 from kube_actors.scheduler.plugins.rule import EachNode, Rule
 from kube_actors.scheduler.pods import PodInfo
@@ -16,11 +16,11 @@ DeviceChoice = list[tuple[DeviceClaim, Object]]
 """Each claim of a pod, with the allocation that it has or is to get."""
 
 
-def _misfit(text: str) -> Misfit:
-    return Misfit(DEVICE_PLUGIN, (text,))
+def _misfit(text: str) -> FilterFailure:
+    return FilterFailure(DEVICE_PLUGIN, (text,))
 
 
-def unclaimed(pod: PodInfo, snapshot: Snapshot) -> Misfit | None:
+def unclaimed(pod: PodInfo, snapshot: Snapshot) -> FilterFailure | None:
     """Return the failure if the pod's ResourceClaims are unusable on every node."""
     for name, is_own in pod.devices:
         claim = snapshot.devices.claims.get((pod.namespace, name))
@@ -39,7 +39,9 @@ def unclaimed(pod: PodInfo, snapshot: Snapshot) -> Misfit | None:
     return None
 
 
-def choose_devices(pod: PodInfo, snapshot: Snapshot, node: NodeState) -> DeviceChoice | Misfit:
+def choose_devices(
+    pod: PodInfo, snapshot: Snapshot, node: NodeState
+) -> DeviceChoice | FilterFailure:
     """Choose the pod's devices on one node; ``unclaimed`` must have returned None."""
     name, labels = node.info.name, node.info.labels
     claims = [snapshot.devices.claims[pod.namespace, each] for each, _ in pod.devices]
@@ -61,8 +63,8 @@ def rules_of_devices(pod: PodInfo, snapshot: Snapshot) -> list[Rule]:
         return []
 
     @cache
-    def check(node: NodeState) -> Misfit | None:
+    def check(node: NodeState) -> FilterFailure | None:
         found = choose_devices(pod, snapshot, node)
-        return found if isinstance(found, Misfit) else None
+        return found if isinstance(found, FilterFailure) else None
 
     return [EachNode(snapshot.slots, check)]

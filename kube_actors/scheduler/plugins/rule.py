@@ -5,7 +5,7 @@ from typing import Protocol
 
 import attrs
 
-from kube_actors.scheduler.cache import Misfit, NodeState
+from kube_actors.scheduler.cache import FilterFailure, NodeState
 
 
 class Rule(Protocol):
@@ -15,7 +15,7 @@ class Rule(Protocol):
         """Return those of the nodes that the rule allows, in their order."""
         ...
 
-    def refuse(self, slot: int) -> Misfit | None:
+    def refuse(self, slot: int) -> FilterFailure | None:
         """Return why the rule rejects a node, or None if it allows it."""
         ...
 
@@ -29,13 +29,13 @@ class EachNode:
     """A rule that runs ``check`` on each node; ``nodes`` is the snapshot's list by slot."""
 
     nodes: Sequence[NodeState | None]
-    check: Callable[[NodeState], Misfit | None]
+    check: Callable[[NodeState], FilterFailure | None]
 
     def keep(self, slots: list[int]) -> list[int]:
         """Keep the nodes that pass."""
         return [slot for slot in slots if self.refuse(slot) is None]
 
-    def refuse(self, slot: int) -> Misfit | None:
+    def refuse(self, slot: int) -> FilterFailure | None:
         """Check one node."""
         node = self.nodes[slot]
         assert node is not None

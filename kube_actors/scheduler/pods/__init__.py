@@ -1,12 +1,12 @@
 """The scheduler's projection of pods, as frozen values shared by pods of one template.
 
-``Needs`` holds a pod's requirements on a node, ``Company`` its labels and inter-pod constraints.
-Equal values are usually the same object and compare quickly, so results computed for one pod can be
-reused for equivalent pods.
+``NodeRequirements`` holds a pod's requirements on a node, ``InterPodConstraints`` its labels and
+inter-pod constraints. Equal values are usually the same object and compare quickly, so results
+computed for one pod can be reused for equivalent pods.
 """
 
 from kube_actors.scheduler.pods.affinity import (
-    Company,
+    InterPodConstraints,
     Namespaces,
     PodTerm,
     Scope,
@@ -14,16 +14,16 @@ from kube_actors.scheduler.pods.affinity import (
 )
 from kube_actors.scheduler.pods.pod import PodInfo, project_pod
 from kube_actors.scheduler.pods.quantities import Amounts, amounts
-from kube_actors.scheduler.pods.requirements import Needs
+from kube_actors.scheduler.pods.requirements import NodeRequirements
 from kube_actors.scheduler.pods.volumes import NO_VOLUMES, Disk, PodVolumes
 
 __all__ = [
     "Amounts",
-    "Company",
+    "InterPodConstraints",
     "Disk",
     "NO_VOLUMES",
     "Namespaces",
-    "Needs",
+    "NodeRequirements",
     "PodInfo",
     "PodTerm",
     "PodVolumes",

@@ -1,8 +1,8 @@
 """A pod's labels, pod (anti-)affinity terms and topology spread constraints.
 
-Pods of one template share one ``Company``, identified by ``said``, the JSON of all fields read.
-Matching follows core/v1, including the labels that ``matchLabelKeys`` and ``mismatchLabelKeys``
-take from the pod itself.
+Pods of one template share one ``InterPodConstraints``, identified by ``said``, the JSON of all
+fields read. Matching follows core/v1, including the labels that ``matchLabelKeys`` and
+``mismatchLabelKeys`` take from the pod itself.
 """
 
 import sys
@@ -41,7 +41,7 @@ class Scope:
     namespace_selector: LabelSelector | None = None
     owner: str = ""
 
-    def means(self, pod: "Company", namespaces: Namespaces) -> bool:
+    def means(self, pod: "InterPodConstraints", namespaces: Namespaces) -> bool:
         """Check whether the scope selects a pod; ``namespaces`` maps names to labels."""
         if self.owner and self.owner != pod.owner:
             return False
@@ -78,7 +78,7 @@ class SpreadConstraint:
 
 
 @attrs.frozen
-class Company:
+class InterPodConstraints:
     """A pod's identity and constraints for inter-pod plugins.
 
     ``owner`` is the uid of its ReplicaSet, ReplicationController or StatefulSet, or "".
@@ -99,8 +99,12 @@ class Company:
     by_default: bool = attrs.field(eq=False, repr=False)
 
 
-def company_of(pod: Object, default_spread: Sequence[Mapping[str, Any]] = ()) -> Company:
-    """Return the ``Company`` of a core/v1 Pod; equal inputs return the same cached object."""
+def company_of(
+    pod: Object, default_spread: Sequence[Mapping[str, Any]] = ()
+) -> InterPodConstraints:
+    """Return the ``InterPodConstraints`` of a core/v1 Pod; equal inputs return the same cached
+    object.
+    """
     metadata, spec = pod["metadata"], pod.get("spec") or {}
     affinity = spec.get("affinity") or {}
     owners = [
@@ -121,11 +125,11 @@ def company_of(pod: Object, default_spread: Sequence[Mapping[str, Any]] = ()) ->
 
 
 @remembered(8192)
-def _company(said: bytes) -> Company:
+def _company(said: bytes) -> InterPodConstraints:
     namespace, labels, owner, near, far, spread, default_spread = orjson.loads(said)
     liked = [_pod_term(t, namespace, labels) for t in near.get(SOFT) or ()]
     disliked = [_pod_term(t, namespace, labels) for t in far.get(SOFT) or ()]
-    return Company(
+    return InterPodConstraints(
         said,
         sys.intern(namespace),
         labels,

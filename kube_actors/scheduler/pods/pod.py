@@ -8,8 +8,8 @@ from collections.abc import Mapping, Sequence, Set
 from typing import Any
 
 from kube_actors.api import Object, allocated_spec, device_claims_of, readonly
-from kube_actors.scheduler.pods.affinity import Company, company_of
-from kube_actors.scheduler.pods.requirements import Needs, needs_of
+from kube_actors.scheduler.pods.affinity import InterPodConstraints, company_of
+from kube_actors.scheduler.pods.requirements import NodeRequirements, needs_of
 from kube_actors.scheduler.pods.volumes import NO_VOLUMES, PodVolumes, volumes_of
 
 TERMINAL = ("Succeeded", "Failed")
@@ -28,8 +28,8 @@ class PodInfo:
     node_name: str
     scheduler_name: str
     priority: int
-    needs: Needs
-    company: Company
+    needs: NodeRequirements
+    company: InterPodConstraints
     gates: tuple[str, ...] = ()
     phase: str = "Pending"
     deleting: bool = False

@@ -1,7 +1,7 @@
 """A pod's requirements on its node, independent of other pods.
 
-Pods of one template share one ``Needs``, so a node's cached result for one applies to the next. It
-is identified by ``asked``, the JSON of all fields read.
+Pods of one template share one ``NodeRequirements``, so a node's cached result for one applies to
+the next. It is identified by ``asked``, the JSON of all fields read.
 """
 
 from collections.abc import Set
@@ -27,7 +27,7 @@ _ASSUMED = {"cpu": "100m", "memory": "200Mi"}
 
 
 @attrs.frozen
-class Needs:
+class NodeRequirements:
     """A pod's resource requests, host ports, tolerations, node affinity and images.
 
     ``cpu`` and ``memory`` are used for scoring and include a small default for each container
@@ -49,8 +49,8 @@ class Needs:
     images: tuple[str, ...] = attrs.field(eq=False, repr=False)
 
 
-def needs_of(spec: Object, ignored: Set[str] = frozenset()) -> Needs:
-    """Return the ``Needs`` of a pod spec; equal inputs return the same cached object.
+def needs_of(spec: Object, ignored: Set[str] = frozenset()) -> NodeRequirements:
+    """Return the ``NodeRequirements`` of a pod spec; equal inputs return the same cached object.
 
     ``ignored`` are extended resources, or groups of them, that are not checked.
     """
@@ -83,7 +83,7 @@ def _assuming(container: Object) -> Object:
 
 
 @remembered(8192)
-def _needs(asked: bytes) -> Needs:
+def _needs(asked: bytes) -> NodeRequirements:
     spec = orjson.loads(asked)
     requests = in_units(pod_requests(spec))
     assumed = {key: list(map(_assuming, spec[key])) for key in ("containers", "initContainers")}
@@ -93,7 +93,7 @@ def _needs(asked: bytes) -> Needs:
     )
     required, ignored = required_terms(spec), set(spec["ignored"])
     checked = {name: value for name, value in requests.items() if not _is_among(name, ignored)}
-    return Needs(
+    return NodeRequirements(
         asked,
         requests,
         checked if ignored else requests,

@@ -14,7 +14,7 @@ from typing import Any, Final, Literal
 
 from attrs import evolve, fields_dict, frozen
 
-from kube_actors.serialization import Boundary, InputError, Malformed, decode_text
+from kube_actors.serialization import InputError, Malformed, StrictConverter, decode_text
 from kube_actors.simulation.linearizability.edn import (
     DEPTH_MAX,
     DIGITS_MAX,
@@ -147,7 +147,7 @@ class _Operation:
 
 
 _FIELDS: Final = tuple(fields_dict(_Operation))
-_OPERATIONS: Final = Boundary(foreign=True)
+_OPERATIONS: Final = StrictConverter(foreign=True)
 
 
 def _event(where: str, value: Any) -> Event | None:

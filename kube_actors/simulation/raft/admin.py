@@ -15,7 +15,7 @@ from kube_actors.raft import (
     InvalidChange,
     MemberChange,
     ProposalDropped,
-    TransferRefused,
+    TransferRejected,
     Transition,
     changed,
 )
@@ -108,7 +108,7 @@ class Administrator:
         if member is not None and member.raft is not None:
             try:
                 member.raft.transfer_leadership(target)
-            except TransferRefused:
+            except TransferRejected:
                 return
             self.settle(member)
 

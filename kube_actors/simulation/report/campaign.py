@@ -7,12 +7,12 @@ from typing import Final
 
 from attrs import frozen
 
-from kube_actors.serialization import Boundary
+from kube_actors.serialization import StrictConverter
 from kube_actors.simulation.report.html import assemble
 
 __all__ = ["SeedResult", "render", "to_json"]
 
-_RESULTS: Final = Boundary()
+_RESULTS: Final = StrictConverter()
 
 
 @frozen

@@ -1,15 +1,15 @@
 """Authentication and authorization for the etcd endpoint (etcd's Auth API), as pure logic.
 
-``Accounts`` is part of the replicated state. ``check_command`` authorizes writes, and ``Judge``
-also reads. ``Tokens`` are issued after a password check; only password hashes are stored. Callers
-supply clocks, randomness and threads.
+``Accounts`` is part of the replicated state. ``check_command`` authorizes writes, and
+``Authorizer`` also reads. ``Tokens`` are issued after a password check; only password hashes are
+stored. Callers supply clocks, randomness and threads.
 """
 
 from kube_actors.store.auth.accounts import Accounts, without_token_key
-from kube_actors.store.auth.authorization import Judge, check_command
+from kube_actors.store.auth.authorization import Authorizer, check_command
 from kube_actors.store.auth.passwords import SALT_BYTES, UNUSABLE, hash_password, is_password
 from kube_actors.store.auth.queries import Question, answer_question
-from kube_actors.store.auth.ranges import Reach
+from kube_actors.store.auth.ranges import PermittedRanges
 from kube_actors.store.auth.tokens import TTL_S, Tokens
 
 __all__ = [
@@ -17,9 +17,9 @@ __all__ = [
     "TTL_S",
     "UNUSABLE",
     "Accounts",
-    "Judge",
+    "Authorizer",
     "Question",
-    "Reach",
+    "PermittedRanges",
     "Tokens",
     "answer_question",
     "check_command",

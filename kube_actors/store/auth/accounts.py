@@ -7,7 +7,7 @@ and neither can be removed while it is enabled.
 from collections.abc import Callable
 from typing import Any, TypeVar
 
-from kube_actors.store.auth.ranges import Reach, is_range
+from kube_actors.store.auth.ranges import PermittedRanges, is_range
 from kube_actors.store.messages import (
     ROOT,
     Access,
@@ -49,7 +49,7 @@ class Accounts:
         self.token_key = access.token_key
         self._users = {user.name: user for user in access.users}
         self._roles = {role.name: role for role in access.roles}
-        self._reach: dict[tuple[str, PermissionKind], Reach] = {}
+        self._reach: dict[tuple[str, PermissionKind], PermittedRanges] = {}
 
     def freeze(self) -> Access:
         """Return everything as one immutable value."""
@@ -84,13 +84,13 @@ class Accounts:
         """Return a role. Raises AccessRefused."""
         return _found(self._roles, name, Refusal.ROLE_NOT_FOUND)
 
-    def reach(self, user: User, kind: PermissionKind) -> Reach:
+    def reach(self, user: User, kind: PermissionKind) -> PermittedRanges:
         """Return the key ranges that a user's roles together allow for reading or for writing."""
         known = self._reach.get((user.name, kind))
         if known is None:
             roles = [self._roles[name] for name in user.roles if name in self._roles]
             held = [permission for role in roles for permission in role.permissions]
-            known = self._reach[user.name, kind] = Reach(held, kind)
+            known = self._reach[user.name, kind] = PermittedRanges(held, kind)
         return known
 
     def apply(self, change: AccessChange) -> AuthStatus:

@@ -37,7 +37,7 @@ LeaseKeys = Callable[[int], Iterable[bytes]]
 Read = Range | LeaseKeepAlive | LeaseTimeToLive | ListLeases | AccessQuestion
 
 
-class Judge:
+class Authorizer:
     """Authorizer for one user's requests. Raises AccessRefused to deny."""
 
     def __init__(self, accounts: Accounts, user: str, revision: int, lease_keys: LeaseKeys) -> None:
@@ -126,4 +126,4 @@ class Judge:
 
 def check_command(accounts: Accounts, command: ByUser, lease_keys: LeaseKeys) -> None:
     """Authorize a user's command against the current state. Raises AccessRefused."""
-    Judge(accounts, command.user, command.revision, lease_keys).check(command.request)
+    Authorizer(accounts, command.user, command.revision, lease_keys).check(command.request)

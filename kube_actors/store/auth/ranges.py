@@ -24,7 +24,7 @@ def is_range(key: bytes, range_end: bytes) -> bool:
     return bool(key) and (not range_end or range_end == OPEN or key < range_end)
 
 
-class Reach:
+class PermittedRanges:
     """The key ranges of a set of permissions, with touching ranges merged as in etcd.
 
     ``wanted`` is READ or WRITE. Authorizing a lease does one lookup per attached key.

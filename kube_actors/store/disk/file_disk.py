@@ -28,8 +28,8 @@ from kube_actors.store.disk.protocol import (
 from kube_actors.store.disk.records import Owner, SnapshotMark
 from kube_actors.store.disk.recovery import LogContents, covered_by
 from kube_actors.store.disk.snapshot_files import read_newest_snapshot, write_snapshot
-from kube_actors.store.disk.sync_policy import SyncPace
-from kube_actors.store.disk.wal import LogFiles, failure
+from kube_actors.store.disk.sync_policy import SyncPolicy
+from kube_actors.store.disk.wal import WriteAheadLog, failure
 from kube_actors.store.gc_pause import without_collecting
 
 T = TypeVar("T")
@@ -56,9 +56,9 @@ class FileDisk:
         loop_s: float = 0.0,
     ) -> None:
         self._path = Path(path)
-        self._pace = SyncPace(loop_s)
+        self._pace = SyncPolicy(loop_s)
         self._segment_bytes = segment_bytes
-        self._log: LogFiles | None = None
+        self._log: WriteAheadLog | None = None
         self._writing = anyio.Lock(fast_acquire=True)
         self._bytes = 0
         self._failed: str | None = None
@@ -160,7 +160,7 @@ class FileDisk:
             raise
 
     def _recover(self) -> Recovered:
-        log = LogFiles(self._path, self._segment_bytes)
+        log = WriteAheadLog(self._path, self._segment_bytes)
         try:
             identity = self.identity.load()
             log.owner = owner_of_log(self._path, identity)
@@ -186,7 +186,7 @@ class FileDisk:
         hard_state = contents.hard_state if contents else HardState()
         return Recovered(boots, hard_state, snapshot, tuple(entries))
 
-    def _opened(self) -> LogFiles:
+    def _opened(self) -> WriteAheadLog:
         if self._log is None:
             raise DiskFailed(f"{self._path} is not open")
         return self._log

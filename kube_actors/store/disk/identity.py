@@ -22,11 +22,16 @@ from attrs import field, frozen
 from attrs.validators import ge
 
 from kube_actors.host import sync_directory
-from kube_actors.serialization import Boundary, Malformed, make_private_directory, write_private
+from kube_actors.serialization import (
+    Malformed,
+    StrictConverter,
+    make_private_directory,
+    write_private,
+)
 from kube_actors.store.disk.protocol import CorruptLog
 
 FILE_NAME = "identity.json"
-_BOUNDARY = Boundary()
+_BOUNDARY = StrictConverter()
 
 
 @frozen

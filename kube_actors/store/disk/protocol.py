@@ -11,12 +11,12 @@ from typing import Protocol, runtime_checkable
 
 from attrs import field, frozen
 
-from kube_actors.actor import Histogram, OutsideTrouble
+from kube_actors.actor import ExternalError, Histogram
 from kube_actors.raft import Entry, HardState, SnapshotMetadata
 from kube_actors.store.state import FrozenState
 
 
-class DiskError(OutsideTrouble):
+class DiskError(ExternalError):
     """Base class of disk errors: the member cannot continue with this disk."""
 
 

@@ -31,7 +31,7 @@ DOUBT = 0.01
 """Decay of the average for each save sent to a thread, so that the loop is eventually retried."""
 
 
-class SyncPace:
+class SyncPolicy:
     """Decides where each save runs. ``limit_s`` is how long the loop may block (0: never)."""
 
     def __init__(self, limit_s: float, *, bytes_max: int = 1 << 18) -> None:

@@ -4,8 +4,8 @@ Synchronous and single-threaded: ``file_disk.py`` runs it off the loop. A segmen
 temporary name, allocated (it reads as zeros), synced and renamed, and then its directory is synced,
 so a visible segment is complete. After the first write or sync error nothing more is tried.
 
-``LogFiles.append`` returns after the ``fdatasync`` in ``_put``. Votes and acknowledgements wait for
-that sync (``member/writer.py``).
+``WriteAheadLog.append`` returns after the ``fdatasync`` in ``_put``. Votes and acknowledgements
+wait for that sync (``member/writer.py``).
 """
 
 import errno
@@ -57,7 +57,7 @@ CLOSING_BYTES = frame_size(sum(map(len, pack_records([Continued(0)]))))
 """Space reserved at the end of every segment for the ``Continued`` record."""
 
 
-class LogFiles:
+class WriteAheadLog:
     """An open WAL. Raises DiskInUse if the directory is already locked.
 
     ``owner`` is recorded at the head of each new segment.

@@ -7,7 +7,7 @@ the components that it uses, never the whole member: nothing here imports ``stor
 
 from kube_actors.store.group.address_book import AddressBook
 from kube_actors.store.group.corruption import CorruptionCheck, answer_hash
-from kube_actors.store.group.handshake import Greetings
+from kube_actors.store.group.handshake import PeerHandshakes
 from kube_actors.store.group.incarnation import Incarnation, join, life_of, resume, signed
 from kube_actors.store.group.leader_watch import LeaderWatch, WatchLeader
 from kube_actors.store.group.membership import Change, Membership, Relayed
@@ -23,7 +23,7 @@ __all__ = [
     "CorruptionCheck",
     "Greeted",
     "Greeting",
-    "Greetings",
+    "PeerHandshakes",
     "Incarnation",
     "LeaderWatch",
     "Membership",

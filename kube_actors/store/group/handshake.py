@@ -38,7 +38,7 @@ _SHORTER = (
 )
 
 
-class Greetings:
+class PeerHandshakes:
     """One member's side of the peer handshake.
 
     ``step`` passes a held message to Raft; ``fail`` stops the member with an error.

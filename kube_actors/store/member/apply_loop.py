@@ -21,7 +21,7 @@ from kube_actors.store.auth import Question, answer_question
 from kube_actors.store.config import MemberConfig
 from kube_actors.store.disk import StateSnapshot
 from kube_actors.store.gc_pause import without_collecting
-from kube_actors.store.member.leases import LeaseKeeper
+from kube_actors.store.member.leases import Lessor
 from kube_actors.store.member.proposals import Proposals
 from kube_actors.store.messages import (
     Alarms,
@@ -95,7 +95,7 @@ class Applier:
         self.watches = Watches(
             applied.state.keyspace, spawn, config.watchers_max, config.request_bytes_max
         )
-        self.keeper = LeaseKeeper(
+        self.keeper = Lessor(
             lambda: applied.state.leases, proposals, now_s, config.lease_checkpoint_s
         )
         self.elsewhere: dict[int, None] = {}

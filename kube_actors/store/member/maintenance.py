@@ -36,7 +36,7 @@ from kube_actors.store.state import grows, run_in_turns
 Chore = Defragment | GetSnapshot | GetHash
 
 
-class Upkeep:
+class Maintenance:
     """Checks requests against the quota and alarms, and serves maintenance requests.
 
     ``status`` returns this member's status, which is the response to ``Defragment``.

@@ -26,10 +26,10 @@ from kube_actors.store.group import (
     Change,
     Greeted,
     Greeting,
-    Greetings,
     Incarnation,
     LeaderWatch,
     Membership,
+    PeerHandshakes,
     Peers,
     Relayed,
     Replica,
@@ -45,8 +45,8 @@ from kube_actors.store.group import (
 from kube_actors.store.member.apply_loop import Applier, ReadRequest
 from kube_actors.store.member.commit_notices import CommitNotices
 from kube_actors.store.member.forwarding import Forward
-from kube_actors.store.member.maintenance import Chore, Upkeep
-from kube_actors.store.member.metrics import MemberNumbers
+from kube_actors.store.member.maintenance import Chore, Maintenance
+from kube_actors.store.member.metrics import MemberMetrics
 from kube_actors.store.member.proposals import Proposals
 from kube_actors.store.member.proposer import Proposer
 from kube_actors.store.member.raft_wire import carry, is_rafts, received
@@ -190,7 +190,7 @@ class Member:
         self._status = partial(describe_member, replica, peers, disk)
         # The group.
         self.membership = Membership(replica, peers, addresses, self._status)
-        self.greetings = Greetings(
+        self.greetings = PeerHandshakes(
             replica,
             peers,
             addresses,
@@ -204,7 +204,7 @@ class Member:
         life = incarnation.life
         self.proposals = Proposals(config.member, life, config.pending_max)
         self.reads = Reads(life)
-        self.numbers = MemberNumbers(self._status, self.proposals, disk)
+        self.numbers = MemberMetrics(self._status, self.proposals, disk)
         self.applier = Applier(
             config,
             applied,
@@ -222,7 +222,7 @@ class Member:
             self.notices = CommitNotices(self._raft, config.commit_notice_s, self.pump)
         # Client request handling.
         waiting = (self.proposals, self.reads, self.applier)
-        self.upkeep = Upkeep(
+        self.upkeep = Maintenance(
             replica, peers, addresses, incarnation, self.proposals, self.writer, self._status
         )
         self.requests = Requests(replica, peers, addresses, *waiting, self.upkeep)

@@ -2,12 +2,12 @@
 
 from collections.abc import Callable
 
-from kube_actors.actor import Metrics, MetricsText, read_meanings
+from kube_actors.actor import Metrics, MetricsText, read_help_texts
 from kube_actors.store.disk import Disk, TimesSyncs
 from kube_actors.store.member.proposals import Proposals
 from kube_actors.store.messages import MemberStatus
 
-MEANINGS = read_meanings("""\
+MEANINGS = read_help_texts("""\
 etcd_debugging_mvcc_compact_revision The newest revision up to which history was dropped.
 etcd_debugging_mvcc_current_revision The revision of the newest write.
 etcd_disk_wal_fsync_duration_seconds Time to write entries to the log and sync it.
@@ -24,7 +24,7 @@ etcd_server_proposals_pending Proposals that wait to be committed.
 etcd_server_quota_backend_bytes What the member may keep before it refuses writes.""")
 
 
-class MemberNumbers:
+class MemberMetrics:
     """Collects a member's metrics and counts leader changes."""
 
     def __init__(

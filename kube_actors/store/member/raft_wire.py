@@ -11,7 +11,7 @@ from attrs import field, frozen
 
 from kube_actors import raft
 from kube_actors.actor import Blob, message, register
-from kube_actors.raft import ConfigState, Entry, EntryType, SnapshotMetadata, quickly
+from kube_actors.raft import ConfigState, Entry, EntryType, SnapshotMetadata, with_fast_init
 from kube_actors.store.messages import EntryData, parts_of
 from kube_actors.store.state import FrozenState, State
 
@@ -48,7 +48,7 @@ PlainMessage = (
 _PLAIN = frozenset(get_args(PlainMessage))
 
 
-@quickly
+@with_fast_init
 @message("raft.entry")
 class CarriedEntry:
     """A log entry on the wire: a batch's ``header`` and ``values``, or a config change's header.
@@ -63,7 +63,7 @@ class CarriedEntry:
     values: tuple[Blob, ...] = ()
 
 
-@quickly
+@with_fast_init
 @message("raft.append")
 class CarriedAppend:
     """``raft.Append`` on the wire, its entries in parts."""

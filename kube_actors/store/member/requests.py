@@ -6,11 +6,11 @@ once and pending ones fail; a write's error depends on whether it was already se
 """
 
 from kube_actors.actor import ActorError, Delivery, Overloaded, Unreachable
-from kube_actors.store.auth import Judge, Tokens
+from kube_actors.store.auth import Authorizer, Tokens
 from kube_actors.store.group import AddressBook, Peers, Replica
 from kube_actors.store.member.apply_loop import Applier, ReadRequest
 from kube_actors.store.member.forwarding import forward_call
-from kube_actors.store.member.maintenance import Upkeep
+from kube_actors.store.member.maintenance import Maintenance
 from kube_actors.store.member.proposals import Proposals
 from kube_actors.store.member.reads import Reads
 from kube_actors.store.messages import (
@@ -51,7 +51,7 @@ class Requests:
         proposals: Proposals,
         reads: Reads,
         applier: Applier,
-        upkeep: Upkeep,
+        upkeep: Maintenance,
     ) -> None:
         self._replica = replica
         self._peers = peers
@@ -193,7 +193,7 @@ class Requests:
             return message
         request, state = message.request, self._replica.applied.state
         assert not isinstance(request, Request)
-        judge = Judge(state.accounts, *self._asker(message), state.leases.keys_of)
+        judge = Authorizer(state.accounts, *self._asker(message), state.leases.keys_of)
         judge.check(request, (lease.id for lease in state.leases.all()))
         return request
 

@@ -18,12 +18,12 @@ from attrs import define, field, frozen
 from kube_actors.raft import (
     BadChunk,
     InstallSnapshot,
+    ReceivedChunk,
     SendingState,
     Snapshot,
     SnapshotChunk,
     SnapshotChunkReply,
     SnapshotMetadata,
-    SnapshotPiece,
     SnapshotReceiving,
     SnapshotSending,
 )
@@ -91,7 +91,7 @@ class SnapshotTransfers:
         self._encoding = anyio.Lock()
         self._idle_ticks = 0
         self._receiving = SnapshotReceiving(replica.number)
-        self._pieces: list[SnapshotPiece] = []
+        self._pieces: list[ReceivedChunk] = []
         self._decoding = False
 
     def accept(self, message: SnapshotChunk | SnapshotChunkReply) -> None:

@@ -12,7 +12,7 @@ from typing import cast
 from attrs import field, frozen
 
 from kube_actors.actor import Frame, MalformedMessage, decode, encode, message
-from kube_actors.raft import quickly
+from kube_actors.raft import with_fast_init
 from kube_actors.store.messages.access import AccessChange, AccessQuestion
 from kube_actors.store.messages.cluster import (
     MemberStarted,
@@ -73,7 +73,7 @@ _SHARED_BYTES_MAX = 1 << 18
 Proposal = Request | ByUser | LeaseCheckpoint | MemberStarted | MemberStartedBefore
 
 
-@quickly
+@with_fast_init
 @message("store.command")
 class Command:
     """A request in the log, identified by (member, incarnation, sequence) for deduplication.

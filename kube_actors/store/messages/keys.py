@@ -10,7 +10,7 @@ from enum import StrEnum
 from typing import NewType
 
 from kube_actors.actor import ActorError, Blob, message
-from kube_actors.raft import quickly
+from kube_actors.raft import with_fast_init
 
 Revision = NewType("Revision", int)
 
@@ -59,7 +59,7 @@ class EventType(StrEnum):
     DELETE = "delete"
 
 
-@quickly
+@with_fast_init
 @message("store.key_value")
 class KeyValue:
     """One key at one revision; ``version`` counts puts since creation, 1 at creation."""
@@ -72,7 +72,7 @@ class KeyValue:
     lease: int = 0
 
 
-@quickly
+@with_fast_init
 @message("store.range")
 class Range:
     """Read keys at ``revision`` (0: the newest). Linearizable unless ``serializable``."""
@@ -108,7 +108,7 @@ class Ranged:
     next_key: bytes = b""
 
 
-@quickly
+@with_fast_init
 @message("store.compare")
 class Compare:
     """A transaction's condition. The operand is ``value`` for VALUE, else ``number``."""
@@ -121,7 +121,7 @@ class Compare:
     range_end: bytes = b""
 
 
-@quickly
+@with_fast_init
 @message("store.put")
 class Put:
     """Write a key. ``ignore_value`` and ``ignore_lease`` keep what an existing key has."""

@@ -23,7 +23,7 @@ STEP_VERSIONS_MAX = ITEMS_PER_STEP + PIECE_MAX
 """Upper bound on the number of versions processed in one step."""
 
 
-class Pace:
+class WorkBudget:
     """Work budget: counts the versions read and written, and signals when to yield.
 
     It counts work, not time, so runs are the same on any machine. Call ``begin`` after yielding.

@@ -16,7 +16,7 @@ from kube_actors.actor import Blob
 from kube_actors.store.messages import Compacted, Event, EventType, FutureRevision, KeyValue
 from kube_actors.store.state.change_log import ChangeLog
 from kube_actors.store.state.frozen import FrozenKeyspace
-from kube_actors.store.state.incremental import ITEMS_PER_STEP, Pace, Steps, run
+from kube_actors.store.state.incremental import ITEMS_PER_STEP, Steps, WorkBudget, run
 from kube_actors.store.state.intervals import Names, is_within
 from kube_actors.store.state.versions import hash_versions, shared, superfluous, upto
 
@@ -47,7 +47,7 @@ class Keyspace:
         self._names = Names()
         self._changes = ChangeLog(FIRST_REVISION + 1)
         self._pending: list[KeyValue] = []
-        self.pace = Pace()
+        self.pace = WorkBudget()
         self._trimmed = self._swept = self._clean_at = 0
         """Changes freed in the oldest and the compact revision; the last fully freed compaction."""
 

@@ -6,7 +6,7 @@ import pytest
 import trio
 from trio.testing import MockClock, wait_all_tasks_blocked
 
-from kube_actors.actor.loop import Parking, running_library
+from kube_actors.actor.loop import WaitQueue, running_library
 
 pytestmark = pytest.mark.trio
 
@@ -14,7 +14,7 @@ pytestmark = pytest.mark.trio
 class Waiters:
     """Tasks parked in order, each in a scope of its own; the two lists say what came to them."""
 
-    def __init__(self, nursery: trio.Nursery, parking: Parking) -> None:
+    def __init__(self, nursery: trio.Nursery, parking: WaitQueue) -> None:
         self.parking = parking
         self.woken: list[str] = []
         self.cut_off: list[str] = []
@@ -35,12 +35,12 @@ class Waiters:
 
 
 @pytest.fixture
-def parking() -> Callable[[], Parking]:
+def parking() -> Callable[[], WaitQueue]:
     return lambda: running_library().parking()
 
 
 async def test_a_deadline_takes_a_task_out_of_the_line(
-    nursery: trio.Nursery, mock_clock: MockClock, parking: Callable[[], Parking]
+    nursery: trio.Nursery, mock_clock: MockClock, parking: Callable[[], WaitQueue]
 ) -> None:
     waiters = Waiters(nursery, parking())
     await waiters.park("first", deadline_s=5)
@@ -54,7 +54,7 @@ async def test_a_deadline_takes_a_task_out_of_the_line(
 
 
 async def test_a_task_that_is_woken_and_then_cancelled_keeps_its_wake_up(
-    nursery: trio.Nursery, parking: Callable[[], Parking]
+    nursery: trio.Nursery, parking: Callable[[], WaitQueue]
 ) -> None:
     waiters = Waiters(nursery, parking())
     for name in ("first", "second"):
@@ -69,7 +69,7 @@ async def test_a_task_that_is_woken_and_then_cancelled_keeps_its_wake_up(
 
 
 async def test_a_task_that_is_cancelled_and_then_woken_leaves_the_wake_up_to_the_next(
-    nursery: trio.Nursery, parking: Callable[[], Parking]
+    nursery: trio.Nursery, parking: Callable[[], WaitQueue]
 ) -> None:
     waiters = Waiters(nursery, parking())
     for name in ("first", "second"):
@@ -81,7 +81,7 @@ async def test_a_task_that_is_cancelled_and_then_woken_leaves_the_wake_up_to_the
 
 
 async def test_a_wake_up_of_all_passes_over_a_task_that_is_being_cancelled(
-    nursery: trio.Nursery, parking: Callable[[], Parking]
+    nursery: trio.Nursery, parking: Callable[[], WaitQueue]
 ) -> None:
     waiters = Waiters(nursery, parking())
     for name in ("first", "second", "third"):
@@ -93,7 +93,7 @@ async def test_a_wake_up_of_all_passes_over_a_task_that_is_being_cancelled(
 
 
 async def test_waiting_in_a_cancelled_scope_is_a_checkpoint_and_leaves_nothing_behind(
-    nursery: trio.Nursery, parking: Callable[[], Parking]
+    nursery: trio.Nursery, parking: Callable[[], WaitQueue]
 ) -> None:
     waiters = Waiters(nursery, parking())
     with trio.CancelScope() as scope:

@@ -7,9 +7,9 @@ from kube_actors.actor import (
     Actor,
     ActorCrashed,
     ActorSystem,
-    Answering,
     Child,
     Delivery,
+    OnDemandHandler,
     Supervisor,
 )
 from tests.actor.supervision.worlds import Ask
@@ -25,7 +25,7 @@ def echo(delivery: Delivery) -> None:
 
 async def run_echo(actor: Actor) -> None:
     await anyio.sleep(1)
-    with Answering(actor, echo):
+    with OnDemandHandler(actor, echo):
         await anyio.sleep_forever()
 
 
@@ -43,7 +43,7 @@ async def test_what_came_before_and_what_comes_later_is_answered_and_leaves_no_t
 async def test_a_flood_is_answered_in_its_order_and_lets_others_run() -> None:
     heard: list[int] = []
     async with ActorSystem() as system, system.client("client/1") as actor:
-        with Answering(actor, lambda delivery: heard.append(delivery.message.number)):
+        with OnDemandHandler(actor, lambda delivery: heard.append(delivery.message.number)):
             for number in range(1000):
                 actor.tell(actor.address, Ask(number))
             while not heard:
@@ -57,7 +57,7 @@ async def test_what_waited_through_a_pause_is_answered_after_it() -> None:
     heard: list[Delivery] = []
 
     async def run(actor: Actor) -> None:
-        with Answering(actor, heard.append):
+        with OnDemandHandler(actor, heard.append):
             await anyio.sleep_forever()
 
     async with ActorSystem() as system, Supervisor(system, name="root") as supervisor:
@@ -76,7 +76,7 @@ async def test_what_waited_through_a_pause_is_answered_after_it() -> None:
 async def test_after_the_block_messages_wait_for_who_receives() -> None:
     heard: list[Delivery] = []
     async with ActorSystem() as system, system.client("client/1") as actor:
-        with Answering(actor, heard.append):
+        with OnDemandHandler(actor, heard.append):
             actor.tell(actor.address, Ask(1))
         await anyio.sleep(1)
         assert not heard

@@ -12,7 +12,7 @@ from kube_actors.actor import (
     ActorSystem,
     Child,
     Escalated,
-    OutsideTrouble,
+    ExternalError,
     Restart,
     State,
     Strategy,
@@ -259,7 +259,7 @@ async def test_trouble_from_outside_is_told_once_without_a_traceback(
     async def full(actor: Actor) -> None:
         lives.append("begun")
         await anyio.sleep(0.01)
-        raise OutsideTrouble("no room" if len(lives) < 4 else "still no room")
+        raise ExternalError("no room" if len(lives) < 4 else "still no room")
 
     async with ActorSystem() as system, Supervisor(system, name="root", intensity=99) as supervisor:
         supervisor.start(Child("a", full))

@@ -4,7 +4,13 @@ import attrs
 import pytest
 
 from kube_actors.actor import MalformedMessage
-from kube_actors.actor.tcp.handshake import PROTOCOL, Hello, Refused, certified_name, check_hello
+from kube_actors.actor.tcp.handshake import (
+    PROTOCOL,
+    HandshakeRejected,
+    Hello,
+    certified_name,
+    check_hello,
+)
 from kube_actors.actor.tcp.schema import differences, layout_of, schema_digests
 from tests.actor.messaging import wire_messages
 
@@ -46,7 +52,7 @@ def test_only_what_both_know_can_differ() -> None:
 def test_a_stranger_is_refused_with_the_reason(
     theirs: Hello, expected: str, certified: str | None, why: str
 ) -> None:
-    with pytest.raises(Refused) as refused:
+    with pytest.raises(HandshakeRejected) as refused:
         check_hello(OURS, theirs, expected=expected, certified=certified)
     assert why in str(refused.value)
 
@@ -60,7 +66,7 @@ def test_a_hello_is_read_as_it_was_said() -> None:
 
 
 def test_another_protocol_is_refused_whatever_else_it_says() -> None:
-    with pytest.raises(Refused, match=f"protocol 99, this process speaks {PROTOCOL}"):
+    with pytest.raises(HandshakeRejected, match=f"protocol 99, this process speaks {PROTOCOL}"):
         Hello.from_bytes(b'{"protocol": 99}')
 
 

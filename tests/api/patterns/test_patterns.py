@@ -5,7 +5,7 @@ import re2
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kube_actors.api.patterns import MalformedPattern, TooMuchWork, compile_pattern
+from kube_actors.api.patterns import MalformedPattern, RegexTooExpensive, compile_pattern
 
 LEAVES = ["a", "b", ".", "[ab]", "[^a]", r"\b", r"\B", "^", "$", "", r"\w", r"\W", "é", r"[^\d]"]
 TIMES = ["*", "+", "?", "*?", "+?", "??", "{2}", "{1,2}", "{0,2}?", "{2,}"]
@@ -79,5 +79,5 @@ def test_what_would_take_too_long_is_given_up_and_always_so() -> None:
     growing = "".join(f"{number:b}" for number in range(3_000)).replace("0", "a").replace("1", "b")
     assert not pattern.is_in(text)
     for _ in range(2):
-        with pytest.raises(TooMuchWork):
+        with pytest.raises(RegexTooExpensive):
             pattern.is_in(growing)

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from kube_actors.api import Kind
 from kube_actors.api.schema import validate_structure
 from kube_actors.api.validation import validate_create, validate_update
-from kube_actors.api.validation.custom.quick import obviously_valid
+from kube_actors.api.validation.custom.fast_path import obviously_valid
 
 SPEC: dict[str, Any] = {
     "type": "object",

@@ -6,8 +6,13 @@ from typing import Any, cast
 import pytest
 
 from kube_actors.api import BUILTIN, Object, errors
-from kube_actors.apiserver.admission.expressions import WEBHOOK, Conditions, Unmatched, values_of
-from kube_actors.apiserver.admission.matching import AdmissionRequest, Criteria
+from kube_actors.apiserver.admission.expressions import (
+    WEBHOOK,
+    Conditions,
+    MatchConditionError,
+    values_of,
+)
+from kube_actors.apiserver.admission.matching import AdmissionRequest, MatchCriteria
 from kube_actors.apiserver.cache import WatchCache
 from kube_actors.apiserver.request import User
 
@@ -94,21 +99,21 @@ PODS, SCALERS = "/v1/pods", "autoscaling/v1/horizontalpodautoscalers"
 def test_a_request_matches_by_resource_operation_and_labels(
     request_: AdmissionRequest, resources: Object, wanted: str | None
 ) -> None:
-    found = Criteria.of_policy(resources).match(request_, BUILTIN, CACHE)
+    found = MatchCriteria.of_policy(resources).match(request_, BUILTIN, CACHE)
     assert (found and found.api_version) == wanted
 
 
 def test_a_webhook_without_rules_is_never_called() -> None:
-    assert Criteria.of_webhook({}).match(asked(PODS), BUILTIN, CACHE) is None
+    assert MatchCriteria.of_webhook({}).match(asked(PODS), BUILTIN, CACHE) is None
 
 
 def test_a_namespace_that_is_not_there_matters_only_to_who_would_match() -> None:
     selector = {"namespaceSelector": {"matchLabels": {"team": "a"}}}
     gone = asked(PODS, namespace="gone")
-    elsewhere = Criteria.of_policy({**selector, "resourceRules": [rule("services")]})
+    elsewhere = MatchCriteria.of_policy({**selector, "resourceRules": [rule("services")]})
     assert elsewhere.match(gone, BUILTIN, CACHE) is None
     with pytest.raises(errors.StatusError, match='namespaces "gone" not found'):
-        Criteria.of_policy(selector).match(gone, BUILTIN, CACHE)
+        MatchCriteria.of_policy(selector).match(gone, BUILTIN, CACHE)
 
 
 def matches(expressions: list[str], policy: str = "Fail") -> bool:
@@ -127,7 +132,7 @@ def test_conditions_must_all_be_true() -> None:
 
 def test_a_condition_that_fails_counts_as_the_policy_says_unless_another_is_false() -> None:
     told = "expression 'object.x == 1' resulted in error: no such key: x"
-    with pytest.raises(Unmatched, match=told):
+    with pytest.raises(MatchConditionError, match=told):
         matches(["object.x == 1", "true"])
     assert not matches(["object.x == 1", "true"], "Ignore")
     assert not matches(["object.x == 1", "false"])

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from kube_actors.apiserver.side_thread import SideThread
+from kube_actors.apiserver.worker_thread import WorkerThread
 from tests.apiserver.world import MERGE, World, world
 
 pytestmark = pytest.mark.anyio
@@ -148,13 +148,13 @@ async def test_expressions_that_take_long_do_so_beside_the_loop_from_the_first_t
     expression = " && ".join(["authorizer.path('/x').check('get').allowed()"] * questions)
     async with world() as plane:
         await bind(plane, {"validations": [{"expression": expression}]})
-        done, run = [], SideThread.run
+        done, run = [], WorkerThread.run
 
-        async def noted(side: SideThread, work: Any) -> Any:
+        async def noted(side: WorkerThread, work: Any) -> Any:
             done.append(work)
             return await run(side, work)
 
-        monkeypatch.setattr(SideThread, "run", noted)
+        monkeypatch.setattr(WorkerThread, "run", noted)
         await plane.ok("POST", MAPS, config())
         assert len(done) == aside
 

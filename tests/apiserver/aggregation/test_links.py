@@ -11,7 +11,7 @@ from kube_actors.apiserver.aggregation import links
 
 
 def led(page: bytes, encoding: str = "") -> bytes | None:
-    return links.page_led_back(b"10.0.0.1:80", b"/proxy", page, encoding)
+    return links.rewrite_html(b"10.0.0.1:80", b"/proxy", page, encoding)
 
 
 @pytest.mark.parametrize(

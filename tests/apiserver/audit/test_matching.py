@@ -4,19 +4,21 @@ from typing import Any
 
 import pytest
 
-from kube_actors.apiserver.audit import Asked, decide, read_policy
+from kube_actors.apiserver.audit import AuditAttributes, decide, read_policy
 from kube_actors.serialization import parse_json
 
-POD = Asked(
+POD = AuditAttributes(
     verb="get", path="/p", user="ann", groups=("dev", "all"), resource="pods",
     namespace="shop", name="web",
 )  # fmt: skip
-LOG = Asked(verb="get", path="/p", resource="pods", subresource="log", namespace="shop", name="web")
-NODE = Asked(verb="get", path="/p", resource="nodes", name="n")
-PAGE = Asked(verb="get", path="/healthz/etcd")
+LOG = AuditAttributes(
+    verb="get", path="/p", resource="pods", subresource="log", namespace="shop", name="web"
+)
+NODE = AuditAttributes(verb="get", path="/p", resource="nodes", name="n")
+PAGE = AuditAttributes(verb="get", path="/healthz/etcd")
 
 
-def rule_fits(rule: str, asked: Asked) -> bool:
+def rule_fits(rule: str, asked: AuditAttributes) -> bool:
     text = f'{{"apiVersion": "audit.k8s.io/v1", "kind": "Policy", "rules": [{rule}]}}'
     return decide(read_policy(text.encode()), asked).level == "Metadata"
 
@@ -56,12 +58,12 @@ def rule_fits(rule: str, asked: Asked) -> bool:
         ('"nonResourceURLs": ["*"]', POD, False),
     ],
 )
-def test_a_rule_fits_as_in_kubernetes(rule: str, asked: Asked, fits: bool) -> None:
+def test_a_rule_fits_as_in_kubernetes(rule: str, asked: AuditAttributes, fits: bool) -> None:
     level = '{"level": "Metadata"' + (f", {rule}}}" if rule else "}")
     assert rule_fits(level, asked) is fits
 
 
-def decision(policy: str, asked: Asked) -> Any:
+def decision(policy: str, asked: AuditAttributes) -> Any:
     parse_json(policy)
     head = '{"apiVersion": "audit.k8s.io/v1", "kind": "Policy", '
     return decide(read_policy((head + policy[1:]).encode()), asked)
@@ -100,7 +102,7 @@ def test_the_first_rule_that_fits_decides_and_without_one_nothing_is_logged() ->
 def test_bodies_that_may_be_secret_are_never_logged_whatever_a_policy_says(
     group: str, resource: str, subresource: str, level: str
 ) -> None:
-    asked = Asked(
+    asked = AuditAttributes(
         verb="create", path="/", group=group, resource=resource, subresource=subresource
     )  # fmt: skip
     assert decision('{"rules": [{"level": "RequestResponse"}]}', asked).level == level

@@ -11,7 +11,7 @@ import anyio
 import pytest
 
 from kube_actors.apiserver.auth import create_authority, issue_server, server_context
-from kube_actors.apiserver.endpoints.disconnect import Departure
+from kube_actors.apiserver.endpoints.disconnect import DisconnectScope
 from tests.apiserver.http.loopback import dial, served, until
 
 pytestmark = [pytest.mark.anyio, pytest.mark.real_time]
@@ -34,7 +34,7 @@ class Waiting:
         await send({"type": "http.response.start", "status": 200, "headers": []})
         await send({"type": "http.response.body", "body": b"", "more_body": True})
         before = len(anyio.get_running_tasks())
-        async with Departure(scope, receive):
+        async with DisconnectScope(scope, receive):
             self.tasks_added = len(anyio.get_running_tasks()) - before
             self.began.set()
             await self.enough.wait()

@@ -5,7 +5,7 @@ import pytest
 from kube_actors.actor import Blob
 from kube_actors.apiserver.endpoints.channel import to_request
 from kube_actors.apiserver.pipeline import handle
-from kube_actors.apiserver.request import Answer
+from kube_actors.apiserver.request import ApiServerResponse
 from kube_actors.client import ApiRequest
 from tests.apiserver.world import MAPS, MASTERS, config_map, names, world
 
@@ -66,7 +66,7 @@ async def test_what_has_an_empty_segment_means_nothing_else_and_changes_nothing(
             body = Blob(b'{"metadata": {"name": "d"}}' if method == "POST" else b"")
             asked = ApiRequest(method, path, (), "application/json", body, "admin", MASTERS)
             answer = await handle(w.server, to_request(asked))
-            assert isinstance(answer, Answer)
+            assert isinstance(answer, ApiServerResponse)
             found[line] = answer.status
         assert {line: code for line, code in found.items() if code != ANSWERED[line]} == {}
         assert names(await w.ok("GET", MAPS)) == ["c"]

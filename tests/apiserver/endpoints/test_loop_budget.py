@@ -8,7 +8,7 @@ import pytest
 from anyio.lowlevel import checkpoint
 
 from kube_actors.apiserver import create_app
-from kube_actors.apiserver.endpoints.loop_budget import LATELY_S, TURNS, Pace
+from kube_actors.apiserver.endpoints.loop_budget import LATELY_S, TURNS, FlowPacer
 from tests.apiserver.endpoints.exchange import Exchange
 from tests.apiserver.endpoints.test_in_flight import MAPS, open_to_all
 from tests.apiserver.world import config_map, world
@@ -46,7 +46,7 @@ async def test_a_greedy_user_leaves_another_his_share(modest: int) -> None:
     assert min(found["modest"], found["greedy"]) > 100
 
 
-async def begun_within(pace: Pace, turns: int, count: int, **options: bool) -> int:
+async def begun_within(pace: FlowPacer, turns: int, count: int, **options: bool) -> int:
     """Say how many of ``count`` requests that never end are begun within so many turns."""
     begun: list[None] = []
 
@@ -66,7 +66,7 @@ async def begun_within(pace: Pace, turns: int, count: int, **options: bool) -> i
 
 
 async def test_only_who_is_ahead_of_somebody_is_held_back() -> None:
-    pace = Pace()
+    pace = FlowPacer()
     assert await begun_within(pace, 3, 50) == 50
     for _ in range(5):
         await pace.begin("modest", exempt=True)
@@ -81,6 +81,6 @@ async def test_only_who_is_ahead_of_somebody_is_held_back() -> None:
 
 
 async def test_requests_that_wait_for_something_else_keep_nobody_waiting() -> None:
-    pace = Pace()
+    pace = FlowPacer()
     await pace.begin("modest")
     assert await begun_within(pace, 50 * (TURNS + 2), 50) == 50

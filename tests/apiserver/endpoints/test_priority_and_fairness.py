@@ -4,8 +4,8 @@ import anyio
 import pytest
 
 from kube_actors.api import BUILTIN, errors
-from kube_actors.apiserver.endpoints.priority_and_fairness import WAIT_S, Reception
-from kube_actors.apiserver.flow_control import Turn
+from kube_actors.apiserver.endpoints.priority_and_fairness import WAIT_S, FlowController
+from kube_actors.apiserver.flow_control import QueueTicket
 from kube_actors.apiserver.request import User
 from kube_actors.apiserver.target import Target, parse_target
 from tests.apiserver.world import config_map, world
@@ -22,14 +22,14 @@ def user(name: str) -> User:
     return User(name, ("system:authenticated",))
 
 
-async def enter(reception: Reception, name: str, asked: Target | None = None) -> Turn:
+async def enter(reception: FlowController, name: str, asked: Target | None = None) -> QueueTicket:
     asked = asked or target()
     return await reception.enter(reception.flow(user(name), asked), asked)
 
 
-async def fill(reception: Reception, name: str) -> list[Turn]:
+async def fill(reception: FlowController, name: str) -> list[QueueTicket]:
     """Take every seat that there is for a user."""
-    turns: list[Turn] = []
+    turns: list[QueueTicket] = []
     while True:
         with anyio.move_on_after(0.1):
             turns.append(await enter(reception, name))
@@ -39,7 +39,7 @@ async def fill(reception: Reception, name: str) -> list[Turn]:
 
 async def test_who_comes_late_is_served_as_soon_as_somebody_leaves() -> None:
     async with world(seats=30) as w, anyio.create_task_group() as tasks:
-        reception = Reception(w.server)
+        reception = FlowController(w.server)
         turns = await fill(reception, "greedy")
         served: list[str] = []
 
@@ -65,7 +65,7 @@ async def test_who_comes_late_is_served_as_soon_as_somebody_leaves() -> None:
 
 async def test_who_waits_too_long_is_told_to_come_again() -> None:
     async with world(seats=30) as w:
-        reception = Reception(w.server)
+        reception = FlowController(w.server)
         turns = await fill(reception, "greedy")
         began_s = anyio.current_time()
         with pytest.raises(errors.StatusError) as refused:
@@ -82,14 +82,14 @@ async def test_a_long_list_takes_more_seats_than_a_short_one() -> None:
     async with world() as w:
         for number in range(150):
             await w.ok("POST", MAPS, config_map(f"m{number}"))
-        reception = Reception(w.server)
+        reception = FlowController(w.server)
         assert (await enter(reception, "a", target(path=MAPS))).width == 2
         assert (await enter(reception, "a", target())).width == 1
 
 
 async def test_levels_change_with_their_objects() -> None:
     async with world(seats=245) as w:
-        reception = Reception(w.server)
+        reception = FlowController(w.server)
         assert reception.flow(user("a"), target()).schema == "global-default"
         rule = {"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"], "namespaces": ["*"]}
         rules = [{"subjects": [{"kind": "User", "user": {"name": "a"}}], "resourceRules": [rule]}]

@@ -11,7 +11,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kube_actors.apiserver.endpoints.streaming.connection import AHEAD_BYTES_MAX, Line
+from kube_actors.apiserver.endpoints.streaming.connection import AHEAD_BYTES_MAX, UpgradedConnection
 from kube_actors.apiserver.endpoints.streaming.multiplexing import Channels, Stream, Streams
 from kube_actors.client.streaming import spdy
 
@@ -38,12 +38,12 @@ def test_frames_say_the_same_however_they_are_cut(data: bytes, size: int) -> Non
 @given(st.integers(0, 50), st.binary(min_size=1, max_size=8))
 def test_damage_is_refused_or_read_as_other_frames(at: int, damage: bytes) -> None:
     wire = opening()[:at] + damage + opening()[at + len(damage) :]
-    with suppress(spdy.NotSpdy):
+    with suppress(spdy.SpdyProtocolError):
         assert len(list(spdy.Framer().feed(wire))) <= len(wire) // 8
 
 
 def test_headers_that_inflate_without_measure_are_refused() -> None:
-    with pytest.raises(spdy.NotSpdy, match="too long"):
+    with pytest.raises(spdy.SpdyProtocolError, match="too long"):
         list(spdy.Framer().feed(opening(bytes(10 << 20))))
 
 
@@ -64,7 +64,7 @@ async def test_a_client_is_read_no_further_ahead_of_a_program_than_the_bound() -
 
     opened: list[Stream] = []
     async with anyio.create_task_group() as tasks:
-        line = Line("upgrade", receive, send, tasks.cancel_scope)
+        line = UpgradedConnection("upgrade", receive, send, tasks.cancel_scope)
         tasks.start_soon(Streams(line).listen, opened.append)
         await anyio.wait_all_tasks_blocked()
         assert next(asked) == 9
@@ -88,7 +88,7 @@ async def test_a_client_that_is_not_read_is_missed_when_it_is_gone(kind: str) ->
 
     gone_at = anyio.current_time() + 60
     with anyio.CancelScope() as scope:
-        line = Line(kind, receive, send, scope)
+        line = UpgradedConnection(kind, receive, send, scope)
         await (
             Streams(line).listen(lambda _: None)
             if kind == "upgrade"

@@ -16,7 +16,7 @@ from kube_actors.apiserver.endpoints.messages import as_messages
 from kube_actors.apiserver.endpoints.streaming import hold
 from kube_actors.apiserver.http.limits import Limits
 from kube_actors.apiserver.http.websocket import WebSocket
-from kube_actors.apiserver.request import StreamAnswer
+from kube_actors.apiserver.request import StreamResponse
 from kube_actors.client.streaming import spdy
 from tests.apiserver.endpoints.test_spdy import opening
 
@@ -97,7 +97,7 @@ async def test_a_log_comes_in_messages_of_32_kib(protocol: str, member: str, rea
         sent.append(message)
 
     scope = {"type": "websocket", "subprotocols": [protocol]}
-    respond = as_messages(scope, StreamAnswer(nullcontext()), send)
+    respond = as_messages(scope, StreamResponse(nullcontext()), send)
     await respond({"type": "http.response.start", "status": 200})
     await respond({"type": "http.response.body", "body": OUTPUT})
     messages = [each[member] for each in sent if member in each]

@@ -12,7 +12,7 @@ import orjson
 import pytest
 
 from kube_actors.apiserver import StaticToken, create_app
-from kube_actors.apiserver.faults import RuleBook
+from kube_actors.apiserver.faults import FaultRuleSet
 from kube_actors.apiserver.faults.injector import Injector
 from kube_actors.debug import FaultRule
 from tests.apiserver.http.loopback import served
@@ -27,7 +27,7 @@ class Site:
     """``http`` is the client that meets the faults of ``rules``; ``world`` asks by the channel."""
 
     http: httpx.AsyncClient
-    rules: RuleBook
+    rules: FaultRuleSet
     world: World
 
     async def create(self, name: str, **labels: str) -> httpx.Response:
@@ -62,7 +62,7 @@ def name_in(line: str) -> str:
 
 @asynccontextmanager
 async def site() -> AsyncIterator[Site]:
-    rules = RuleBook(anyio.current_time)
+    rules = FaultRuleSet(anyio.current_time)
     async with (
         world(static_tokens=TOKENS) as w,
         served(create_app(w.server, faults=rules)) as port,

@@ -5,7 +5,7 @@ from typing import Any
 import attrs
 import pytest
 
-from kube_actors.apiserver.faults import RuleBook, Subject
+from kube_actors.apiserver.faults import FaultRuleSet, Subject
 from kube_actors.debug import KINDS, FaultRule
 from kube_actors.serialization import Malformed
 
@@ -29,7 +29,7 @@ class Clock:
         return self.now_s
 
 
-def strikes(book: RuleBook, subject: Subject = POD) -> int:
+def strikes(book: FaultRuleSet, subject: Subject = POD) -> int:
     """How many rules strike one request."""
     return len(list(book.striking(subject, lambda rule: True)))
 
@@ -56,13 +56,13 @@ def strikes(book: RuleBook, subject: Subject = POD) -> int:
     ],
 )
 def test_a_rule_means_what_fits_all_that_it_says(said: dict[str, Any], meant: bool) -> None:
-    book = RuleBook(Clock())
+    book = FaultRuleSet(Clock())
     book.add(FaultRule("status", **said))
     assert strikes(book) == meant
 
 
 def test_labels_mean_only_an_object_that_is_known() -> None:
-    book = RuleBook(Clock())
+    book = FaultRuleSet(Clock())
     book.add(FaultRule("status", labels="app!=api"))
     assert strikes(book, attrs.evolve(POD, labels=None)) == 0
     assert strikes(book, attrs.evolve(POD, labels={})) == 1
@@ -82,7 +82,7 @@ def test_labels_mean_only_an_object_that_is_known() -> None:
 )
 def test_a_rule_strikes_when_its_turn_comes(said: dict[str, Any], struck: str) -> None:
     clock = Clock()
-    book = RuleBook(clock)
+    book = FaultRuleSet(clock)
     book.add(FaultRule("status", **said))
     found = ""
     for second in range(8):
@@ -92,14 +92,14 @@ def test_a_rule_strikes_when_its_turn_comes(said: dict[str, Any], struck: str) -
 
 
 def test_what_cannot_happen_is_not_counted() -> None:
-    book = RuleBook(Clock())
+    book = FaultRuleSet(Clock())
     book.add(FaultRule("status", after=1))
     assert list(book.striking(POD, lambda rule: False)) == []
     assert [strikes(book), strikes(book)] == [0, 1]
 
 
 def test_a_healed_rule_strikes_no_more_and_its_hits_stay_known() -> None:
-    book = RuleBook(Clock())
+    book = FaultRuleSet(Clock())
     first, second = book.add(FaultRule("status"), FaultRule("lose-answer", name="mine"))
     assert (first, second, strikes(book)) == ("status-1", "mine", 2)
     book.heal([first])
@@ -111,7 +111,7 @@ def test_a_healed_rule_strikes_no_more_and_its_hits_stay_known() -> None:
 
 
 def test_rules_are_added_together_or_not_at_all() -> None:
-    book = RuleBook(Clock())
+    book = FaultRuleSet(Clock())
     with pytest.raises(ValueError, match="there is a rule 'a'"):
         book.add(FaultRule("status", name="a"), FaultRule("delay", name="a"))
     with pytest.raises(ValueError, match="labels: "):

@@ -10,7 +10,7 @@ import pytest
 from kube_actors import Cluster
 from kube_actors.actor import Blob
 from kube_actors.apiserver.cache import WatchCache
-from kube_actors.apiserver.faults import RuleBook, Subject, plan
+from kube_actors.apiserver.faults import FaultRuleSet, Subject, plan
 from kube_actors.client import INITIAL_EVENTS_END, WatchEvent
 from kube_actors.debug import FaultRule, Traced
 from kube_actors.store.messages import Watched
@@ -84,7 +84,7 @@ def test_events_are_thinned(rule: FaultRule, left: list[int]) -> None:
         WatchEvent(kind, Blob(orjson.dumps({"metadata": {"name": name}})), revision)
         for revision, (kind, name) in enumerate([*told, ("BOOKMARK", ""), ("MODIFIED", "a")], 1)
     ]
-    book = RuleBook(float)
+    book = FaultRuleSet(float)
     book.add(rule)
     (step,) = plan(book, Subject(*[""] * 8), events)
     assert [event.resource_version for event in step.events] == left

@@ -6,7 +6,7 @@ import pytest
 
 from kube_actors.api import BUILTIN
 from kube_actors.api.defaults import flow_control_objects
-from kube_actors.apiserver.flow_control import Configured, configured
+from kube_actors.apiserver.flow_control import FlowControlConfig, configured
 from kube_actors.apiserver.request import ANONYMOUS, User
 from kube_actors.apiserver.target import parse_target
 
@@ -26,7 +26,7 @@ def component(name: str) -> User:
     return User(f"system:{name}", ("system:authenticated",))
 
 
-def of_every_cluster(*more: dict[str, Any], seats: int = 600) -> Configured:
+def of_every_cluster(*more: dict[str, Any], seats: int = 600) -> FlowControlConfig:
     objects = [*flow_control_objects(), *more]
     levels = [each for each in objects if each["kind"] != "FlowSchema"]
     return configured(levels, [each for each in objects if each["kind"] == "FlowSchema"], seats)

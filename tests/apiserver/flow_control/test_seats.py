@@ -5,7 +5,7 @@ from collections import Counter
 import attrs
 import pytest
 
-from kube_actors.apiserver.flow_control.schemas import Flow, deal
+from kube_actors.apiserver.flow_control.schemas import Flow, shuffle_shard
 from kube_actors.apiserver.flow_control.seats import Limits, Seats
 
 QUEUE = 50
@@ -182,11 +182,11 @@ def test_a_level_that_is_gone_serves_those_who_came_before() -> None:
 
 @pytest.mark.parametrize(("queues", "size"), [(1, 1), (16, 4), (128, 6), (10_000_000, 2), (8, 8)])
 def test_a_hand_has_different_cards_and_is_dealt_alike(queues: int, size: int) -> None:
-    hands = {deal("schema", str(name), queues, size) for name in range(200)}
+    hands = {shuffle_shard("schema", str(name), queues, size) for name in range(200)}
     for hand in hands:
         assert len(set(hand)) == size
         assert all(0 <= card < queues for card in hand)
-    assert deal("schema", "5", queues, size) in hands
+    assert shuffle_shard("schema", "5", queues, size) in hands
     if queues > size:
         assert len(hands) > 5
         assert len({card for hand in hands for card in hand}) > min(queues, 200) * 0.6

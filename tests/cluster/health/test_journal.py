@@ -7,7 +7,7 @@ import pytest
 
 from kube_actors import Cluster, NodeSpec
 from kube_actors.cluster import Timings
-from kube_actors.cluster.health import Journal
+from kube_actors.cluster.health import HealthLogger
 from kube_actors.store import MemberStatus
 from kube_actors.store.messages import Alarm, AlarmKind
 
@@ -28,7 +28,7 @@ def _heard(caplog: pytest.LogCaptureFixture) -> None:
 
 
 def test_a_member_that_comes_late_is_no_news(caplog: pytest.LogCaptureFixture) -> None:
-    journal = Journal()
+    journal = HealthLogger()
     journal.members({1: None, 2: None, 3: None}, 0)
     journal.members({1: said(), 2: said(), 3: None}, 1)
     journal.members({1: said(), 2: said(), 3: said()}, 2)
@@ -36,7 +36,7 @@ def test_a_member_that_comes_late_is_no_news(caplog: pytest.LogCaptureFixture) -
 
 
 def test_members_are_lost_and_back(caplog: pytest.LogCaptureFixture) -> None:
-    journal = Journal()
+    journal = HealthLogger()
     journal.members(dict.fromkeys((1, 2, 3), said()), 0)
     for _ in range(2):
         journal.members({1: said(), 2: said(), 3: None}, 1)
@@ -52,7 +52,7 @@ def test_members_are_lost_and_back(caplog: pytest.LogCaptureFixture) -> None:
 
 
 def test_an_election_is_not_an_outage_until_it_lasts(caplog: pytest.LogCaptureFixture) -> None:
-    journal = Journal()
+    journal = HealthLogger()
     everybody = dict.fromkeys((1, 2, 3), said())
     electing = dict.fromkeys((1, 2, 3), said(read_only=True))
     for now_s, known in enumerate((everybody, electing, electing, everybody)):
@@ -64,7 +64,7 @@ def test_an_election_is_not_an_outage_until_it_lasts(caplog: pytest.LogCaptureFi
 
 
 def test_alarms_are_told_once(caplog: pytest.LogCaptureFixture) -> None:
-    journal = Journal()
+    journal = HealthLogger()
     full = said(False, 3, Alarm(2, AlarmKind.NOSPACE, "what it holds stays unsaid"))
     for known in (said(), full, full, said()):
         journal.members({1: known}, 0)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from kube_actors.controllers.autoscaling.behavior import Moment, Past, limit, stabilize
+from kube_actors.controllers.autoscaling.behavior import Moment, ScaleHistory, limit, stabilize
 
 NOW_S = 10_000.0
 
@@ -44,13 +44,13 @@ DOWN = rules(("Pods", 4), ("Percent", 10))
 def test_a_change_stays_within_its_bounds_and_its_rate(
     behavior, current, wanted, bounds, changed, expected
 ):
-    past = Past(changed=tuple(Moment(NOW_S - 30, each) for each in changed))
+    past = ScaleHistory(changed=tuple(Moment(NOW_S - 30, each) for each in changed))
     found = limit(behavior, current, wanted, bounds, past, NOW_S)
     assert (found.replicas, found.reason) == expected
 
 
 def test_changes_older_than_a_period_do_not_count():
-    past = Past(changed=(Moment(NOW_S - 61, -4),))
+    past = ScaleHistory(changed=(Moment(NOW_S - 61, -4),))
     behavior = {"scaleUp": UP, "scaleDown": DOWN}
     assert limit(behavior, 26, 10, (1, 99), past, NOW_S).replicas == 22
 
@@ -84,6 +84,6 @@ def test_changes_older_than_a_period_do_not_count():
 def test_what_was_recommended_lately_holds_a_change_back(
     behavior, current, wanted, recommended, expected
 ):
-    past = Past(tuple(Moment(NOW_S - ago_s, replicas) for ago_s, replicas in recommended))
+    past = ScaleHistory(tuple(Moment(NOW_S - ago_s, replicas) for ago_s, replicas in recommended))
     found = stabilize(behavior, current, wanted, past, NOW_S)
     assert (found.replicas, found.reason) == expected

@@ -2,7 +2,7 @@
 
 from attrs import frozen
 
-from kube_actors.controllers.loop.expectations import Fences, Written
+from kube_actors.controllers.loop.expectations import Expectations, Written
 
 
 @frozen
@@ -13,7 +13,7 @@ class Seen:
 
 
 def fenced(view):
-    return Fences(lambda kind, namespace, name: view.get((kind, namespace, name)), 5.0)
+    return Expectations(lambda kind, namespace, name: view.get((kind, namespace, name)), 5.0)
 
 
 def test_a_created_object_must_appear():

@@ -9,7 +9,7 @@ from kube_actors.actor import Metrics
 from kube_actors.client.work_queue import MEANINGS
 from kube_actors.controllers import ControllersConfig
 from kube_actors.controllers.loop import Controller, Patch, Watch, own_key, run_controller, whole
-from kube_actors.controllers.loop.rate_limiter import BURST, INTERVAL_S, Pace
+from kube_actors.controllers.loop.rate_limiter import BURST, INTERVAL_S, KeyRateLimiter
 from tests.controllers.plane import plane
 
 ENOUGH = 400
@@ -48,7 +48,7 @@ async def test_a_key_that_wakes_itself_slows_down_and_holds_up_no_other(failing)
 
 @given(st.lists(st.floats(0, 0.3), min_size=1, max_size=120), st.integers(1, 5))
 def test_who_waits_as_told_keeps_the_rate_over_every_stretch(pauses, burst):
-    pace, now_s, times = Pace(0.1, burst), 0.0, []
+    pace, now_s, times = KeyRateLimiter(0.1, burst), 0.0, []
     for pause_s in pauses:
         now_s += pause_s
         now_s += pace.wait_s("key", now_s)
@@ -60,7 +60,7 @@ def test_who_waits_as_told_keeps_the_rate_over_every_stretch(pauses, burst):
 
 
 def test_a_burst_is_served_at_once_and_timers_make_no_debt():
-    pace = Pace(1.0, 3)
+    pace = KeyRateLimiter(1.0, 3)
     waits = []
     for _ in range(10):
         waits.append(pace.wait_s("key", 0.0))
@@ -70,7 +70,7 @@ def test_a_burst_is_served_at_once_and_timers_make_no_debt():
 
 
 def test_keys_at_rest_are_forgotten():
-    pace = Pace()
+    pace = KeyRateLimiter()
     for number in range(10_000):
         pace.spend(f"key-{number}", number * 0.01)
     assert len(pace) < 100

@@ -12,7 +12,7 @@ from kube_actors.controllers.nodes import (
     pod_garbage_collector,
 )
 from kube_actors.controllers.nodes.taint_eviction import (
-    Exposure,
+    EvictionState,
     NoExecuteTaint,
     eviction_due_s,
     tolerant_pod,
@@ -163,7 +163,7 @@ def test_when_a_pod_is_due_for_eviction(what, tolerations, due_s):
         | ({} if seconds is None else {"tolerationSeconds": seconds})
         for key, seconds in tolerations
     ]
-    state = Exposure(
+    state = EvictionState(
         tolerant_pod(obj), (NoExecuteTaint(Taint(UNREACHABLE, "", "NoExecute"), 10.0),)
     )
     assert eviction_due_s(state, 100.0) == due_s

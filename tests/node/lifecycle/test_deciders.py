@@ -11,7 +11,7 @@ from kube_actors.api import Taint
 from kube_actors.node.backoff import Backoff, BackoffPolicy, grow, retry_at
 from kube_actors.node.env import expand
 from kube_actors.node.env.encoding import from_bytes, to_bytes, valid_utf8
-from kube_actors.node.lifecycle import Offer, Rejection, Room, share_of, unsuited
+from kube_actors.node.lifecycle import NodeAllocation, NodeInfo, Rejection, share_of, unsuited
 from kube_actors.node.probes import ProbeTrack, ProbeView, is_settled, probe_of, record, view
 from kube_actors.node.registration import HEARTBEAT_SLOTS, slot_after
 from kube_actors.node.runtimes import ProbeKind
@@ -126,7 +126,7 @@ def test_a_pod_asks_for_its_containers_or_its_largest_init_container() -> None:
 
 
 def test_a_pod_that_does_not_fit_is_rejected_with_the_numbers() -> None:
-    offer, room = Offer("n1", {}, (), {"cpu": 2000, "pods": 2}), Room()
+    offer, room = NodeInfo("n1", {}, (), {"cpu": 2000, "pods": 2}), NodeAllocation()
     small, fitting, large = (
         share_of({"containers": [asking(n)]}) for n in ("600m", "1400m", "1500m")
     )
@@ -152,7 +152,7 @@ def test_a_pod_that_does_not_fit_is_rejected_with_the_numbers() -> None:
     ],
 )
 def test_a_pod_for_other_nodes_is_rejected(spec: dict[str, Any], reason: str | None) -> None:
-    offer = Offer("n1", {"disk": "ssd"}, (Taint("a", "", "NoExecute"),), {})
+    offer = NodeInfo("n1", {"disk": "ssd"}, (Taint("a", "", "NoExecute"),), {})
     rejection = unsuited(a_pod(**{"tolerations": [{"key": "a"}], **spec}), offer)
     assert (rejection and rejection.reason) == reason
 

@@ -9,7 +9,7 @@ import pytest
 
 from kube_actors import Cluster, InvalidConfig, NodeSpec, Timings
 from kube_actors.node import evictor, read_thresholds
-from kube_actors.node.lifecycle import Written, eviction_rank, exceeded_limit
+from kube_actors.node.lifecycle import DiskUsage, eviction_rank, exceeded_limit
 from kube_actors.node.runtimes import ContainerStats
 from kube_actors.node.serving import left_of, written_in
 from tests.node.whole import condition, container, pod, run, until
@@ -58,7 +58,9 @@ def test_volumes_containers_and_their_sum_have_limits(
             for name, limit in (("a", "2Mi"), ("b", "4Mi"))
         ],
     }
-    written = Written((volume + a + b) * MIB, 0, {"v": volume * MIB}, {"a": a * MIB, "b": b * MIB})
+    written = DiskUsage(
+        (volume + a + b) * MIB, 0, {"v": volume * MIB}, {"a": a * MIB, "b": b * MIB}
+    )
     assert exceeded_limit(spec, written) == said
 
 

@@ -2,14 +2,14 @@
 
 import pytest
 
-from kube_actors.node.lifecycle import Tenant, preempted
+from kube_actors.node.lifecycle import PreemptionCandidate, preempted
 from tests.node.whole import asking, cluster_of, condition, events, pod, run, until
 
 TENANTS = (
-    Tenant("idle", "BestEffort", {"pods": 1}),
-    Tenant("small", "Burstable", {"pods": 1, "cpu": 100, "memory": 10}),
-    Tenant("large", "Burstable", {"pods": 1, "cpu": 300, "memory": 30}),
-    Tenant("sure", "Guaranteed", {"pods": 1, "cpu": 500, "memory": 50}),
+    PreemptionCandidate("idle", "BestEffort", {"pods": 1}),
+    PreemptionCandidate("small", "Burstable", {"pods": 1, "cpu": 100, "memory": 10}),
+    PreemptionCandidate("large", "Burstable", {"pods": 1, "cpu": 300, "memory": 30}),
+    PreemptionCandidate("sure", "Guaranteed", {"pods": 1, "cpu": 500, "memory": 50}),
 )
 
 

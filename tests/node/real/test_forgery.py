@@ -14,7 +14,7 @@ from pathlib import Path
 import anyio
 import pytest
 
-from kube_actors.network import Fabric, NodeNetwork, NoNetwork, tether
+from kube_actors.network import ClusterNetwork, NodeNetwork, NoNetwork, tether
 from kube_actors.network.tools import find_tools
 from tests.node.runtimes.namespaces import namespaces_refused
 
@@ -64,7 +64,7 @@ async def a_pod_of_an_engine() -> None:
 
 
 async def a_pod_on_its_nodes_network() -> None:
-    with closing(Fabric("10.0.0.1")) as fabric:
+    with closing(ClusterNetwork("10.0.0.1")) as fabric:
         await fabric.run(
             fabric.number, "ip -batch -", ["link set lo up", "address add 10.0.0.1 dev lo"]
         )

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from kube_actors.network.node_network import batched
+from kube_actors.network.cluster_network import batched
 from tests.node.real.site import SERVE, Site
 
 WEB = "selector: {app: web}, ports: [{port: 80}]"

@@ -12,7 +12,7 @@ from kube_actors.raft import (
     ProposalDropped,
     Role,
     TimeoutNow,
-    TransferRefused,
+    TransferRejected,
     Vote,
 )
 from tests.raft.raft_group import Group
@@ -67,12 +67,12 @@ def test_a_transfer_to_a_silent_member_is_given_up() -> None:
 @pytest.mark.parametrize("target", [1, 9])
 def test_a_transfer_that_makes_no_sense_is_refused(target: int) -> None:
     group = Group(3)
-    with pytest.raises(TransferRefused):
+    with pytest.raises(TransferRejected):
         group.elect(1).transfer_leadership(target)
 
 
 def test_nobody_knows_the_leader_so_nobody_can_ask_it() -> None:
-    with pytest.raises(TransferRefused, match="no leader"):
+    with pytest.raises(TransferRejected, match="no leader"):
         Group(3)[1].transfer_leadership(2)
 
 
@@ -82,7 +82,7 @@ def test_a_learner_cannot_be_made_leader() -> None:
     group.join(4)
     leader.propose_change(ConfigChange((MemberChange(ChangeType.ADD_LEARNER, 4),)))
     group.deliver()
-    with pytest.raises(TransferRefused, match="not a voter"):
+    with pytest.raises(TransferRejected, match="not a voter"):
         leader.transfer_leadership(4)
 
 

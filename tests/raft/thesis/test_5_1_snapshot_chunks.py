@@ -10,16 +10,16 @@ from hypothesis import strategies as st
 
 from kube_actors.raft import (
     BadChunk,
-    ChunkRefusal,
+    ChunkRejection,
     ConfigState,
     InstallSnapshot,
+    ReceivedChunk,
     SendingState,
     Snapshot,
     SnapshotBlocks,
     SnapshotChunk,
     SnapshotChunkReply,
     SnapshotMetadata,
-    SnapshotPiece,
     SnapshotReceiving,
     SnapshotSending,
 )
@@ -58,7 +58,7 @@ class Receiver:
             self.installed.append(self.receiving.install(self.kept))
         return [] if reply is None else [reply]
 
-    def keep(self, pieces: Sequence[SnapshotPiece]) -> None:
+    def keep(self, pieces: Sequence[ReceivedChunk]) -> None:
         for piece in pieces:
             if piece.offset == 0:
                 self.kept = b""
@@ -207,7 +207,7 @@ def test_a_newer_attempt_supersedes_and_the_older_one_cannot_come_back() -> None
     run(newer, receiver)
     assert receiver.installed[0].snapshot.data == b"other" * 50
     reply = receiver.receiving.on_chunk(chunk, 3, 0)
-    assert reply.refused is ChunkRefusal.SUPERSEDED
+    assert reply.refused is ChunkRejection.SUPERSEDED
     old.on_reply(reply)
     assert old.state is SendingState.FAILED
     assert len(receiver.installed) == 1
@@ -218,7 +218,7 @@ def test_an_old_leader_is_refused_and_told_the_term() -> None:
     (chunk,) = old.chunks()
     receiver.term = 4
     (reply,) = receiver.step(chunk)
-    assert (reply.refused, reply.term) == (ChunkRefusal.SUPERSEDED, 4)
+    assert (reply.refused, reply.term) == (ChunkRejection.SUPERSEDED, 4)
     old.on_reply(reply)
     assert (old.state, old.reason) == (SendingState.FAILED, "term 4 has begun")
 

@@ -7,7 +7,13 @@ import pytest
 
 from kube_actors.actor import ActorError, Blob
 from kube_actors.raft import ConfigState, SnapshotMetadata
-from kube_actors.store.auth import Reach, Tokens, hash_password, is_password, without_token_key
+from kube_actors.store.auth import (
+    PermittedRanges,
+    Tokens,
+    hash_password,
+    is_password,
+    without_token_key,
+)
 from kube_actors.store.disk import StateSnapshot
 from kube_actors.store.messages import (
     ROOT,
@@ -177,8 +183,8 @@ def test_ranges_that_touch_add_up(
     held: list[tuple[bytes, bytes]], wanted: tuple[bytes, bytes], is_covered: bool
 ) -> None:
     permissions = [Permission(READ, *one) for one in reversed(held)]
-    assert Reach(permissions, READ).covers(*wanted) is is_covered
-    assert not Reach(permissions, WRITE).covers(*wanted)
+    assert PermittedRanges(permissions, READ).covers(*wanted) is is_covered
+    assert not PermittedRanges(permissions, WRITE).covers(*wanted)
 
 
 def test_a_token_lives_as_long_as_it_is_used_and_dies_with_its_password() -> None:

@@ -21,7 +21,7 @@ from kube_actors.raft import ConfigState, Entry, HardState, SnapshotMetadata
 from kube_actors.store import CorruptLog, DiskFailed, FileDisk, Put, Txn, decode_saved, encode_saved
 from kube_actors.store.disk import Recovered, StateSnapshot
 from kube_actors.store.disk.records import BadRecord, unpack_records
-from kube_actors.store.disk.wal import LogFiles
+from kube_actors.store.disk.wal import WriteAheadLog
 from kube_actors.store.messages import ActivateAlarm, AlarmKind, Batch, Command, encode_batch
 from kube_actors.store.state import BadSnapshot, State, decode_state, encode_state
 
@@ -264,7 +264,7 @@ def test_a_saved_file_with_any_damage_is_refused(seed: int) -> None:
     assert 0 <= error.value.offset <= max(len(files["saved"]), len(whole))
 
 
-def append_until_it_fails(log: LogFiles, index: int) -> int:
+def append_until_it_fails(log: WriteAheadLog, index: int) -> int:
     """Return the last entry that was durable."""
     while True:
         try:
@@ -280,7 +280,7 @@ def test_a_crash_between_closing_a_segment_and_naming_the_next_loses_nothing(
     def power_cut(*_: object) -> None:
         raise OSError(5, "power cut")
 
-    log = LogFiles(tmp_path, SEGMENT)
+    log = WriteAheadLog(tmp_path, SEGMENT)
     log.recover()
     log.begin(None)
     index = 0
@@ -291,7 +291,7 @@ def test_a_crash_between_closing_a_segment_and_naming_the_next_loses_nothing(
         patch.setattr(os, "replace", power_cut)
         index = append_until_it_fails(log, index)
     log.close()
-    log = LogFiles(tmp_path, SEGMENT)
+    log = WriteAheadLog(tmp_path, SEGMENT)
     contents = log.recover()
     assert contents is not None
     assert contents.entries[-1].index == index
@@ -300,7 +300,7 @@ def test_a_crash_between_closing_a_segment_and_naming_the_next_loses_nothing(
     log.append(None, [Entry(index + 1, 4, entry(9).data)])
     log.close()
     (tmp_path / contents.segments[-1].path.name).unlink()
-    log = LogFiles(tmp_path, SEGMENT)
+    log = WriteAheadLog(tmp_path, SEGMENT)
     with pytest.raises(CorruptLog, match="segment 3 is missing"):
         log.recover()
     log.close()

@@ -11,21 +11,21 @@ from kube_actors.store.disk.sync_policy import (
     PENALTY_S,
     QUICK_IN_A_ROW,
     SLOW_MAX,
-    SyncPace,
+    SyncPolicy,
 )
 
 
 def test_without_permission_every_save_has_a_thread() -> None:
-    assert not SyncPace(0.0).in_loop(1, 10.0)
+    assert not SyncPolicy(0.0).in_loop(1, 10.0)
 
 
-def be_slow(pace: SyncPace, now_s: float) -> None:
+def be_slow(pace: SyncPolicy, now_s: float) -> None:
     for _ in range(SLOW_MAX):
         pace.took(0.2, now_s)
 
 
 def test_a_slow_disk_has_a_thread_for_longer_each_time() -> None:
-    pace = SyncPace(0.005)
+    pace = SyncPolicy(0.005)
     assert pace.in_loop(100, 10.0)
     assert not pace.in_loop(1 << 20, 10.0)
     be_slow(pace, 10.0)
@@ -37,7 +37,7 @@ def test_a_slow_disk_has_a_thread_for_longer_each_time() -> None:
 
 
 def test_being_slow_now_and_then_costs_nothing() -> None:
-    pace = SyncPace(0.005)
+    pace = SyncPolicy(0.005)
     for _ in range(10):
         pace.took(0.2, 10.0)
         assert pace.in_loop(100, 10.0)
@@ -46,7 +46,7 @@ def test_being_slow_now_and_then_costs_nothing() -> None:
 
 
 def test_a_long_row_of_quick_saves_is_forgiving() -> None:
-    pace = SyncPace(0.005)
+    pace = SyncPolicy(0.005)
     for _ in range(4):
         be_slow(pace, 0.0)
     for _ in range(QUICK_IN_A_ROW):
@@ -56,14 +56,14 @@ def test_a_long_row_of_quick_saves_is_forgiving() -> None:
 
 
 def test_a_machine_that_is_busy_is_no_slow_disk() -> None:
-    pace = SyncPace(0.005)
+    pace = SyncPolicy(0.005)
     for number in range(1000):
         assert pace.in_loop(100, 10.0)
         pace.took(0.008 if number % 4 == 0 else 0.002, 10.0)
 
 
 def test_a_disk_that_is_always_a_little_slow_has_a_thread_after_a_while() -> None:
-    pace = SyncPace(0.005)
+    pace = SyncPolicy(0.005)
     quick = 0
     while pace.in_loop(100, 10.0):
         pace.took(0.008, 10.0)
@@ -72,7 +72,7 @@ def test_a_disk_that_is_always_a_little_slow_has_a_thread_after_a_while() -> Non
 
 
 def test_what_many_wrote_has_a_thread_unless_the_disk_is_brisk() -> None:
-    pace = SyncPace(0.005)
+    pace = SyncPolicy(0.005)
     assert pace.in_loop(1 << 17, 10.0)
     for _ in range(100):
         pace.took(0.003, 10.0)

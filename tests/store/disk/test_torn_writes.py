@@ -19,7 +19,7 @@ from kube_actors.store.disk.frames import ALIGNMENT, FULL, HIDDEN, LogFrame, pac
 from kube_actors.store.disk.records import pack_records, unpack_records
 from kube_actors.store.disk.recovery import read_log
 from kube_actors.store.disk.sectors import SECTOR, blank_sectors, hidden_bytes_max, hide, reveal
-from kube_actors.store.disk.wal import LogFiles
+from kube_actors.store.disk.wal import WriteAheadLog
 
 LOG = 7
 UNWRITTEN = 4096
@@ -112,7 +112,7 @@ def zeros(index: int, size: int) -> Entry:
 
 def written(directory: Path, sizes: list[int]) -> tuple[Path, int]:
     """Write entries of zeros one by one; return the segment and where the last frame begins."""
-    log = LogFiles(directory, 1 << 16)
+    log = WriteAheadLog(directory, 1 << 16)
     log.recover()
     log.begin(None)
     for index, size in enumerate(sizes[:-1], 1):
@@ -143,7 +143,7 @@ def test_a_torn_entry_of_zeros_is_cut_and_the_next_one_takes_its_place(tmp_path:
     sector = start + -start % SECTOR + 3 * SECTOR
     torn[sector : sector + SECTOR] = bytes(SECTOR)
     path.write_bytes(torn)
-    log = LogFiles(tmp_path, 1 << 16)
+    log = WriteAheadLog(tmp_path, 1 << 16)
     contents = log.recover()
     assert contents is not None
     assert contents.entries == (zeros(1, 600),)
@@ -159,7 +159,7 @@ def test_a_torn_entry_of_zeros_is_cut_and_the_next_one_takes_its_place(tmp_path:
 def test_entries_of_zeros_come_back_also_where_they_need_a_segment_of_their_own(
     tmp_path: Path, size: int
 ) -> None:
-    log = LogFiles(tmp_path, 1 << 13)
+    log = WriteAheadLog(tmp_path, 1 << 13)
     log.recover()
     log.begin(None)
     entries = [zeros(index, size + index) for index in range(1, 20)]
@@ -186,7 +186,7 @@ def test_a_log_from_before_blank_sectors_were_hidden_is_read_and_goes_on(tmp_pat
     contents = read_log(tmp_path)
     assert contents is not None
     assert contents.entries == (zeros(1, 100), zeros(2, 300), zeros(3, 3000))
-    log = LogFiles(tmp_path, 1 << 16)
+    log = WriteAheadLog(tmp_path, 1 << 16)
     log.recover()
     log.begin(None)
     log.append(None, [zeros(4, 4000)])

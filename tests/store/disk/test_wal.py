@@ -21,7 +21,7 @@ from kube_actors.store.disk.snapshot_files import (
     snapshot_path,
     write_snapshot,
 )
-from kube_actors.store.disk.wal import LogFiles
+from kube_actors.store.disk.wal import WriteAheadLog
 from kube_actors.store.messages import Batch, Command, encode_batch
 from kube_actors.store.state import State
 
@@ -36,7 +36,7 @@ def entry(index: int, term: int = 1, size: int = 100) -> Entry:
 
 def write_log(directory: Path, entries: list[Entry], *, segment: int = SEGMENT) -> list[bytes]:
     """Write entries one save each; return the segments' bytes after every save."""
-    log = LogFiles(directory, segment)
+    log = WriteAheadLog(directory, segment)
     log.recover()
     log.begin(None)
     for one in entries:
@@ -64,7 +64,7 @@ def segments(directory: Path) -> list[Path]:
 
 
 def read_back(directory: Path) -> tuple[Entry, ...]:
-    log = LogFiles(directory, SEGMENT)
+    log = WriteAheadLog(directory, SEGMENT)
     try:
         contents = log.recover()
     finally:
@@ -83,7 +83,7 @@ def test_what_was_saved_comes_back_from_several_segments(tmp_path: Path) -> None
     ]
     write_log(tmp_path, entries)
     assert len(segments(tmp_path)) > 3
-    log = LogFiles(tmp_path, SEGMENT)
+    log = WriteAheadLog(tmp_path, SEGMENT)
     contents = log.recover()
     assert contents is not None
     assert contents.entries == tuple(entries)
@@ -101,18 +101,18 @@ def test_later_entries_replace_those_of_the_same_index(tmp_path: Path) -> None:
 
 
 def test_a_directory_serves_one_member_at_a_time(tmp_path: Path) -> None:
-    log = LogFiles(tmp_path, SEGMENT)
+    log = WriteAheadLog(tmp_path, SEGMENT)
     with pytest.raises(DiskInUse):
-        LogFiles(tmp_path, SEGMENT)
+        WriteAheadLog(tmp_path, SEGMENT)
     log.close()
-    LogFiles(tmp_path, SEGMENT).close()
+    WriteAheadLog(tmp_path, SEGMENT).close()
 
 
 def last_frame(directory: Path, entries: list[Entry]) -> tuple[Path, int, int]:
     """Return the last segment, and where its last frame begins and ends."""
     path = segments(directory)[-1]
     before = path.read_bytes()
-    log = LogFiles(directory, 1 << 20)
+    log = WriteAheadLog(directory, 1 << 20)
     contents = log.recover()
     assert contents is not None
     start = contents.offset
@@ -257,7 +257,7 @@ def test_a_snapshot_replaces_the_segments_that_it_covers(tmp_path: Path) -> None
     entries = [entry(index) for index in range(1, 121)]
     write_log(tmp_path, entries)
     before = len(segments(tmp_path))
-    log = LogFiles(tmp_path, SEGMENT)
+    log = WriteAheadLog(tmp_path, SEGMENT)
     log.recover()
     log.begin(None)
     write_snapshot(tmp_path, log.log_id, snapshot(60))
@@ -272,7 +272,7 @@ def test_a_snapshot_replaces_the_segments_that_it_covers(tmp_path: Path) -> None
 
 def test_a_snapshot_from_the_leader_replaces_the_whole_log(tmp_path: Path) -> None:
     write_log(tmp_path, [entry(1), entry(2)])
-    log = LogFiles(tmp_path, SEGMENT)
+    log = WriteAheadLog(tmp_path, SEGMENT)
     log.recover()
     log.begin(None)
     log.mark_snapshot(SnapshotMark(50, 1))
@@ -308,7 +308,7 @@ def test_a_damaged_snapshot_file_is_refused(
 def test_a_failed_sync_is_never_tried_again(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    log = LogFiles(tmp_path, SEGMENT)
+    log = WriteAheadLog(tmp_path, SEGMENT)
     log.recover()
     log.begin(None)
     calls = 0
@@ -332,28 +332,28 @@ def test_a_crash_between_a_new_segment_and_its_first_entries_leaves_no_commit_wi
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     write_log(tmp_path, [entry(1)])
-    log = LogFiles(tmp_path, SEGMENT)
+    log = WriteAheadLog(tmp_path, SEGMENT)
     log.recover()
     log.begin(None)
 
-    put = LogFiles._put
+    put = WriteAheadLog._put
     frames = 0
 
-    def crash(self: LogFiles, frame: list[bytes]) -> None:
+    def crash(self: WriteAheadLog, frame: list[bytes]) -> None:
         nonlocal frames
         frames += 1
         if frames > 1:  # The first one closes the segment before.
             raise OSError(5, "the power is gone")
         put(self, frame)
 
-    monkeypatch.setattr(LogFiles, "_put", crash)
+    monkeypatch.setattr(WriteAheadLog, "_put", crash)
     before = len(segments(tmp_path))
     with pytest.raises(DiskFailed):
         log.append(HardState(2, 1, 3), [entry(2, 2, SEGMENT), entry(3, 2)])
     monkeypatch.undo()
     log.close()
     assert len(segments(tmp_path)) == before + 1
-    again = LogFiles(tmp_path, SEGMENT)
+    again = WriteAheadLog(tmp_path, SEGMENT)
     contents = again.recover()
     again.close()
     assert contents is not None
@@ -364,7 +364,7 @@ def test_a_crash_between_a_new_segment_and_its_first_entries_leaves_no_commit_wi
 def test_an_older_snapshot_that_is_finished_late_takes_nothing_from_the_log(
     tmp_path: Path,
 ) -> None:
-    log = LogFiles(tmp_path, SEGMENT)
+    log = WriteAheadLog(tmp_path, SEGMENT)
     log.recover()
     log.begin(None)
     log.append(None, [entry(1), entry(2)])

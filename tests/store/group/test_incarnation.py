@@ -11,7 +11,7 @@ import pytest
 from kube_actors.actor import ActorError, Address
 from kube_actors.simulation import find_mutants
 from kube_actors.store import MemoryDisk, Range
-from kube_actors.store.group import Greeting, Greetings
+from kube_actors.store.group import Greeting, PeerHandshakes
 from tests.store.groups import Group, open_group, put
 
 Story = Callable[[Group], Awaitable[None]]
@@ -47,14 +47,14 @@ async def nobody_answers_for_a_while(group: Group) -> None:
 
 async def the_other_had_not_begun(group: Group) -> None:
     """Two founders begin and acknowledge; what they answer to the third is lost on the way."""
-    answer = Greetings._answer
+    answer = PeerHandshakes._answer
 
-    def to_others(self: Greetings, source: Address, greeting: Greeting) -> None:
+    def to_others(self: PeerHandshakes, source: Address, greeting: Greeting) -> None:
         if greeting.member != 3:
             answer(self, source, greeting)
 
     with pytest.MonkeyPatch.context() as lossy:
-        lossy.setattr(Greetings, "_answer", to_others)
+        lossy.setattr(PeerHandshakes, "_answer", to_others)
         assert (await group.at(1, 2).txn(put(b"precious"))).succeeded
         await anyio.sleep(0.2)
         group.kill(1, 2)

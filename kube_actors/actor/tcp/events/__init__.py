@@ -6,7 +6,7 @@ Nothing here knows what crosses a socket.
 """
 
 from kube_actors.actor.tcp.events.events import Due, Events
-from kube_actors.actor.tcp.events.read_waiters import Inlet, inlet_of
+from kube_actors.actor.tcp.events.read_waiters import ReadWaiter, inlet_of
 from kube_actors.actor.tcp.events.running import running_events
 
-__all__ = ["Due", "Events", "Inlet", "inlet_of", "running_events"]
+__all__ = ["Due", "Events", "ReadWaiter", "inlet_of", "running_events"]

@@ -14,7 +14,7 @@ import anyio
 import sniffio
 
 
-class Inlet:
+class ReadWaiter:
     """One task at a time may ``receive``; ``close`` comes before the socket's."""
 
     __slots__ = ("_sock",)
@@ -46,7 +46,7 @@ class Inlet:
         anyio.notify_closing(self._sock)
 
 
-class _AsyncioInlet(Inlet):
+class _AsyncioInlet(ReadWaiter):
     __slots__ = ("_came", "_known", "_loop", "_max_bytes", "_receiving", "_waiting")
 
     def __init__(self, sock: socket.socket) -> None:
@@ -123,10 +123,10 @@ class _AsyncioInlet(Inlet):
             self._waiting.set_result(None)
 
 
-def inlet_of(sock: socket.socket) -> Inlet:
+def inlet_of(sock: socket.socket) -> ReadWaiter:
     """Make the inlet of a socket that does not block, for the running loop."""
     if sniffio.current_async_library() == "trio":
-        return Inlet(sock)
+        return ReadWaiter(sock)
     # Windows' default loop has no ``add_reader``.
     proactor = isinstance(asyncio.get_running_loop(), BaseProactorEventLoop)
-    return Inlet(sock) if proactor else _AsyncioInlet(sock)
+    return ReadWaiter(sock) if proactor else _AsyncioInlet(sock)

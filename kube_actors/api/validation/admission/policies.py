@@ -7,7 +7,7 @@ import re
 from collections.abc import Mapping, Sequence
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.cel import BOOL, NULL, STRING, Environment, Type
 from kube_actors.api.cel.admission import (
     CONFIGURATION,
@@ -21,7 +21,7 @@ from kube_actors.api.cel.admission import (
 )
 from kube_actors.api.validation.admission.requests import conditions, request_rule
 from kube_actors.api.validation.metadata import label_selector
-from kube_actors.api.validation.numbers import Causes, Tree, required
+from kube_actors.api.validation.numbers import required
 
 _ANNOTATIONS_MAX = 20
 _VALUE_BYTES_MAX = 5 * 1024

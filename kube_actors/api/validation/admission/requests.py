@@ -3,10 +3,9 @@
 from collections.abc import Iterable, Sequence
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.cel import BOOL, Environment
 from kube_actors.api.cel.admission import Expression
-from kube_actors.api.validation.numbers import Causes, Tree
 
 _ANY = "*"
 _OPERATIONS = ("*", "CONNECT", "CREATE", "DELETE", "UPDATE")

@@ -6,12 +6,11 @@ Source: ``pkg/apis/admissionregistration/validation`` of Kubernetes.
 from collections.abc import Sequence
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.cel.admission import WEBHOOK
 from kube_actors.api.validation.admission.requests import conditions, request_rule
 from kube_actors.api.validation.client_configs import client_config
 from kube_actors.api.validation.metadata import label_selector
-from kube_actors.api.validation.numbers import Causes, Tree
 
 _VERSIONS = ("v1", "v1beta1")
 _QUIET = ("None", "NoneOnDryRun")

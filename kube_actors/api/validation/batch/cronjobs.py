@@ -1,10 +1,10 @@
 """Validation of CronJobs: schedule, time zone, and a job that selects nothing."""
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.schedules import BadSchedule, parse_schedule, zone_of
 from kube_actors.api.validation.batch.jobs import job_spec
-from kube_actors.api.validation.numbers import Causes, Tree, none_negative, one_of
+from kube_actors.api.validation.numbers import none_negative, one_of
 
 _NUMBERS = ("startingDeadlineSeconds", "successfulJobsHistoryLimit", "failedJobsHistoryLimit")
 # The suffix that a CronJob's jobs get takes the rest of the 63 characters of a label.

@@ -1,17 +1,11 @@
 """Validation of Jobs."""
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.copy_on_write import dropped
 from kube_actors.api.validation.batch.policies import failure_policy, success_policy
 from kube_actors.api.validation.metadata import label_selector, selects
-from kube_actors.api.validation.numbers import (
-    Causes,
-    Tree,
-    none_negative,
-    one_of,
-    unchanged,
-)
+from kube_actors.api.validation.numbers import none_negative, one_of, unchanged
 from kube_actors.api.validation.pods import template
 from kube_actors.api.validation.workloads import UNMATCHED, template_labels
 

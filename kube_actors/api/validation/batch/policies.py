@@ -4,9 +4,9 @@ The rules are ``validatePodFailurePolicy`` and ``validateSuccessPolicy`` in pkg/
 """
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause, quote
+from kube_actors.api.causes import Cause, Causes, Tree, quote
 from kube_actors.api.names import decimal_of
-from kube_actors.api.validation.numbers import Causes, Tree, not_negative
+from kube_actors.api.validation.numbers import not_negative
 
 _ACTIONS = ("Count", "FailIndex", "FailJob", "Ignore")
 _OPERATORS = ("In", "NotIn")

@@ -2,9 +2,9 @@
 
 from collections.abc import Iterator
 
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.validation.batch.policies import count_indexes
-from kube_actors.api.validation.numbers import Causes, Tree, each_at, none_negative
+from kube_actors.api.validation.numbers import each_at, none_negative
 
 _AT_ODDS = (
     ("Complete", "Failed"),

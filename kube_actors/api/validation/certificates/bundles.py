@@ -8,10 +8,10 @@ from collections.abc import Iterator
 from cryptography import x509
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.validation.certificates.requests import signer_name
 from kube_actors.api.validation.metadata import label_selector
-from kube_actors.api.validation.numbers import Causes, Tree, required, unchanged
+from kube_actors.api.validation.numbers import required, unchanged
 
 BUNDLE_BYTES_MAX = 1 << 20
 _FAULTS_MAX = 20

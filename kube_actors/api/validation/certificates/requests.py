@@ -3,8 +3,7 @@
 import base64
 import binascii
 
-from kube_actors.api.causes import Cause
-from kube_actors.api.validation.numbers import Causes, Tree
+from kube_actors.api.causes import Cause, Causes, Tree
 
 _SHORTEST_CERTIFICATE_S = 600
 _PEM = b"-----BEGIN CERTIFICATE REQUEST-----"

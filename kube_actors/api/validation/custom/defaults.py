@@ -3,12 +3,11 @@
 from collections.abc import Mapping
 from typing import Any
 
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes
 from kube_actors.api.cel import Validations
 from kube_actors.api.schema import prunes
 from kube_actors.api.validation.custom.embedded import embedded_objects
 from kube_actors.api.validation.custom.values import check
-from kube_actors.api.validation.numbers import Causes
 
 Schema = Mapping[str, Any]
 

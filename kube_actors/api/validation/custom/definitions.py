@@ -7,11 +7,11 @@ reported once, at the legacy top-level path such as ``spec.validation``.
 from typing import Any
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.definitions import approval, is_protected, is_true
 from kube_actors.api.validation.client_configs import client_config
 from kube_actors.api.validation.custom.versions import has_defaults, parts_of, version_faults
-from kube_actors.api.validation.numbers import Causes, Tree, one_of, unchanged
+from kube_actors.api.validation.numbers import one_of, unchanged
 
 _REVIEWS = ("v1", "v1beta1")
 _APPROVED = "metadata.annotations[api-approved.kubernetes.io]"

@@ -4,10 +4,9 @@ from collections.abc import Mapping
 from typing import Any
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes
 from kube_actors.api.kinds import Kind
 from kube_actors.api.validation.metadata import metadata_on_create
-from kube_actors.api.validation.numbers import Causes
 
 Schema = Mapping[str, Any]
 _ANY = Kind(group="rbac.authorization.k8s.io", version="v1", kind="Role", plural="", singular="")

@@ -3,8 +3,7 @@
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from kube_actors.api.causes import Cause, show
-from kube_actors.api.validation.numbers import Causes
+from kube_actors.api.causes import Cause, Causes, show
 
 Schema = Mapping[str, Any]
 

@@ -3,14 +3,13 @@
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes
 from kube_actors.api.cel import Validations
 from kube_actors.api.kinds import Kind, Object, ScalePaths
 from kube_actors.api.validation.custom.embedded import embedded_objects
+from kube_actors.api.validation.custom.fast_path import obviously_valid
 from kube_actors.api.validation.custom.lists import unique_lists
-from kube_actors.api.validation.custom.quick import obviously_valid
 from kube_actors.api.validation.custom.values import NOTHING, check
-from kube_actors.api.validation.numbers import Causes
 
 _INT32_MAX = (1 << 31) - 1
 _BLOCKING = frozenset(

@@ -8,8 +8,7 @@ from typing import Any
 
 from attrs import evolve, frozen
 
-from kube_actors.api.causes import Cause
-from kube_actors.api.validation.numbers import Causes
+from kube_actors.api.causes import Cause, Causes
 
 Schema = Mapping[str, Any]
 _TYPES = ("array", "boolean", "integer", "number", "object", "string")
@@ -20,7 +19,7 @@ _MAP, _EMBEDDED = "x-kubernetes-map-type", "x-kubernetes-embedded-resource"
 
 
 @frozen
-class _Place:
+class _SchemaContext:
     """Position in a schema; ``no_defaults`` is why defaults are forbidden, ``own`` in metadata."""
 
     path: str
@@ -28,16 +27,16 @@ class _Place:
     own: bool = False
     root: bool = False
 
-    def at(self, suffix: str) -> "_Place":
-        return _Place(f"{self.path}{suffix}", self.no_defaults, self.own)
+    def at(self, suffix: str) -> "_SchemaContext":
+        return _SchemaContext(f"{self.path}{suffix}", self.no_defaults, self.own)
 
 
 def schema_faults(schema: Schema, path: str) -> Causes:
     """Check a whole schema that lies at ``path``."""
-    yield from _schema(schema, _Place(path, root=True))
+    yield from _schema(schema, _SchemaContext(path, root=True))
 
 
-def _schema(schema: Schema, place: _Place) -> Causes:
+def _schema(schema: Schema, place: _SchemaContext) -> Causes:
     yield from _standard(schema, place)
     if schema.get("uniqueItems"):
         detail = "uniqueItems cannot be set to true since the runtime complexity becomes quadratic"
@@ -51,7 +50,7 @@ def _schema(schema: Schema, place: _Place) -> Causes:
     yield from _extensions(schema, place.path)
 
 
-def _children(schema: Schema, place: _Place) -> Iterator[tuple[Schema, _Place]]:
+def _children(schema: Schema, place: _SchemaContext) -> Iterator[tuple[Schema, _SchemaContext]]:
     extra = schema.get("additionalProperties")
     if isinstance(extra, dict):
         below = place.at(".additionalProperties")
@@ -74,7 +73,7 @@ def _children(schema: Schema, place: _Place) -> Iterator[tuple[Schema, _Place]]:
         yield schema["items"], place.at(".items")
 
 
-def _standard(schema: Schema, place: _Place) -> Causes:
+def _standard(schema: Schema, place: _SchemaContext) -> Causes:
     type_, path = schema.get("type") or "", place.path
     if type_ and type_ not in _TYPES:
         yield Cause.not_supported(f"{path}.type", type_, _TYPES)

@@ -7,9 +7,8 @@ their text, as there.
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes
 from kube_actors.api.patterns import MalformedPattern, compile_pattern
-from kube_actors.api.validation.numbers import Causes
 
 Schema = Mapping[str, Any]
 _EITHER = [{"type": "integer"}, {"type": "string"}]

@@ -12,7 +12,7 @@ from attrs import define, field
 
 from kube_actors.api.causes import Cause, quote, show
 from kube_actors.api.patches import same
-from kube_actors.api.patterns import MalformedPattern, TooMuchWork, compile_pattern
+from kube_actors.api.patterns import MalformedPattern, RegexTooExpensive, compile_pattern
 from kube_actors.api.validation.custom.formats import INT64, has_format, in_range, known_format
 
 Schema = Mapping[str, Any]
@@ -146,7 +146,7 @@ class _Checker:
             matches = compile_pattern(pattern).is_in(value)
         except MalformedPattern as error:
             matches, pattern = False, f"{pattern}, but pattern is invalid: {error}"
-        except TooMuchWork:
+        except RegexTooExpensive:
             matches, pattern = False, f"{pattern}, but that takes too long to find out"
         if not matches:
             detail = f"{path} in body should match '{pattern}'"

@@ -3,12 +3,11 @@
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from kube_actors.api.causes import Cause, show
+from kube_actors.api.causes import Cause, Causes, Tree, show
 from kube_actors.api.cel import Validations
 from kube_actors.api.validation.custom.defaults import default_faults
 from kube_actors.api.validation.custom.schemas import schema_faults
 from kube_actors.api.validation.custom.structural import structural_faults
-from kube_actors.api.validation.numbers import Causes, Tree
 
 Schema = Mapping[str, Any]
 _PARTS = ("schema", "subresources", "additionalPrinterColumns", "selectableFields")

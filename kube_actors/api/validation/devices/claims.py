@@ -1,13 +1,11 @@
 """Validation of ResourceClaims, their allocations, and DeviceClasses."""
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.cel import device_selector
-from kube_actors.api.validation.devices.slices import pool_name, property_name, unserved
+from kube_actors.api.validation.devices.slices import pool_name, property_name, unsupported_features
 from kube_actors.api.validation.metadata import annotations, labels
 from kube_actors.api.validation.numbers import (
-    Causes,
-    Tree,
     at_most,
     driver_name,
     each_at,
@@ -32,7 +30,7 @@ def device_class(obj: Tree) -> Causes:
     """Apply ``ValidateDeviceClass``."""
     yield from _selectors(obj["spec"], "spec")
     yield from _configuration(obj["spec"], "spec", set())
-    yield from unserved(obj["spec"], "spec")
+    yield from unsupported_features(obj["spec"], "spec")
 
 
 def claim(obj: Tree, path: str = "spec.devices") -> Causes:
@@ -47,7 +45,7 @@ def claim(obj: Tree, path: str = "spec.devices") -> Causes:
     yield from _configuration(devices, path, known)
     for constraint, here in each_at(devices, "constraints", path):
         yield from _about(constraint, here, known)
-        yield from unserved(constraint, here)
+        yield from unsupported_features(constraint, here)
         name = constraint.get("matchAttribute")
         if name is None:
             yield Cause.required(f"{here}.matchAttribute")
@@ -85,7 +83,7 @@ def _choice(choice: Tree, path: str) -> Causes:
         choice["deviceClassName"], f"{path}.deviceClassName", names.dns1123_subdomain, required=True
     )
     yield from _selectors(choice, path)
-    yield from unserved(choice, path)
+    yield from unsupported_features(choice, path)
     yield from one_of(choice, "allocationMode", path, ("All", "ExactCount"))
     if choice["allocationMode"] == "All" and "count" in choice:
         yield Cause.invalid(
@@ -178,7 +176,7 @@ def _allocation(allocation: Tree, known: set[str]) -> Causes:
         yield from driver_name(result["driver"], f"{here}.driver")
         yield from pool_name(result["pool"], f"{here}.pool")
         yield from named(result["device"], f"{here}.device", names.dns1123_label)
-        yield from unserved(result, here)
+        yield from unsupported_features(result, here)
     yield from _configuration(devices, path, known)
     if "nodeSelector" in allocation:
         yield from node_selector(allocation["nodeSelector"], "status.allocation.nodeSelector")

@@ -1,11 +1,9 @@
 """Validation of ResourceSlices: a driver's pool, where it can be reached, and its devices."""
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.cel import CelError, parse_version
 from kube_actors.api.validation.numbers import (
-    Causes,
-    Tree,
     at_most,
     driver_name,
     each_at,
@@ -33,7 +31,7 @@ _FEATURES = {
 }
 
 
-def unserved(tree: Tree, path: str, *served: str) -> Causes:
+def unsupported_features(tree: Tree, path: str, *served: str) -> Causes:
     """Reject fields of unsupported features; ``served`` lists same-named fields that are
     allowed.
     """
@@ -54,7 +52,7 @@ def resource_slice(obj: Tree) -> Causes:
         yield Cause.invalid(
             "spec.pool.generation", pool["generation"], "must be greater than or equal to zero"
         )
-    yield from unserved(spec, "spec", *_PLACES[:3])
+    yield from unsupported_features(spec, "spec", *_PLACES[:3])
     yield from _place(spec)
     yield from at_most(spec, "devices", "spec", _DEVICES_MAX)
     yield from once(spec.get("devices"), "spec.devices", "name")
@@ -95,7 +93,7 @@ def _place(spec: Tree) -> Causes:
 
 def _device(device: Tree, path: str) -> Causes:
     yield from named(device["name"], f"{path}.name", names.dns1123_label)
-    yield from unserved(device, path, "capacity")
+    yield from unsupported_features(device, path, "capacity")
     attributes, capacity = device.get("attributes") or {}, device.get("capacity") or {}
     if (count := len(attributes) + len(capacity)) > _PROPERTIES_MAX:
         yield Cause.invalid(
@@ -105,7 +103,7 @@ def _device(device: Tree, path: str) -> Causes:
         )
     for name, each in capacity.items():
         yield from property_name(name, f"{path}.capacity[{name}]")
-        yield from unserved(each, f"{path}.capacity[{name}]")
+        yield from unsupported_features(each, f"{path}.capacity[{name}]")
     for name, each in attributes.items():
         here = f"{path}.attributes[{name}]"
         yield from property_name(name, here)

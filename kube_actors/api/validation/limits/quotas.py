@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable
 
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.quantities import Quantity, amount_of
 from kube_actors.api.validation.limits.resource_names import (
     COMPUTE,
@@ -10,7 +10,7 @@ from kube_actors.api.validation.limits.resource_names import (
     known_to_quotas,
     quota_name,
 )
-from kube_actors.api.validation.numbers import Causes, Tree, quantity
+from kube_actors.api.validation.numbers import quantity
 
 _OF_PODS = frozenset(("pods", *COMPUTE))
 _SCOPES: dict[str, frozenset[str]] = {

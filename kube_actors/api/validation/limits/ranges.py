@@ -3,14 +3,13 @@
 from collections.abc import Iterator
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.quantities import Quantity, amount_of
 from kube_actors.api.validation.limits.resource_names import (
     any_name,
     container_name,
     may_overcommit,
 )
-from kube_actors.api.validation.numbers import Causes, Tree
 
 _TYPES = ("Container", "Pod", "PersistentVolumeClaim")
 _SIDES = ("max", "min", "default", "defaultRequest", "maxLimitRequestRatio")

@@ -5,8 +5,7 @@ A name without a domain is native to Kubernetes. Source: ``pkg/apis/core/helper`
 """
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
-from kube_actors.api.validation.numbers import Causes
+from kube_actors.api.causes import Cause, Causes
 
 HUGE_PAGES, REQUESTS = "hugepages-", "requests."
 COMPUTE = ("cpu", "memory", "limits.cpu", "limits.memory", "requests.cpu", "requests.memory")

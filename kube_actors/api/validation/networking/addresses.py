@@ -1,8 +1,8 @@
 """Validation of IPAddresses and ServiceCIDRs."""
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
-from kube_actors.api.validation.numbers import Causes, Tree, required, unchanged
+from kube_actors.api.causes import Cause, Causes, Tree
+from kube_actors.api.validation.numbers import required, unchanged
 
 
 def _spec(obj: Tree) -> Tree:

@@ -6,8 +6,8 @@ The rules are those of ``ValidateServiceClusterIPsRelatedFields`` and the alloca
 
 from kube_actors.api import names
 from kube_actors.api.addresses import ip_family
-from kube_actors.api.causes import Cause
-from kube_actors.api.validation.numbers import Causes, Tree, one_of
+from kube_actors.api.causes import Cause, Causes, Tree
+from kube_actors.api.validation.numbers import one_of
 
 FAMILIES = ("IPv4", "IPv6")
 _POLICIES = ("PreferDualStack", "RequireDualStack", "SingleStack")

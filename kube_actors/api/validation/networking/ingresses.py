@@ -1,15 +1,8 @@
 """Validation of Ingresses and IngressClasses: hosts, paths by their type, backends."""
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
-from kube_actors.api.validation.numbers import (
-    Causes,
-    Tree,
-    named,
-    one_of,
-    port,
-    unchanged,
-)
+from kube_actors.api.causes import Cause, Causes, Tree
+from kube_actors.api.validation.numbers import named, one_of, port, unchanged
 
 _CLASS = "kubernetes.io/ingress.class"
 _PATH_TYPES = ("Exact", "ImplementationSpecific", "Prefix")

@@ -4,17 +4,9 @@ import ipaddress
 from typing import Any
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.validation.metadata import label_selector
-from kube_actors.api.validation.numbers import (
-    Causes,
-    Tree,
-    each_at,
-    named,
-    one_of,
-    port,
-    port_or_name,
-)
+from kube_actors.api.validation.numbers import each_at, named, one_of, port, port_or_name
 
 
 def network_policy(obj: Tree) -> Causes:

@@ -5,12 +5,10 @@ from typing import Any
 
 from kube_actors.api import names
 from kube_actors.api.addresses import ip_family
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.validation.metadata import labels
 from kube_actors.api.validation.networking.families import families, headless
 from kube_actors.api.validation.numbers import (
-    Causes,
-    Tree,
     each_at,
     named,
     once,

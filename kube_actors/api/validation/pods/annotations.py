@@ -2,9 +2,8 @@
 
 import re
 
-from kube_actors.api.causes import Cause, quote
+from kube_actors.api.causes import Cause, Causes, Tree, quote
 from kube_actors.api.containers import containers_at
-from kube_actors.api.validation.numbers import Causes, Tree
 from kube_actors.api.validation.pods.mounts import relative_path
 
 MIRROR = "kubernetes.io/config.mirror"

@@ -1,16 +1,9 @@
 """Validation of the spec of a PersistentVolumeClaim or of a claim template."""
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.validation.metadata import label_selector
-from kube_actors.api.validation.numbers import (
-    Causes,
-    Tree,
-    named,
-    one_of,
-    positive,
-    required,
-)
+from kube_actors.api.validation.numbers import named, one_of, positive, required
 
 _ACCESS_MODES = ("ReadOnlyMany", "ReadWriteMany", "ReadWriteOnce", "ReadWriteOncePod")
 VOLUME_MODES = ("Block", "Filesystem")

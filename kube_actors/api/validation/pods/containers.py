@@ -3,10 +3,8 @@
 from typing import Any
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.validation.numbers import (
-    Causes,
-    Tree,
     at_most,
     each_at,
     none_negative,
@@ -92,7 +90,7 @@ def _image(image: Any, path: str) -> Causes:
         yield Cause.invalid(path, image, "must not have leading or trailing whitespace")
 
 
-def lively(tree: Tree, path: str, grace_s: int | None) -> Causes:
+def probes_and_hooks(tree: Tree, path: str, grace_s: int | None) -> Causes:
     """Check probes and lifecycle hooks, which only long-running containers may have.
 
     ``grace_s`` is the pod's termination grace period, None if unset.

@@ -2,15 +2,8 @@
 
 from collections.abc import Mapping
 
-from kube_actors.api.causes import Cause
-from kube_actors.api.validation.numbers import (
-    Causes,
-    Tree,
-    each_at,
-    one_of,
-    repeated,
-    required,
-)
+from kube_actors.api.causes import Cause, Causes, Tree
+from kube_actors.api.validation.numbers import each_at, one_of, repeated, required
 
 Volumes = Mapping[str, Tree]
 """The valid volumes of a pod by their names."""

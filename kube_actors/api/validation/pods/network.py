@@ -1,13 +1,8 @@
 """Validation of a pod's DNS configuration, host aliases and host ports."""
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
-from kube_actors.api.validation.numbers import (
-    Causes,
-    Tree,
-    each_at,
-    named,
-)
+from kube_actors.api.causes import Cause, Causes, Tree
+from kube_actors.api.validation.numbers import each_at, named
 
 _SERVERS_MAX, _SEARCHES_MAX, _SEARCH_CHARS_MAX = 3, 32, 2048
 _HOSTNAME_MAX = 64

@@ -1,17 +1,11 @@
 """Validation of pods and pod templates, in the words of ``pkg/apis/core/validation``."""
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.validation.metadata import annotations, labels
-from kube_actors.api.validation.numbers import (
-    Causes,
-    Tree,
-    each_at,
-    one_of,
-    within,
-)
+from kube_actors.api.validation.numbers import each_at, one_of, within
 from kube_actors.api.validation.pods.annotations import as_their_fields, pod_annotations
-from kube_actors.api.validation.pods.containers import container, lively
+from kube_actors.api.validation.pods.containers import container, probes_and_hooks
 from kube_actors.api.validation.pods.mounts import Volumes
 from kube_actors.api.validation.pods.network import (
     host_alias,
@@ -157,7 +151,7 @@ def _containers(spec: Tree, path: str, mountable: Volumes) -> Causes:
     for index, each in enumerate(found):
         here = f"{path}.containers[{index}]"
         yield from container(each, here, spec, mountable)
-        yield from lively(each, here, grace_s)
+        yield from probes_and_hooks(each, here, grace_s)
         yield from _unseen(each, here, seen)
     for index, each in enumerate(spec.get("initContainers") or ()):
         here = f"{path}.initContainers[{index}]"
@@ -194,7 +188,7 @@ def _ephemeral(each: Tree, path: str, lasting: frozenset[str]) -> Causes:
 def _init(each: Tree, path: str, grace_s: int | None) -> Causes:
     policy = each.get("restartPolicy")
     if policy == "Always":
-        yield from lively(each, path, grace_s)
+        yield from probes_and_hooks(each, path, grace_s)
         return
     for key in ("lifecycle", "livenessProbe", "readinessProbe", "startupProbe"):
         if key in each:

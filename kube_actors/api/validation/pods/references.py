@@ -3,13 +3,8 @@
 import re
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
-from kube_actors.api.validation.numbers import (
-    Causes,
-    Tree,
-    named,
-    required,
-)
+from kube_actors.api.causes import Cause, Causes, Tree
+from kube_actors.api.validation.numbers import named, required
 from kube_actors.api.validation.pods.mounts import Volumes
 
 _SOURCES = ("fieldRef", "resourceFieldRef", "configMapKeyRef", "secretKeyRef", "fileKeyRef")

@@ -2,19 +2,12 @@
 
 from kube_actors.api import names
 from kube_actors.api.amounts import of_pod, pod_amounts, quality_of_service, read_amounts
-from kube_actors.api.causes import Cause, shortened
+from kube_actors.api.causes import Cause, Causes, Tree, shortened
 from kube_actors.api.containers import containers_at, containers_of
 from kube_actors.api.copy_on_write import dropped
 from kube_actors.api.quantities import Quantity, amount_of
 from kube_actors.api.validation.limits import container_name, is_extended, may_overcommit
-from kube_actors.api.validation.numbers import (
-    Causes,
-    Tree,
-    each_at,
-    named,
-    once,
-    quantity,
-)
+from kube_actors.api.validation.numbers import each_at, named, once, quantity
 from kube_actors.api.validation.pods.annotations import MIRROR
 
 _RESIZED, _RESIZE_POLICIES = ("cpu", "memory"), ("NotRequired", "RestartContainer")

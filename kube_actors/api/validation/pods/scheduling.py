@@ -3,17 +3,9 @@
 from collections import Counter
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.validation.metadata import label_selector, set_operator
-from kube_actors.api.validation.numbers import (
-    POSITIVE,
-    Causes,
-    Tree,
-    each_at,
-    named,
-    one_of,
-    required,
-)
+from kube_actors.api.validation.numbers import POSITIVE, each_at, named, one_of, required
 
 EFFECTS = ("NoSchedule", "PreferNoSchedule", "NoExecute")
 _PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"

@@ -3,16 +3,8 @@
 import re
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
-from kube_actors.api.validation.numbers import (
-    Causes,
-    Tree,
-    each_at,
-    named,
-    once,
-    one_of,
-    within,
-)
+from kube_actors.api.causes import Cause, Causes, Tree
+from kube_actors.api.validation.numbers import each_at, named, once, one_of, within
 from kube_actors.api.validation.pods.mounts import relative_path
 from kube_actors.api.validation.pods.windows import windows_options
 

@@ -4,16 +4,9 @@ import json
 from typing import Any
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.copy_on_write import dropped
-from kube_actors.api.validation.numbers import (
-    Causes,
-    Tree,
-    each_at,
-    named,
-    repeated,
-    unchanged,
-)
+from kube_actors.api.validation.numbers import each_at, named, repeated, unchanged
 from kube_actors.api.validation.pods.annotations import MIRROR, annotations_update
 from kube_actors.api.validation.pods.pods import pod_spec
 from kube_actors.api.validation.pods.resources import resized

@@ -3,18 +3,10 @@
 from collections.abc import Iterable
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.validation.certificates import bundle_projection
 from kube_actors.api.validation.metadata import annotations, labels
-from kube_actors.api.validation.numbers import (
-    Causes,
-    Tree,
-    driver_name,
-    each_at,
-    named,
-    one_of,
-    required,
-)
+from kube_actors.api.validation.numbers import driver_name, each_at, named, one_of, required
 from kube_actors.api.validation.pods.claims import claim_spec
 from kube_actors.api.validation.pods.containers import PULL_POLICIES
 from kube_actors.api.validation.pods.mounts import local_path, relative_path

@@ -4,9 +4,8 @@ import re
 from collections.abc import Iterator
 
 from kube_actors.api import names
-from kube_actors.api.causes import Cause
+from kube_actors.api.causes import Cause, Causes, Tree
 from kube_actors.api.containers import containers_at
-from kube_actors.api.validation.numbers import Causes, Tree
 
 _OF_EITHER = ("appArmorProfile", "seLinuxOptions", "seccompProfile", "runAsUser", "runAsGroup")
 _OF_SPEC = ("hostUsers", "hostPID", "hostIPC", "shareProcessNamespace")

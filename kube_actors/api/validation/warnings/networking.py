@@ -4,9 +4,9 @@ import ipaddress
 import re
 from collections.abc import Iterator
 
-from kube_actors.api.causes import quote
+from kube_actors.api.causes import Tree, quote
 from kube_actors.api.kinds import Object
-from kube_actors.api.validation.numbers import Tree, each_at
+from kube_actors.api.validation.numbers import each_at
 
 _HINTS, _MODE = "service.kubernetes.io/topology-aware-hints", "service.kubernetes.io/topology-mode"
 _CLASS = "kubernetes.io/ingress.class"

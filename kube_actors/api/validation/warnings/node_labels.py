@@ -2,7 +2,8 @@
 
 from collections.abc import Iterator
 
-from kube_actors.api.validation.numbers import Tree, each_at
+from kube_actors.api.causes import Tree
+from kube_actors.api.validation.numbers import each_at
 
 _SINCE = {
     "beta.kubernetes.io/arch": ("v1.14", "kubernetes.io/arch"),

@@ -3,9 +3,9 @@
 from collections.abc import Iterator
 
 from kube_actors.api import names
-from kube_actors.api.causes import quote
+from kube_actors.api.causes import Tree, quote
 from kube_actors.api.containers import containers_at
-from kube_actors.api.validation.numbers import Tree, each_at, repeated
+from kube_actors.api.validation.numbers import each_at, repeated
 from kube_actors.api.validation.pods import APP_ARMOR, SECCOMP, SECCOMP_OF_POD
 from kube_actors.api.validation.warnings import networking, node_labels, storage, volumes
 

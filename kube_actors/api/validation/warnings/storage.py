@@ -4,9 +4,9 @@ import base64
 from collections.abc import Iterator
 
 from kube_actors.api.amounts import read_amounts
-from kube_actors.api.causes import quote
+from kube_actors.api.causes import Tree, quote
 from kube_actors.api.kinds import Object
-from kube_actors.api.validation.numbers import Tree, each_at
+from kube_actors.api.validation.numbers import each_at
 from kube_actors.api.validation.warnings import node_labels
 
 _CLASS = "volume.beta.kubernetes.io/storage-class"

@@ -2,8 +2,7 @@
 
 from collections.abc import Iterator
 
-from kube_actors.api.causes import quote
-from kube_actors.api.validation.numbers import Tree
+from kube_actors.api.causes import Tree, quote
 from kube_actors.api.validation.warnings import storage
 
 _NOUNS = {

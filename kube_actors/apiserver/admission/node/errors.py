@@ -1,5 +1,5 @@
 """The exception that NodeRestriction checks raise."""
 
 
-class Refused(Exception):
+class NodeRestrictionError(Exception):
     """A node may not make this request; the message is Kubernetes' own."""

@@ -6,7 +6,7 @@ from cryptography.x509.oid import NameOID
 
 from kube_actors.api import Object, restricted_labels
 from kube_actors.apiserver.admission.certificates import subject_asked
-from kube_actors.apiserver.admission.node.errors import Refused
+from kube_actors.apiserver.admission.node.errors import NodeRestrictionError
 
 _LEASES = "kube-node-lease"
 _KUBELET_SIGNERS = ("kubernetes.io/kubelet-serving", "kubernetes.io/kube-apiserver-client-kubelet")
@@ -19,18 +19,18 @@ def check_node(node: str, obj: Object) -> None:
     """Reject a write to another node's Node."""
     name = obj["metadata"].get("name", "")
     if name != node:
-        raise Refused(f'node "{node}" is not allowed to modify node "{name}"')
+        raise NodeRestrictionError(f'node "{node}" is not allowed to modify node "{name}"')
 
 
 def check_new_node(node: str, obj: Object) -> None:
     """Reject restricted labels, which could attract workloads, and a ``configSource``."""
     if (obj.get("spec") or {}).get("configSource") is not None:
         text = f'node "{node}" is not allowed to create pods with a non-nil configSource'
-        raise Refused(text)
+        raise NodeRestrictionError(text)
     labels = restricted_labels(_labels(obj))
     if labels:
         text = f'node "{node}" is not allowed to set the following labels: {", ".join(labels)}'
-        raise Refused(text)
+        raise NodeRestrictionError(text)
 
 
 def check_changed_node(node: str, new: Object, old: Object) -> None:
@@ -39,37 +39,43 @@ def check_changed_node(node: str, new: Object, old: Object) -> None:
     source = becomes.get("configSource")
     if source is not None and source != was.get("configSource"):
         text = f'node "{node}" is not allowed to update configSource to a new non-nil configSource'
-        raise Refused(text)
+        raise NodeRestrictionError(text)
     if (becomes.get("taints") or []) != (was.get("taints") or []):
-        raise Refused(f'node "{node}" is not allowed to modify taints')
+        raise NodeRestrictionError(f'node "{node}" is not allowed to modify taints')
     if _owners(new) != _owners(old):
         # The garbage collector would delete it for the sake of an owner that never was.
-        raise Refused(f'node "{node}" is not allowed to modify ownerReferences')
+        raise NodeRestrictionError(f'node "{node}" is not allowed to modify ownerReferences')
     before, after = _labels(old), _labels(new)
     changed = (key for key in {**before, **after} if before.get(key) != after.get(key))
     labels = restricted_labels(changed)
     if labels:
-        raise Refused(f"is not allowed to modify labels: {', '.join(labels)}")
+        raise NodeRestrictionError(f"is not allowed to modify labels: {', '.join(labels)}")
 
 
 def check_lease(node: str, obj: Object) -> None:
     """Reject any Lease but the node's own heartbeat Lease."""
     if obj["metadata"].get("namespace") != _LEASES:
-        raise Refused(f'can only access leases in the "{_LEASES}" system namespace')
+        raise NodeRestrictionError(f'can only access leases in the "{_LEASES}" system namespace')
     if obj["metadata"].get("name") != node:
-        raise Refused("can only access node lease with the same name as the requesting node")
+        raise NodeRestrictionError(
+            "can only access node lease with the same name as the requesting node"
+        )
 
 
 def check_csi_node(node: str, obj: Object) -> None:
     """Reject another node's CSINode."""
     if obj["metadata"].get("name") != node:
-        raise Refused("can only access CSINode with the same name as the requesting node")
+        raise NodeRestrictionError(
+            "can only access CSINode with the same name as the requesting node"
+        )
 
 
 def check_new_slice(node: str, obj: Object) -> None:
     """Reject a ResourceSlice whose ``nodeName`` is not this node."""
     if (obj.get("spec") or {}).get("nodeName") != node:
-        raise Refused("can only create ResourceSlice with the same NodeName as the requesting node")
+        raise NodeRestrictionError(
+            "can only create ResourceSlice with the same NodeName as the requesting node"
+        )
 
 
 def check_signing_request(user: str, obj: Object) -> None:
@@ -80,19 +86,19 @@ def check_signing_request(user: str, obj: Object) -> None:
     try:
         subject = subject_asked(obj)
     except ValueError as error:
-        raise Refused(f"unable to parse csr: {error}") from None
+        raise NodeRestrictionError(f"unable to parse csr: {error}") from None
     names = [each.value for each in subject.get_attributes_for_oid(NameOID.COMMON_NAME)]
     if any(str(name).startswith(_NODE_USER) and name != user for name in names):
-        raise Refused(f"can only create a node CSR with CN={user}")
+        raise NodeRestrictionError(f"can only create a node CSR with CN={user}")
 
 
 def check_changed_claim(node: str, subresource: str, new: Object, old: Object) -> None:
     """Reject any claim update but the status fields that report volume expansion."""
     if subresource != "status":
-        raise Refused("may only update PVC status")
+        raise NodeRestrictionError("may only update PVC status")
     if _without_growth(new) != _without_growth(old):
         text = "is not allowed to update fields other than status.capacity and status.conditions"
-        raise Refused(f'node "{node}" {text}')
+        raise NodeRestrictionError(f'node "{node}" {text}')
 
 
 def _without_growth(claim: Object) -> dict[str, Any]:

@@ -5,7 +5,7 @@ from typing import Any
 
 from kube_actors.api import Object, errors
 from kube_actors.api.validation import MIRROR
-from kube_actors.apiserver.admission.node.errors import Refused
+from kube_actors.apiserver.admission.node.errors import NodeRestrictionError
 from kube_actors.apiserver.cache import WatchCache
 from kube_actors.apiserver.objects import references
 
@@ -19,34 +19,38 @@ def check_new_pod(node: str, pod: Object, cache: WatchCache) -> None:
     """
     if not references.is_mirror(pod):
         text = f'pod does not have "{MIRROR}" annotation, node "{node}" can only create'
-        raise Refused(f"{text} mirror pods")
+        raise NodeRestrictionError(f"{text} mirror pods")
     if _node_of(pod) != node:
-        raise Refused(f'node "{node}" can only create pods with spec.nodeName set to itself')
+        raise NodeRestrictionError(
+            f'node "{node}" can only create pods with spec.nodeName set to itself'
+        )
     _check_owner(node, pod, cache)
     for kind, names in _referred(pod):
         if any(names):
-            raise Refused(f'node "{node}" can not create pods that reference {kind}')
+            raise NodeRestrictionError(f'node "{node}" can not create pods that reference {kind}')
 
 
 def _check_owner(node: str, pod: Object, cache: WatchCache) -> None:
     owners = pod["metadata"].get("ownerReferences") or []
     can = f'node "{node}" can only create pods with'
     if len(owners) > 1:
-        raise Refused(f"{can} a single owner reference set to itself")
+        raise NodeRestrictionError(f"{can} a single owner reference set to itself")
     owner: dict[str, Any] = owners[0] if owners else {}
     itself = ("v1", "Node", node)
     if (owner.get("apiVersion"), owner.get("kind"), owner.get("name")) != itself:
-        raise Refused(f"{can} an owner reference set to itself")
+        raise NodeRestrictionError(f"{can} an owner reference set to itself")
     if not owner.get("controller"):
-        raise Refused(f"{can} a controller owner reference set to itself")
+        raise NodeRestrictionError(f"{can} a controller owner reference set to itself")
     if owner.get("blockOwnerDeletion"):
-        raise Refused(f'node "{node}" must not set blockOwnerDeletion on an owner reference')
+        raise NodeRestrictionError(
+            f'node "{node}" must not set blockOwnerDeletion on an owner reference'
+        )
     entry = cache.resource("", "nodes").get("", node)
     if entry is None:
         raise errors.not_found(_NODES, node)
     uid, given = entry.decode()["metadata"]["uid"], owner.get("uid", "")
     if uid != given:
-        raise Refused(f"node {node} UID mismatch: expected {given} got {uid}")
+        raise NodeRestrictionError(f"node {node} UID mismatch: expected {given} got {uid}")
 
 
 def _referred(pod: Object) -> Iterator[tuple[str, Iterator[Any]]]:
@@ -73,18 +77,18 @@ def check_changed_pod(node: str, subresource: str, new: Object, old: Object) -> 
         text = (
             f'unexpected operation "UPDATE", node "{node}" can only create and delete mirror pods'
         )
-        raise Refused(text)
+        raise NodeRestrictionError(text)
     if _node_of(old) != node:
         text = "can only update pod status for pods with spec.nodeName set to itself"
-        raise Refused(f'node "{node}" {text}')
+        raise NodeRestrictionError(f'node "{node}" {text}')
     if (old["metadata"].get("labels") or {}) != (new["metadata"].get("labels") or {}):
-        raise Refused(f'node "{node}" cannot update labels through pod status')
+        raise NodeRestrictionError(f'node "{node}" cannot update labels through pod status')
     before, after = old.get("status") or {}, new.get("status") or {}
     if _claims(before) != _claims(after):
-        raise Refused(f'node "{node}" cannot update resource claim statues')
+        raise NodeRestrictionError(f'node "{node}" cannot update resource claim statues')
     field = "extendedResourceClaimStatus"
     if before.get(field) != after.get(field):
-        raise Refused(f'node "{node}" cannot update extended resource claim statuses')
+        raise NodeRestrictionError(f'node "{node}" cannot update extended resource claim statuses')
 
 
 def check_leaving_pod(node: str, pod: Object, *, evicted: bool) -> None:
@@ -92,8 +96,12 @@ def check_leaving_pod(node: str, pod: Object, *, evicted: bool) -> None:
     if _node_of(pod) == node:
         return
     if evicted:
-        raise Refused(f"node {node} can only evict pods with spec.nodeName set to itself")
-    raise Refused(f'node "{node}" can only delete pods with spec.nodeName set to itself')
+        raise NodeRestrictionError(
+            f"node {node} can only evict pods with spec.nodeName set to itself"
+        )
+    raise NodeRestrictionError(
+        f'node "{node}" can only delete pods with spec.nodeName set to itself'
+    )
 
 
 def _node_of(pod: Object) -> str:

@@ -5,7 +5,7 @@ from contextlib import contextmanager
 
 from kube_actors.api import Kind, Object, errors
 from kube_actors.apiserver.admission.node import own_objects, pods
-from kube_actors.apiserver.admission.node.errors import Refused
+from kube_actors.apiserver.admission.node.errors import NodeRestrictionError
 from kube_actors.apiserver.cache import WatchCache
 from kube_actors.apiserver.request import User
 
@@ -31,7 +31,7 @@ def restrict_create(user: User, cache: WatchCache, kind: Kind, obj: Object) -> N
         elif resource == _PODS:
             pods.check_new_pod(node, obj, cache)
         elif resource == _CLAIMS:
-            raise Refused("may only update PVC status")
+            raise NodeRestrictionError("may only update PVC status")
         elif resource == ("resource.k8s.io", "resourceslices"):
             own_objects.check_new_slice(node, obj)
         elif resource == ("certificates.k8s.io", "certificatesigningrequests"):
@@ -63,7 +63,7 @@ def restrict_delete(user: User, kind: Kind, old: Object, subresource: str = "") 
         elif resource == _PODS:
             pods.check_leaving_pod(node, old, evicted=subresource == "eviction")
         elif resource == _CLAIMS:
-            raise Refused("may only update PVC status")
+            raise NodeRestrictionError("may only update PVC status")
 
 
 def restrict_subresource(user: User, kind: Kind, name: str, subresource: str, verb: str) -> None:
@@ -77,12 +77,12 @@ def restrict_subresource(user: User, kind: Kind, name: str, subresource: str, ve
 
 @contextmanager
 def _restricted(user: User, kind: Kind, obj: Object) -> Iterator[tuple[str, tuple[str, str]]]:
-    """Yield the node and the resource; turn ``Refused`` into a 403 for ``obj``."""
+    """Yield the node and the resource; turn ``NodeRestrictionError`` into a 403 for ``obj``."""
     metadata = obj["metadata"]
     try:
         if not user.node:
-            raise Refused(f'could not determine node from user "{user.name}"')
+            raise NodeRestrictionError(f'could not determine node from user "{user.name}"')
         yield user.node, (kind.group, kind.plural)
-    except Refused as refused:
+    except NodeRestrictionError as refused:
         name = metadata.get("name") or metadata.get("generateName", "")
         raise errors.forbidden(kind, name, str(refused)) from None

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterator
 
 from kube_actors.api import Object, errors
-from kube_actors.apiserver.admission.node.errors import Refused
+from kube_actors.apiserver.admission.node.errors import NodeRestrictionError
 from kube_actors.apiserver.cache import WatchCache
 from kube_actors.apiserver.objects import references
 from kube_actors.apiserver.request import User
@@ -29,9 +29,9 @@ def restrict_token(
     namespace, name = account
     try:
         if not user.node:
-            raise Refused(f'could not determine node from user "{user.name}"')
+            raise NodeRestrictionError(f'could not determine node from user "{user.name}"')
         _check_audience(_bound_pod(user.node, cache, namespace, spec), cache, spec, may_ask)
-    except Refused as refused:
+    except NodeRestrictionError as refused:
         raise errors.forbidden(_ACCOUNTS, name, str(refused)) from None
 
 
@@ -39,20 +39,22 @@ def _bound_pod(node: str, cache: WatchCache, namespace: str, spec: Object) -> Ob
     reference = spec.get("boundObjectRef") or {}
     meant = (reference.get("apiVersion"), reference.get("kind")) == ("v1", "Pod")
     if not meant or not reference.get("name"):
-        raise Refused("node requested token not bound to a pod")
+        raise NodeRestrictionError("node requested token not bound to a pod")
     if not reference.get("uid"):
-        raise Refused("node requested token with a pod binding without a uid")
+        raise NodeRestrictionError("node requested token with a pod binding without a uid")
     entry = cache.resource("", "pods").get(namespace, reference["name"])
     if entry is None:
         raise errors.not_found(_PODS, reference["name"])
     pod = entry.decode()
     if pod["metadata"]["uid"] != reference["uid"]:
-        raise Refused(
+        raise NodeRestrictionError(
             f"the UID in the bound object reference ({reference['uid']}) does not match the UID in "
             "record. The object might have been deleted and then recreated"
         )
     if (pod.get("spec") or {}).get("nodeName") != node:
-        raise Refused("node requested token bound to a pod scheduled on a different node")
+        raise NodeRestrictionError(
+            "node requested token bound to a pod scheduled on a different node"
+        )
     return pod
 
 
@@ -61,9 +63,9 @@ def _check_audience(
 ) -> None:
     audiences = spec.get("audiences") or [""]
     if len(audiences) > 1:
-        raise Refused("node may only request 0 or 1 audiences")
+        raise NodeRestrictionError("node may only request 0 or 1 audiences")
     if audiences[0] not in _audiences_of(pod, cache) and not may_ask(audiences[0]):
-        raise Refused(f'audience "{audiences[0]}" not found in pod spec volume')
+        raise NodeRestrictionError(f'audience "{audiences[0]}" not found in pod spec volume')
 
 
 def _audiences_of(pod: Object, cache: WatchCache) -> Iterator[str]:

@@ -7,12 +7,19 @@ request, giving a denial, warnings and audit annotations. Controls and messages 
 """
 
 from kube_actors.apiserver.admission.pod_security.evaluation import (
-    Judgement,
-    judge_namespace,
-    judge_pod,
-    judge_template,
+    PodSecurityResult,
+    evaluate_namespace,
+    evaluate_pod,
+    evaluate_template,
     violations,
 )
-from kube_actors.apiserver.admission.pod_security.policy import Demand
+from kube_actors.apiserver.admission.pod_security.policy import LevelVersion
 
-__all__ = ["Demand", "Judgement", "judge_namespace", "judge_pod", "judge_template", "violations"]
+__all__ = [
+    "LevelVersion",
+    "PodSecurityResult",
+    "evaluate_namespace",
+    "evaluate_pod",
+    "evaluate_template",
+    "violations",
+]

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Mapping
 from attrs import field, frozen
 
 from kube_actors.api import Cause, Object, aggregate
-from kube_actors.apiserver.admission.pod_security.policy import PREFIX, Demand, policy_of
+from kube_actors.apiserver.admission.pod_security.policy import PREFIX, LevelVersion, policy_of
 from kube_actors.apiserver.admission.pod_security.table import findings
 
 PODS_MAX = 3000
@@ -18,7 +18,7 @@ _CONTAINERS = ("containers", "initContainers")
 
 
 @frozen
-class Judgement:
+class PodSecurityResult:
     """The result of an evaluation: ``refusal`` ("" if allowed), warnings and audit ``notes``."""
 
     refusal: str = ""
@@ -26,11 +26,11 @@ class Judgement:
     notes: Mapping[str, str] = field(factory=dict)
 
 
-_NOTHING = Judgement()
-_PRIVILEGED = Judgement(notes={f"{PREFIX}enforce-policy": str(Demand())})
+_NOTHING = PodSecurityResult()
+_PRIVILEGED = PodSecurityResult(notes={f"{PREFIX}enforce-policy": str(LevelVersion())})
 
 
-def judge_pod(labels: Mapping[str, str], pod: Object, old: Object | None) -> Judgement:
+def evaluate_pod(labels: Mapping[str, str], pod: Object, old: Object | None) -> PodSecurityResult:
     """Evaluate a pod that is created, or updated from ``old``, in a namespace with ``labels``."""
     policy = policy_of(labels)
     if policy.enforce.level == "privileged" and policy.only_enforces:
@@ -41,7 +41,7 @@ def judge_pod(labels: Mapping[str, str], pod: Object, old: Object | None) -> Jud
     return _judged(labels, pod["metadata"], pod["spec"], enforces=True)
 
 
-def judge_template(labels: Mapping[str, str], template: Object) -> Judgement:
+def evaluate_template(labels: Mapping[str, str], template: Object) -> PodSecurityResult:
     """Evaluate a workload's pod template."""
     policy = policy_of(labels)
     if policy.only_enforces:
@@ -52,11 +52,11 @@ def judge_template(labels: Mapping[str, str], template: Object) -> Judgement:
 
 def _judged(
     labels: Mapping[str, str], metadata: Object, spec: Object, *, enforces: bool
-) -> Judgement:
+) -> PodSecurityResult:
     policy = policy_of(labels)
-    found: dict[Demand, str] = {}
+    found: dict[LevelVersion, str] = {}
 
-    def broken(demand: Demand) -> str:
+    def broken(demand: LevelVersion) -> str:
         if demand not in found:
             told = ", ".join(map(str, findings(demand, metadata, spec)))
             found[demand] = f'violate PodSecurity "{demand}": {told}' if told else ""
@@ -73,7 +73,7 @@ def _judged(
     if broken(policy.audit):
         notes[f"{PREFIX}audit-violations"] = f"would {broken(policy.audit)}"
     warned = "" if refusal else broken(policy.warn)
-    return Judgement(refusal, (f"would {warned}",) if warned else (), notes)
+    return PodSecurityResult(refusal, (f"would {warned}",) if warned else (), notes)
 
 
 def _images(pod: Object) -> list[list[str]]:
@@ -84,9 +84,9 @@ def _images(pod: Object) -> list[list[str]]:
     return [*found, sorted(f"{each['name']} {each.get('image', '')}" for each in more)]
 
 
-def judge_namespace(
+def evaluate_namespace(
     labels: Mapping[str, str], old: Mapping[str, str] | None
-) -> tuple[tuple[Cause, ...], Demand | None]:
+) -> tuple[tuple[Cause, ...], LevelVersion | None]:
     """Return the errors in a namespace's labels, and the level to check its pods against.
 
     Errors that the ``old`` labels already had are tolerated.
@@ -104,7 +104,7 @@ def judge_namespace(
     return (), demand
 
 
-def violations(namespace: str, demand: Demand, pods: Iterable[Object]) -> tuple[str, ...]:
+def violations(namespace: str, demand: LevelVersion, pods: Iterable[Object]) -> tuple[str, ...]:
     """Return warnings about the pods that violate ``demand``, one per set of reasons.
 
     The first pod of each owner is checked before its siblings.

@@ -18,7 +18,7 @@ _VERSION = re.compile(r"v1\.(0|[1-9][0-9]{0,8})", re.ASCII)
 
 
 @frozen
-class Demand:
+class LevelVersion:
     """A Pod Security level and version; ``minor`` is ``LATEST`` or the x of v1.x."""
 
     level: str = "privileged"
@@ -27,7 +27,7 @@ class Demand:
     def __str__(self) -> str:
         return f"{self.level}:{'latest' if self.minor == LATEST else f'v1.{self.minor}'}"
 
-    def is_stricter(self, other: "Demand") -> bool:
+    def is_stricter(self, other: "LevelVersion") -> bool:
         """Check whether this level is stricter than ``other``'s; versions are not compared."""
         return LEVELS.index(self.level) > LEVELS.index(other.level)
 
@@ -40,9 +40,9 @@ class Policy:
     ``privileged`` for audit and warn.
     """
 
-    enforce: Demand = Demand()
-    audit: Demand = Demand()
-    warn: Demand = Demand()
+    enforce: LevelVersion = LevelVersion()
+    audit: LevelVersion = LevelVersion()
+    warn: LevelVersion = LevelVersion()
     faults: tuple[Cause, ...] = ()
 
     @property
@@ -65,15 +65,15 @@ def policy_of(labels: Mapping[str, str]) -> Policy:
 @lru_cache(maxsize=1024)
 def _policy(values: tuple[str | None, ...]) -> Policy:
     faults: list[Cause] = []
-    found: list[Demand] = []
+    found: list[LevelVersion] = []
     for number, mode in enumerate(_MODES):
         level, version = values[2 * number : 2 * number + 2]
-        demand = Demand()
+        demand = LevelVersion()
         if level in LEVELS:
             demand = evolve(demand, level=level)
         elif level is not None:
             faults.append(_fault(mode, level, f"must be one of {', '.join(LEVELS)}"))
-            demand = Demand("restricted" if mode == "enforce" else "privileged")
+            demand = LevelVersion("restricted" if mode == "enforce" else "privileged")
         if version is not None and version != "latest":
             match = _VERSION.fullmatch(version)
             if match is None:

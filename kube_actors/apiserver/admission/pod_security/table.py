@@ -7,7 +7,7 @@ from attrs import frozen
 
 from kube_actors.api import Object
 from kube_actors.apiserver.admission.pod_security import host, privileges, profiles
-from kube_actors.apiserver.admission.pod_security.policy import Demand
+from kube_actors.apiserver.admission.pod_security.policy import LevelVersion
 from kube_actors.apiserver.admission.pod_security.violation_details import Finding
 
 Check = Callable[[Object, Object], Finding | None]
@@ -92,7 +92,7 @@ RESTRICTED = (
 
 
 @lru_cache(maxsize=256)
-def checks(demand: Demand) -> tuple[Check, ...]:
+def checks(demand: LevelVersion) -> tuple[Check, ...]:
     """Return the checks of a level and version, in reporting order."""
     if demand.level == "privileged":
         return ()
@@ -103,7 +103,7 @@ def checks(demand: Demand) -> tuple[Check, ...]:
     return tuple(check for check in found if check is not None)
 
 
-def findings(demand: Demand, metadata: Object, spec: Object) -> tuple[Finding, ...]:
+def findings(demand: LevelVersion, metadata: Object, spec: Object) -> tuple[Finding, ...]:
     """Return a pod's violations of ``demand``; empty if it complies."""
     found = (check(metadata, spec) for check in checks(demand))
     return tuple(each for each in found if each is not None)

@@ -15,12 +15,12 @@ from kube_actors.apiserver.admission.policies.invocation import (
 )
 from kube_actors.apiserver.admission.policies.mutating import (
     MutatingPolicy,
-    Refusal,
+    MutationDenial,
     check,
     misconfigured,
     mutate,
 )
-from kube_actors.apiserver.admission.policies.registered import Registered
+from kube_actors.apiserver.admission.policies.registered import PolicySource
 from kube_actors.apiserver.admission.policies.validating import (
     ValidatingPolicy,
     Values,
@@ -29,22 +29,22 @@ from kube_actors.apiserver.admission.policies.validating import (
 )
 
 
-def _validating() -> Registered[ValidatingPolicy]:
+def _validating() -> PolicySource[ValidatingPolicy]:
     names = "validatingadmissionpolicies", "validatingadmissionpolicybindings"
-    return Registered(*names, ValidatingPolicy.of)
+    return PolicySource(*names, ValidatingPolicy.of)
 
 
-def _mutating() -> Registered[MutatingPolicy]:
+def _mutating() -> PolicySource[MutatingPolicy]:
     names = "mutatingadmissionpolicies", "mutatingadmissionpolicybindings"
-    return Registered(*names, MutatingPolicy.of)
+    return PolicySource(*names, MutatingPolicy.of)
 
 
 @frozen(eq=False)
 class Policies:
     """The policies of one apiserver."""
 
-    mutating: Registered[MutatingPolicy] = field(factory=_mutating)
-    validating: Registered[ValidatingPolicy] = field(factory=_validating)
+    mutating: PolicySource[MutatingPolicy] = field(factory=_mutating)
+    validating: PolicySource[ValidatingPolicy] = field(factory=_validating)
 
 
 __all__ = [
@@ -52,7 +52,7 @@ __all__ = [
     "Misconfigured",
     "MutatingPolicy",
     "Policies",
-    "Refusal",
+    "MutationDenial",
     "Values",
     "Verdict",
     "check",

@@ -7,7 +7,7 @@ from attrs import frozen
 
 from kube_actors.api import Kind, Kinds, Object, errors
 from kube_actors.api.selectors import from_label_selector
-from kube_actors.apiserver.admission.matching import AdmissionRequest, Criteria
+from kube_actors.apiserver.admission.matching import AdmissionRequest, MatchCriteria
 from kube_actors.apiserver.cache import Entry, WatchCache
 
 
@@ -19,7 +19,7 @@ class Policy(Protocol):
         """The policy's name."""
 
     @property
-    def criteria(self) -> Criteria:
+    def criteria(self) -> MatchCriteria:
         """The policy's ``matchConstraints``."""
 
     @property
@@ -36,7 +36,7 @@ class Binding:
 
     name: str
     policy: str
-    criteria: Criteria | None
+    criteria: MatchCriteria | None
     param_ref: Mapping[str, Any] | None
     actions: tuple[str, ...]
 
@@ -48,7 +48,7 @@ class Binding:
         return cls(
             obj["metadata"]["name"],
             spec["policyName"],
-            None if resources is None else Criteria.of_policy(resources),
+            None if resources is None else MatchCriteria.of_policy(resources),
             spec.get("paramRef"),
             tuple(spec.get("validationActions") or ()),
         )

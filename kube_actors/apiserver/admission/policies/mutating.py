@@ -26,8 +26,8 @@ from kube_actors.api.cel.admission import (
 from kube_actors.api.defaults import apply_defaults
 from kube_actors.api.patches import json_patch
 from kube_actors.api.schema import decoding_error, strict_error, validate_structure
-from kube_actors.apiserver.admission.expressions import Conditions, Unmatched
-from kube_actors.apiserver.admission.matching import AdmissionRequest, Criteria
+from kube_actors.apiserver.admission.expressions import Conditions, MatchConditionError
+from kube_actors.apiserver.admission.matching import AdmissionRequest, MatchCriteria
 from kube_actors.apiserver.admission.policies.composition import (
     Evaluation,
     Failed,
@@ -51,7 +51,7 @@ class MutatingPolicy:
     """A compiled policy. ``again`` is true for ``reinvocationPolicy: IfNeeded``."""
 
     name: str
-    criteria: Criteria
+    criteria: MatchCriteria
     param_kind: Mapping[str, Any] | None
     ignores_failure: bool
     again: bool
@@ -77,7 +77,7 @@ class MutatingPolicy:
 
         return cls(
             obj["metadata"]["name"],
-            Criteria.of_policy(spec.get("matchConstraints") or {}),
+            MatchCriteria.of_policy(spec.get("matchConstraints") or {}),
             spec.get("paramKind"),
             failure == "Ignore",
             spec.get("reinvocationPolicy") == "IfNeeded",
@@ -88,7 +88,7 @@ class MutatingPolicy:
 
 
 @frozen
-class Refusal:
+class MutationDenial:
     """A policy's denial of a request; ``reason`` becomes the ``StatusError``'s reason."""
 
     text: str
@@ -97,7 +97,7 @@ class Refusal:
     @classmethod
     def by(
         cls, policy: MutatingPolicy, binding: Binding | None, why: str, reason: str = "Invalid"
-    ) -> "Refusal":
+    ) -> "MutationDenial":
         """Build a denial whose message names the policy and the binding."""
         who = f"policy {quote(policy.name)}"
         if binding is not None:
@@ -105,14 +105,14 @@ class Refusal:
         return cls(f"{who} denied request: {why}", reason)
 
 
-def misconfigured(found: Misconfigured[MutatingPolicy]) -> list[Refusal]:
+def misconfigured(found: Misconfigured[MutatingPolicy]) -> list[MutationDenial]:
     """Return the denial for a misconfigured policy, unless it ignores failures."""
     if found.policy.ignores_failure:
         return []
-    return [Refusal.by(found.policy, found.binding, found.message, "Forbidden")]
+    return [MutationDenial.by(found.policy, found.binding, found.message, "Forbidden")]
 
 
-def check(request: AdmissionRequest, refusals: Sequence[Refusal]) -> None:
+def check(request: AdmissionRequest, refusals: Sequence[MutationDenial]) -> None:
     """Raise a ``StatusError`` 403 that lists all ``refusals``, if there are any."""
     if not refusals:
         return
@@ -130,7 +130,7 @@ class Mutated:
 
     obj: Object
     met: bool
-    refusals: tuple[Refusal, ...] = ()
+    refusals: tuple[MutationDenial, ...] = ()
 
 
 def mutate(
@@ -146,8 +146,8 @@ def mutate(
         evaluation = Evaluation(policy.variables, {**values, "object": obj})
         if not policy.conditions.match({**evaluation.values, "namespaceObject": None}):
             return Mutated(obj, met=False)
-    except Unmatched as error:
-        return Mutated(obj, False, (Refusal.by(policy, invocation.binding, str(error)),))
+    except MatchConditionError as error:
+        return Mutated(obj, False, (MutationDenial.by(policy, invocation.binding, str(error)),))
     refusals = []
     for mutation in policy.mutations:
         evaluation = Evaluation(policy.variables, {**values, "object": obj})
@@ -155,7 +155,7 @@ def mutate(
             obj = apply_defaults(invocation.kind, _made(mutation, evaluation, invocation.kind, obj))
         except Failed as error:
             if not policy.ignores_failure:
-                refusals.append(Refusal.by(policy, invocation.binding, str(error)))
+                refusals.append(MutationDenial.by(policy, invocation.binding, str(error)))
     return Mutated(obj, True, tuple(refusals))
 
 

@@ -10,7 +10,7 @@ from kube_actors.apiserver.cache import WatchCache
 _GROUP = "admissionregistration.k8s.io"
 
 
-class Registered(Generic[P]):
+class PolicySource(Generic[P]):
     """The policies of one kind, as an apiserver's cache has them."""
 
     def __init__(self, policies: str, bindings: str, compile_policy: Callable[[Object], P]) -> None:

@@ -20,8 +20,8 @@ from kube_actors.api.cel.admission import (
     with_variables,
     without_authorizer,
 )
-from kube_actors.apiserver.admission.expressions import Conditions, Unmatched
-from kube_actors.apiserver.admission.matching import AdmissionRequest, Criteria
+from kube_actors.apiserver.admission.expressions import Conditions, MatchConditionError
+from kube_actors.apiserver.admission.matching import AdmissionRequest, MatchCriteria
 from kube_actors.apiserver.admission.policies.composition import (
     Evaluation,
     Failed,
@@ -58,7 +58,7 @@ class ValidatingPolicy:
     """A compiled policy."""
 
     name: str
-    criteria: Criteria
+    criteria: MatchCriteria
     param_kind: Mapping[str, Any] | None
     ignores_failure: bool
     conditions: Conditions
@@ -86,7 +86,7 @@ class ValidatingPolicy:
 
         return cls(
             obj["metadata"]["name"],
-            Criteria.of_policy(spec.get("matchConstraints") or {}),
+            MatchCriteria.of_policy(spec.get("matchConstraints") or {}),
             spec.get("paramKind"),
             failure == "Ignore",
             Conditions.of(spec.get("matchConditions"), environment, failure),
@@ -193,7 +193,7 @@ def judge(
                 continue
             for denial in _denials(policy, evaluation):
                 verdict.act(policy.name, each.binding, denial)
-        except (Unmatched, OutOfBudget) as error:
+        except (MatchConditionError, OutOfBudget) as error:
             if not policy.ignores_failure:
                 verdict.act(policy.name, each.binding, Denial(str(error)))
             continue

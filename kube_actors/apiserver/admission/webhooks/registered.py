@@ -7,7 +7,7 @@ from attrs import field, frozen
 
 from kube_actors.api import Object
 from kube_actors.apiserver.admission.expressions import WEBHOOK, Conditions
-from kube_actors.apiserver.admission.matching import Criteria
+from kube_actors.apiserver.admission.matching import MatchCriteria
 from kube_actors.apiserver.cache import WatchCache
 
 _GROUP = "admissionregistration.k8s.io"
@@ -23,7 +23,7 @@ class Webhook:
 
     configuration: str
     name: str
-    criteria: Criteria
+    criteria: MatchCriteria
     conditions: Conditions
     client: Mapping[str, Any] = field(repr=False)
     versions: tuple[str, ...]
@@ -45,7 +45,7 @@ class Webhook:
         return cls(
             configuration=configuration,
             name=hook["name"],
-            criteria=Criteria.of_webhook(hook),
+            criteria=MatchCriteria.of_webhook(hook),
             conditions=Conditions.of(hook.get("matchConditions"), WEBHOOK, failure),
             client=hook.get("clientConfig") or {},
             versions=tuple(hook.get("admissionReviewVersions") or ()),

@@ -8,7 +8,7 @@ from kube_actors.api import Object
 from kube_actors.apiserver.admission.webhooks.registered import Webhook
 
 
-class Rounds:
+class ReinvocationContext:
     """The two rounds of one request through its mutating webhooks, as in kube-apiserver."""
 
     def __init__(self) -> None:

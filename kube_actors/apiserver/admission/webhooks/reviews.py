@@ -24,7 +24,7 @@ _STATUS = "io.k8s.apimachinery.pkg.apis.meta.v1.Status"
 _GO_TYPES = {str: "string", bool: "bool", list: "array", dict: "object", int: "number"}
 
 
-class UnusableAnswer(Exception):
+class InvalidWebhookResponse(Exception):
     """The webhook's response is invalid; the message follows ``failed calling webhook "…": ``."""
 
 
@@ -65,20 +65,20 @@ class Verdict:
 def review(webhook: Webhook, request: AdmissionRequest, matched: Kind, uid: str) -> Review:
     """Write the review that asks ``webhook`` about ``request``, whose objects are as ``matched``.
 
-    Raises ``UnusableAnswer`` if it knows none of our versions.
+    Raises ``InvalidWebhookResponse`` if it knows none of our versions.
     """
     version = next((each for each in webhook.versions if each in _KNOWN), None)
     if version is None:
         text = "webhook does not accept known AdmissionReview versions (v1, v1beta1)"
-        raise UnusableAnswer(f"could not create admission objects: {text}")
+        raise InvalidWebhookResponse(f"could not create admission objects: {text}")
     asked = {"uid": uid, "options": None, **review_of(request, matched)}
     asked |= {"object": request.obj, "oldObject": request.old}
     body = {"kind": "AdmissionReview", "apiVersion": f"{GROUP}/{version}", "request": asked}
     return Review(version, uid, orjson.dumps(body))
 
 
-def read_answer(asked: Review, text: bytes, *, mutating: bool) -> Verdict:
-    """Parse and verify the response to a review; raises ``UnusableAnswer``."""
+def parse_review_response(asked: Review, text: bytes, *, mutating: bool) -> Verdict:
+    """Parse and verify the response to a review; raises ``InvalidWebhookResponse``."""
     try:
         answer = decode_json_body(text, find_duplicates=False).value
     except (MalformedManifest, errors.StatusError) as error:
@@ -170,9 +170,9 @@ def _mismatch(value: Any, path: str = "", wanted: type = dict) -> str:
     return f"json: cannot unmarshal {given} into Go{where} of type {_GO_TYPES[wanted]}"
 
 
-def _undecodable(text: str) -> UnusableAnswer:
-    return UnusableAnswer(f"failed to call webhook: {text}")
+def _undecodable(text: str) -> InvalidWebhookResponse:
+    return InvalidWebhookResponse(f"failed to call webhook: {text}")
 
 
-def _invalid(text: str) -> UnusableAnswer:
-    return UnusableAnswer(f"received invalid webhook response: {text}")
+def _invalid(text: str) -> InvalidWebhookResponse:
+    return InvalidWebhookResponse(f"received invalid webhook response: {text}")

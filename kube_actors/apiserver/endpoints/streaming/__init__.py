@@ -4,9 +4,9 @@ Buffering is bounded in both directions, and a client disconnect ends everything
 for it.
 """
 
-from kube_actors.apiserver.endpoints.streaming.actors import ChannelTalks
+from kube_actors.apiserver.endpoints.streaming.actors import ChannelSessions
 from kube_actors.apiserver.endpoints.streaming.commands import told
 from kube_actors.apiserver.endpoints.streaming.connection import IDLE_S, MESSAGE_BYTES_MAX
 from kube_actors.apiserver.endpoints.streaming.negotiation import hold
 
-__all__ = ["IDLE_S", "MESSAGE_BYTES_MAX", "ChannelTalks", "hold", "told"]
+__all__ = ["IDLE_S", "MESSAGE_BYTES_MAX", "ChannelSessions", "hold", "told"]

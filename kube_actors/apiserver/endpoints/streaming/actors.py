@@ -7,17 +7,17 @@ import orjson
 
 from kube_actors.actor import Blob, Delivery
 from kube_actors.apiserver.endpoints.streaming.commands import told
-from kube_actors.apiserver.request import Talk, TalkAnswer
+from kube_actors.apiserver.request import SessionResponse, StreamingSession
 from kube_actors.client import ApiRefused, ApiResponse, SessionOpened, SessionOutput, SessionSize
 
 
-class ChannelTalks:
+class ChannelSessions:
     """One apiserver's channel sessions; only the actor that opened one may write to it."""
 
     def __init__(self) -> None:
-        self._held: dict[tuple[str, int], Talk] = {}
+        self._held: dict[tuple[str, int], StreamingSession] = {}
 
-    async def hold(self, answer: TalkAnswer, delivery: Delivery, number: int) -> None:
+    async def hold(self, answer: SessionResponse, delivery: Delivery, number: int) -> None:
         """Send the session's ``number``, output and final ``Status``. Raises ``StatusError``."""
 
         async def tell() -> None:

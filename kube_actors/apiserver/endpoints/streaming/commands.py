@@ -11,21 +11,26 @@ import orjson
 from anyio.abc import TaskGroup
 
 from kube_actors.api import Object, errors
-from kube_actors.apiserver.endpoints.streaming.connection import Lane, Line
+from kube_actors.apiserver.endpoints.streaming.connection import Substream, UpgradedConnection
 from kube_actors.apiserver.endpoints.streaming.multiplexing import (
     OPENING_S,
     Channels,
     Stream,
     Streams,
 )
-from kube_actors.apiserver.request import Talk, TalkAnswer
+from kube_actors.apiserver.request import SessionResponse, StreamingSession
 
 _CHANNELS = ("stdin", "stdout", "stderr", "error", "resize")
 _SIZE_BYTES_MAX = 256
 
 
 async def by_channels(
-    line: Line, tasks: TaskGroup, _: TalkAnswer, talk: Talk, *, in_words: bool = False
+    line: UpgradedConnection,
+    tasks: TaskGroup,
+    _: SessionResponse,
+    talk: StreamingSession,
+    *,
+    in_words: bool = False,
 ) -> None:
     """Run a session over a WebSocket; version 1 (``in_words``) reports only failures, as text."""
     channels = Channels(line, len(_CHANNELS), _CHANNELS.index("stdout"))
@@ -39,7 +44,9 @@ async def by_channels(
         await line.say(*lanes["error"].frames(said), closing=True)
 
 
-async def by_streams(line: Line, tasks: TaskGroup, answer: TalkAnswer, talk: Talk) -> None:
+async def by_streams(
+    line: UpgradedConnection, tasks: TaskGroup, answer: SessionResponse, talk: StreamingSession
+) -> None:
     """Run a session over SPDY, once the client has opened all requested streams."""
     streams, complete = Streams(line), anyio.Event()
     wanted = {"error", *answer.streams}
@@ -61,7 +68,7 @@ async def by_streams(line: Line, tasks: TaskGroup, answer: TalkAnswer, talk: Tal
         await streams.end(*lanes.values(), after=lanes["error"].frames(status))
 
 
-async def converse(talk: Talk, lanes: Mapping[str, Lane]) -> Object:
+async def converse(talk: StreamingSession, lanes: Mapping[str, Substream]) -> Object:
     """Copy data between the streams and the process; return its final ``Status``."""
 
     async def say(stream: str, data: bytes) -> None:
@@ -79,7 +86,7 @@ async def converse(talk: Talk, lanes: Mapping[str, Lane]) -> Object:
     return status
 
 
-async def told(talk: Talk, say: Callable[[str, bytes], Awaitable[None]]) -> Object:
+async def told(talk: StreamingSession, say: Callable[[str, bytes], Awaitable[None]]) -> Object:
     """Pass on all output, and return the ``Status`` of the end."""
     try:
         async with aclosing(talk.output()) as output:
@@ -90,13 +97,13 @@ async def told(talk: Talk, say: Callable[[str, bytes], Awaitable[None]]) -> Obje
     return talk.result
 
 
-async def _type(talk: Talk, lane: Lane) -> None:
+async def _type(talk: StreamingSession, lane: Substream) -> None:
     async for data in lane:
         await talk.write(data)
     await talk.end_input()
 
 
-async def _resize(talk: Talk, lane: Lane) -> None:
+async def _resize(talk: StreamingSession, lane: Substream) -> None:
     """Read ``{"Width": 80, "Height": 24}``, however it is cut; nonsense changes nothing."""
     rest = b""
     async for data in lane:

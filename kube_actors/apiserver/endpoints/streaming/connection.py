@@ -27,7 +27,7 @@ _PIECE_BYTES = 64
 """What it costs to keep a piece, beside its bytes."""
 
 
-class Line:
+class UpgradedConnection:
     """An upgraded connection. ``kind`` is the prefix of its ASGI message types.
 
     ``scope`` is cancelled when the client disconnects or is idle.
@@ -101,10 +101,10 @@ class Line:
             self._room.set()
 
 
-class Lane:
+class Substream:
     """One multiplexed stream; iterate over it to receive. ``frame`` wraps bytes in a message."""
 
-    def __init__(self, line: Line, frame: Callable[[bytes], bytes]) -> None:
+    def __init__(self, line: UpgradedConnection, frame: Callable[[bytes], bytes]) -> None:
         self._line, self._frame = line, frame
         self._pieces: deque[bytes] = deque()
         self._news = anyio.Event()
@@ -138,7 +138,7 @@ class Lane:
         self._line.count(-len(data) - _PIECE_BYTES)
         return data
 
-    def __aiter__(self) -> "Lane":
+    def __aiter__(self) -> "Substream":
         return self
 
     async def __anext__(self) -> bytes:

@@ -7,7 +7,7 @@ from operator import add
 
 import anyio
 
-from kube_actors.apiserver.endpoints.streaming.connection import Lane, Line
+from kube_actors.apiserver.endpoints.streaming.connection import Substream, UpgradedConnection
 from kube_actors.client.streaming import spdy
 
 STREAMS_MAX = 512
@@ -22,9 +22,9 @@ class Channels:
     The client ignores an empty message on the channel ``harmless``.
     """
 
-    def __init__(self, line: Line, count: int, harmless: int) -> None:
+    def __init__(self, line: UpgradedConnection, count: int, harmless: int) -> None:
         self._line, self._nothing = line, bytes((harmless,))
-        self.lanes = [Lane(line, partial(add, bytes((number,)))) for number in range(count)]
+        self.lanes = [Substream(line, partial(add, bytes((number,)))) for number in range(count)]
 
     async def listen(self) -> None:
         """Route the client's messages to their channels, until cancelled."""
@@ -37,10 +37,10 @@ class Channels:
             await self._line.took()
 
 
-class Stream(Lane):
+class Stream(Substream):
     """A SPDY stream that the client opened; ``kept`` is cancelled when the client resets it."""
 
-    def __init__(self, line: Line, opened: spdy.Opened) -> None:
+    def __init__(self, line: UpgradedConnection, opened: spdy.Opened) -> None:
         super().__init__(line, partial(spdy.data_frame, opened.stream))
         self.number, self.headers = opened.stream, opened.headers
         self.role = opened.headers.get("streamtype", "")
@@ -50,14 +50,14 @@ class Stream(Lane):
 class Streams:
     """The streams of one SPDY connection, at most ``STREAMS_MAX`` at a time."""
 
-    def __init__(self, line: Line) -> None:
+    def __init__(self, line: UpgradedConnection) -> None:
         self._line = line
         self._framer = spdy.Framer()
         self._open: dict[int, Stream] = {}
 
     async def listen(self, accepted: Callable[[Stream], None]) -> None:
         """Accept streams and route data to them, until cancelled; a protocol error disconnects."""
-        with suppress(spdy.NotSpdy):
+        with suppress(spdy.SpdyProtocolError):
             while True:
                 for event in self._framer.feed(await self._line.hear(spdy.NO_SETTINGS)):
                     await self._follow(event, accepted)

@@ -9,13 +9,26 @@ from anyio.abc import TaskGroup
 
 from kube_actors.api import errors
 from kube_actors.apiserver.endpoints.streaming import commands, ports
-from kube_actors.apiserver.endpoints.streaming.connection import Line, Receive, Scope, Send
-from kube_actors.apiserver.request import Talk, TalkAnswer
+from kube_actors.apiserver.endpoints.streaming.connection import (
+    Receive,
+    Scope,
+    Send,
+    UpgradedConnection,
+)
+from kube_actors.apiserver.request import SessionResponse, StreamingSession
 
 _V4, _V5, _PORTS = "v4.channel.k8s.io", "v5.channel.k8s.io", "portforward.k8s.io"
 _SPDY = "SPDY/3.1"
 _VERSIONS = b"x-stream-protocol-version"
-_Spoken = dict[str, dict[str, Callable[[Line, TaskGroup, TalkAnswer, Talk], Awaitable[None]]]]
+_Spoken = dict[
+    str,
+    dict[
+        str,
+        Callable[
+            [UpgradedConnection, TaskGroup, SessionResponse, StreamingSession], Awaitable[None]
+        ],
+    ],
+]
 _OF_COMMANDS: _Spoken = {
     "websocket": {
         _V5: commands.by_channels,
@@ -34,7 +47,7 @@ _OF_PORTS: _Spoken = {
 }
 
 
-async def hold(answer: TalkAnswer, scope: Scope, receive: Receive, send: Send) -> None:
+async def hold(answer: SessionResponse, scope: Scope, receive: Receive, send: Send) -> None:
     """Accept an upgrade and carry everything between it and a pod, until either ends.
 
     Raises ``StatusError`` before it is accepted.
@@ -58,7 +71,7 @@ async def hold(answer: TalkAnswer, scope: Scope, receive: Receive, send: Send) -
         async with answer.talk as talk:
             await send(accept)
             async with anyio.create_task_group() as tasks:
-                line = Line(kind, receive, send, tasks.cancel_scope)
+                line = UpgradedConnection(kind, receive, send, tasks.cancel_scope)
                 await spoken[protocol](line, tasks, answer, talk)
                 tasks.cancel_scope.cancel()
             if kind == "websocket":

@@ -8,17 +8,19 @@ from anyio.abc import TaskGroup
 
 from kube_actors.api import errors
 from kube_actors.apiserver.endpoints.streaming.commands import converse
-from kube_actors.apiserver.endpoints.streaming.connection import Lane, Line
+from kube_actors.apiserver.endpoints.streaming.connection import Substream, UpgradedConnection
 from kube_actors.apiserver.endpoints.streaming.multiplexing import (
     OPENING_S,
     Channels,
     Stream,
     Streams,
 )
-from kube_actors.apiserver.request import Talk, TalkAnswer
+from kube_actors.apiserver.request import SessionResponse, StreamingSession
 
 
-async def by_channels(line: Line, tasks: TaskGroup, answer: TalkAnswer, _: Talk) -> None:
+async def by_channels(
+    line: UpgradedConnection, tasks: TaskGroup, answer: SessionResponse, _: StreamingSession
+) -> None:
     """Make one connection to each port of the query; both its channels begin with the number."""
     channels = Channels(line, 2 * len(answer.ports), 0)
     tasks.start_soon(channels.listen)
@@ -30,7 +32,9 @@ async def by_channels(line: Line, tasks: TaskGroup, answer: TalkAnswer, _: Talk)
             connections.start_soon(_forward, answer, str(port), data, error)
 
 
-async def by_streams(line: Line, tasks: TaskGroup, answer: TalkAnswer, _: Talk) -> None:
+async def by_streams(
+    line: UpgradedConnection, tasks: TaskGroup, answer: SessionResponse, _: StreamingSession
+) -> None:
     """Make a connection for each pair of streams, for as long as the client stays."""
     streams = Streams(line)
     waiting: dict[str, tuple[list[Stream], anyio.Event]] = {}
@@ -60,7 +64,7 @@ async def by_streams(line: Line, tasks: TaskGroup, answer: TalkAnswer, _: Talk) 
     await streams.listen(accepted)
 
 
-async def _forward(answer: TalkAnswer, port: str, data: Lane, error: Lane) -> None:
+async def _forward(answer: SessionResponse, port: str, data: Substream, error: Substream) -> None:
     assert answer.dial is not None
     error.deafen()
     try:

@@ -141,9 +141,9 @@ class _Connection:
     def _happened(self, happening: link.Happening, requests: TaskGroup) -> None:
         stream = self._streams.get(getattr(happening, "stream", 0))
         match happening:
-            case link.Began() if self._is_full():
+            case link.HeadersReceived() if self._is_full():
                 self.link.reset(happening.stream, ErrorCodes.REFUSED_STREAM)
-            case link.Began():
+            case link.HeadersReceived():
                 self._room.acquire_nowait()
                 stream = Stream(self, happening.stream, request_of(happening.headers))
                 self._streams[stream.number] = stream

@@ -18,9 +18,9 @@ from kube_actors.apiserver.admission import (
     judge_limits,
     resize,
 )
-from kube_actors.apiserver.admission.webhooks import Rounds
+from kube_actors.apiserver.admission.webhooks import ReinvocationContext
 from kube_actors.apiserver.call import Call
-from kube_actors.apiserver.metrics import Admitting
+from kube_actors.apiserver.metrics import AdmissionTimer
 from kube_actors.apiserver.verbs.admission import pod_security, policies, webhooks
 
 _UNMANAGED = (
@@ -40,7 +40,7 @@ async def changed(
 
     Raises ``StatusError`` on denial.
     """
-    with Admitting(call.server.metrics, "admit", operation):
+    with AdmissionTimer(call.server.metrics, "admit", operation):
         obj = await call.confirmed(partial(_admitted, admit, obj))
         # What is shown of an object was changed before: ``changed_as_sent``.
         made = obj if call.shown is not None else await _mutated(call, operation, admit, obj, old)
@@ -98,8 +98,8 @@ async def _mutated(
         return obj
     request = policies.admission_request(call, operation, obj, old)
     invoked: policies.Invoked = set()
-    rounds = Rounds()
-    timed = partial(Admitting, server.metrics, "admit", operation)
+    rounds = ReinvocationContext()
+    timed = partial(AdmissionTimer, server.metrics, "admit", operation)
 
     async def go_round(asked: AdmissionRequest, *, again: bool) -> AdmissionRequest:
         with timed("MutatingAdmissionPolicy"):
@@ -126,9 +126,9 @@ async def judged(call: Call, operation: str, obj: Object | None, old: Object | N
     if obj is None:
         # Those that change objects are asked about a deletion as well.
         request = policies.admission_request(call, operation, None, old)
-        with Admitting(call.server.metrics, "admit", operation):
-            await webhooks.mutated(call, request, Rounds())
-    with Admitting(call.server.metrics, "validate", operation):
+        with AdmissionTimer(call.server.metrics, "admit", operation):
+            await webhooks.mutated(call, request, ReinvocationContext())
+    with AdmissionTimer(call.server.metrics, "validate", operation):
         await _judged(call, operation, obj, old)
 
 
@@ -145,10 +145,10 @@ async def _judged(call: Call, operation: str, obj: Object | None, old: Object | 
             version = old["metadata"]["resourceVersion"]
             obj = {**obj, "metadata": {**obj["metadata"], "resourceVersion": version}}
     if server.policies.validating.current(server.cache):
-        with Admitting(server.metrics, "validate", operation, "ValidatingAdmissionPolicy"):
+        with AdmissionTimer(server.metrics, "validate", operation, "ValidatingAdmissionPolicy"):
             await policies.judged(call, operation, obj, old)
     if server.admission_webhooks.validating.current(server.cache):
-        with Admitting(server.metrics, "validate", operation, "ValidatingAdmissionWebhook"):
+        with AdmissionTimer(server.metrics, "validate", operation, "ValidatingAdmissionWebhook"):
             await webhooks.judged(call, operation, obj, old)
 
 

@@ -5,10 +5,10 @@ from typing import Any
 
 from kube_actors.api import Object, errors
 from kube_actors.apiserver.admission.pod_security import (
-    Demand,
-    judge_namespace,
-    judge_pod,
-    judge_template,
+    LevelVersion,
+    evaluate_namespace,
+    evaluate_pod,
+    evaluate_template,
     violations,
 )
 from kube_actors.apiserver.cache import Entry
@@ -36,16 +36,16 @@ async def judged(call: Call, obj: Object, old: Object | None) -> None:
     kind, subresource = call.kind, call.target.subresource
     key = kind.group, kind.plural
     if key == ("", "pods") and subresource in _SUBRESOURCES:
-        judgement = judge_pod(_labels(call), obj, old)
+        judgement = evaluate_pod(_labels(call), obj, old)
         if judgement.refusal and await call.caught_up(call.server.cache.revision):
-            judgement = judge_pod(_labels(call), obj, old)
+            judgement = evaluate_pod(_labels(call), obj, old)
     elif subresource:
         return
     elif key in _TEMPLATES:
         template: Any = obj
         for field in _TEMPLATES[key]:
             template = template.get(field) or {}
-        judgement = judge_template(_labels(call), template)
+        judgement = evaluate_template(_labels(call), template)
     elif key == ("", "namespaces"):
         await _judge_namespace(call, obj, old)
         return
@@ -65,7 +65,7 @@ def _labels(call: Call) -> Any:
 
 async def _judge_namespace(call: Call, obj: Object, old: Object | None) -> None:
     former = None if old is None else old["metadata"].get("labels") or {}
-    causes, demand = judge_namespace(obj["metadata"].get("labels") or {}, former)
+    causes, demand = evaluate_namespace(obj["metadata"].get("labels") or {}, former)
     name = obj["metadata"]["name"]
     if causes:
         raise errors.invalid(call.kind, name, causes)
@@ -76,5 +76,5 @@ async def _judge_namespace(call: Call, obj: Object, old: Object | None) -> None:
         call.warnings.extend(await call.server.side_thread.run(work) if entries else ())
 
 
-def _violations(namespace: str, demand: Demand, entries: list[Entry]) -> tuple[str, ...]:
+def _violations(namespace: str, demand: LevelVersion, entries: list[Entry]) -> tuple[str, ...]:
     return violations(namespace, demand, (entry.decode() for entry in entries))

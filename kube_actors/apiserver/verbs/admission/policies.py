@@ -18,7 +18,7 @@ from kube_actors.apiserver.admission import CONNECT, AdmissionRequest, admission
 from kube_actors.apiserver.admission.policies import (
     Invocation,
     Misconfigured,
-    Refusal,
+    MutationDenial,
     Verdict,
     check,
     invocations,
@@ -90,12 +90,12 @@ async def mutated(
 
 async def _mutation(
     call: Call, request: AdmissionRequest, invoked: Invoked, again: bool
-) -> tuple[AdmissionRequest, list[Refusal]]:
+) -> tuple[AdmissionRequest, list[MutationDenial]]:
     server = call.server
     bound = server.policies.mutating.current(server.cache)
     if not bound or request.is_exempt_from_policies or request.obj is None:
         return request, []
-    refusals: list[Refusal] = []
+    refusals: list[MutationDenial] = []
     for each in list(invocations(bound, request, server.kinds, server.cache)):
         if isinstance(each, Misconfigured):
             refusals += misconfigured(each)

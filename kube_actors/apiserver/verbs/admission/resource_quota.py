@@ -19,7 +19,7 @@ from kube_actors.apiserver.cache import Entry
 from kube_actors.apiserver.call import Call
 from kube_actors.apiserver.objects import encode_value, namespace_prefix, prefix_end
 from kube_actors.apiserver.transaction import GUARDS_MAX, none_since, unchanged
-from kube_actors.apiserver.verbs.allocation import NOTHING, Placed
+from kube_actors.apiserver.verbs.allocation import NOTHING, TxnAdditions
 from kube_actors.store.messages import (
     Compare,
     CompareResult,
@@ -42,13 +42,13 @@ def terms_key(namespace: str) -> bytes:
 
 
 async def stored_within_quotas(
-    call: Call, obj: Object, store: Callable[[Placed], Awaitable[TxnDone]]
+    call: Call, obj: Object, store: Callable[[TxnAdditions], Awaitable[TxnDone]]
 ) -> TxnDone:
     """Have ``store`` put a new object into the store, along with what quotas are charged.
 
     It comes back when it is done, or failed for another reason than a quota that changed. The
-    answers to ``Placed.reads`` are expected from the second one on. Raises ``StatusError`` 403 for
-    what exceeds a quota, 409 where too many want the same.
+    answers to ``TxnAdditions.reads`` are expected from the second one on. Raises ``StatusError``
+    403 for what exceeds a quota, 409 where too many want the same.
     """
     if not call.namespace or not is_counted(call.kind):
         return await store(NOTHING)
@@ -99,34 +99,34 @@ async def hear_of(call: Call, revision: int) -> None:
         await call.server.cache.wait_revision(revision)
 
 
-def on_update(call: Call, new: Object, old: Object) -> Placed:
+def on_update(call: Call, new: Object, old: Object) -> TxnAdditions:
     """Return what an update is charged; raises ``StatusError`` 403."""
     if not call.namespace or call.shown is not None:
         return NOTHING
     if call.kind.plural == _QUOTAS and not call.kind.group and not call.target.subresource:
-        return Placed(writes=(_new_terms(call.namespace),))
+        return TxnAdditions(writes=(_new_terms(call.namespace),))
     return _judged(call, new, old).placed
 
 
-def on_delete(call: Call, old: Object) -> Placed:
+def on_delete(call: Call, old: Object) -> TxnAdditions:
     """Return what goes with the removal of ``old``."""
     if call.kind.group or call.kind.plural not in (_QUOTAS, "namespaces"):
         return NOTHING
     if call.kind.plural == "namespaces":
-        return Placed(writes=(DeleteRange(terms_key(old["metadata"]["name"])),))
+        return TxnAdditions(writes=(DeleteRange(terms_key(old["metadata"]["name"])),))
     # Many quotas are guarded as a range, which does not see that one is gone. Few are deleted
     # without a put, which a full store would reject.
     cache, namespace = call.server.cache, old["metadata"]["namespace"]
     if cache.resource("", _QUOTAS).count(namespace) > GUARDS_MAX:
-        return Placed(writes=(_new_terms(namespace),))
-    return Placed((_same_terms(namespace, cache.revision),))
+        return TxnAdditions(writes=(_new_terms(namespace),))
+    return TxnAdditions((_same_terms(namespace, cache.revision),))
 
 
 @attrs.frozen
 class _Judged:
     """A quota check's result: the affected ``quotas`` as read, and ``charged`` as updated."""
 
-    placed: Placed
+    placed: TxnAdditions
     quotas: tuple[Entry, ...] = ()
     charged: tuple[Entry, ...] = ()
 
@@ -136,7 +136,7 @@ _FREE = _Judged(NOTHING)
 
 @lru_cache(maxsize=16)
 def _unless_new_terms(namespace: str, revision: int) -> _Judged:
-    return _Judged(Placed((_same_terms(namespace, revision),)))
+    return _Judged(TxnAdditions((_same_terms(namespace, revision),)))
 
 
 def _judged(
@@ -169,7 +169,7 @@ def _judged(
         prefix = namespace_prefix("", _QUOTAS, call.namespace)
         guards.append(none_since(prefix, prefix_end(prefix), cache.revision))
     reads = tuple(Range(entry.key) for entry in before)
-    return _Judged(Placed(tuple(guards), tuple(writes), reads), before, after)
+    return _Judged(TxnAdditions(tuple(guards), tuple(writes), reads), before, after)
 
 
 def _same_terms(namespace: str, revision: int) -> Compare:

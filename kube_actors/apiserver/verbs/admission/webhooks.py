@@ -20,16 +20,16 @@ from kube_actors.api.manifest import MalformedManifest, decode_json_body, nested
 from kube_actors.api.patches import check_operations, json_patch
 from kube_actors.apiserver.admission import (
     AdmissionRequest,
-    Unmatched,
+    MatchConditionError,
     admission_values,
 )
 from kube_actors.apiserver.admission.webhooks import (
     JSON_PATCH,
-    Rounds,
-    UnusableAnswer,
+    InvalidWebhookResponse,
+    ReinvocationContext,
     Verdict,
     Webhook,
-    read_answer,
+    parse_review_response,
     review,
 )
 from kube_actors.apiserver.call import Call
@@ -55,7 +55,9 @@ class _Failed(Exception):
     """A webhook call failed; its failure policy decides the outcome."""
 
 
-async def mutated(call: Call, request: AdmissionRequest, rounds: Rounds) -> AdmissionRequest:
+async def mutated(
+    call: Call, request: AdmissionRequest, rounds: ReinvocationContext
+) -> AdmissionRequest:
     """Return the request after mutating webhooks; the same object if nothing changed.
 
     Each webhook sees the previous one's result. Raises ``StatusError`` on denial.
@@ -200,7 +202,7 @@ async def _match(call: Call, webhook: Webhook, request: AdmissionRequest) -> Kin
     try:
         work = partial(webhook.conditions.match, values)
         return kind if await call.aside(work) else None
-    except Unmatched as error:
+    except MatchConditionError as error:
         raise errors.forbidden(request.kind, request.name, str(error)) from None
 
 
@@ -225,7 +227,7 @@ async def _ask(
         hook, query = Hook.of(webhook.client), f"timeout={timeout_s}s"
         try:
             answer = await server.webhooks.post(hook, asked.text, timeout_s=timeout_s, query=query)
-            verdict = read_answer(asked, answer, mutating=mutating)
+            verdict = parse_review_response(asked, answer, mutating=mutating)
         except SimulatedBackend as backend:
             verdict = await _simulate(webhook, backend)
         labels = (
@@ -237,7 +239,7 @@ async def _ask(
         server.metrics.observe(_DURATION, anyio.current_time() - began_s, labels)
     except WebhookFailed as error:
         raise _failed(webhook, f"failed to call webhook: {error}") from None
-    except UnusableAnswer as error:
+    except InvalidWebhookResponse as error:
         raise _failed(webhook, str(error)) from None
     for key, value in verdict.annotations.items():
         if not names.qualified_name(f"{webhook.name}/{key}"):

@@ -13,7 +13,7 @@ from attrs import frozen
 from kube_actors.controllers.loop import Round
 from kube_actors.controllers.objects import PodRecord, scaled_value
 from kube_actors.controllers.workloads.controller_revisions import HASH_LABEL
-from kube_actors.controllers.workloads.daemonset.nodes import Places
+from kube_actors.controllers.workloads.daemonset.nodes import EligibleNodes
 
 RETRY_S = 10.0
 
@@ -32,7 +32,7 @@ class Daemons:
     """A DaemonSet's pods by node, the oldest first, and the hash of the present template."""
 
     spec: Mapping[str, Any]
-    places: Places
+    places: EligibleNodes
     by_node: Mapping[str, Sequence[PodRecord]]
     hash: str
     now_s: float

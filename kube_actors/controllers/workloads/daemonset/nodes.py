@@ -35,7 +35,7 @@ class DaemonNode(Record):
 
 
 @frozen
-class Places:
+class EligibleNodes:
     """Names of nodes: where a daemon is wanted, and where one that runs may stay."""
 
     wanted: frozenset[str]
@@ -68,7 +68,7 @@ def tolerations(spec: Mapping[str, Any]) -> list[Mapping[str, Any]]:
     return [*(spec.get("tolerations") or ()), *given]
 
 
-def places_for(template: Mapping[str, Any], nodes: Sequence[DaemonNode]) -> Places:
+def places_for(template: Mapping[str, Any], nodes: Sequence[DaemonNode]) -> EligibleNodes:
     """Return the eligible nodes; resource fit is left to the scheduler."""
     spec = template.get("spec") or {}
     selector, terms = spec.get("nodeSelector") or {}, required_terms(spec)
@@ -83,4 +83,4 @@ def places_for(template: Mapping[str, Any], nodes: Sequence[DaemonNode]) -> Plac
             wanted.append(node.name)
         if not repelled(tolerated, (one for one in node.taints if one.effect == "NoExecute")):
             kept.append(node.name)
-    return Places(frozenset(wanted), frozenset(kept))
+    return EligibleNodes(frozenset(wanted), frozenset(kept))

@@ -40,7 +40,7 @@ from kube_actors.controllers.workloads.deployment import rollout
 from kube_actors.controllers.workloads.deployment import status as statuses
 from kube_actors.controllers.workloads.deployment.new_replicaset import make_new, revision_effects
 from kube_actors.controllers.workloads.deployment.replicasets import RevisionRecord, revision_record
-from kube_actors.controllers.workloads.deployment.rollout_state import Situation, survey
+from kube_actors.controllers.workloads.deployment.rollout_state import RolloutState, survey
 from kube_actors.controllers.workloads.deployment.scaling import (
     resize,
     scale_changed,
@@ -95,11 +95,11 @@ def reconcile(state: DeploymentState, round_: Round) -> tuple[Effect, ...]:
     return _recreate(situation, round_)
 
 
-def _plain(situation: Situation, round_: Round) -> dict[str, Any]:
+def _plain(situation: RolloutState, round_: Round) -> dict[str, Any]:
     return statuses.base_status(situation.deployment, situation.new, situation.everything, round_)
 
 
-def _write_rollout(situation: Situation, round_: Round) -> tuple[Effect, ...]:
+def _write_rollout(situation: RolloutState, round_: Round) -> tuple[Effect, ...]:
     status = statuses.rollout_status(
         situation.deployment, situation.new, situation.everything, round_
     )
@@ -108,7 +108,7 @@ def _write_rollout(situation: Situation, round_: Round) -> tuple[Effect, ...]:
     return (*write_status(situation.deployment, status), *later)
 
 
-def _follow_scale(situation: Situation, round_: Round) -> tuple[Effect, ...]:
+def _follow_scale(situation: RolloutState, round_: Round) -> tuple[Effect, ...]:
     """Bring the present sets to a changed scale without rolling anything."""
     effects = [
         *revision_effects(situation, round_),
@@ -120,7 +120,7 @@ def _follow_scale(situation: Situation, round_: Round) -> tuple[Effect, ...]:
     return independent(*_clean_up(situation), status)
 
 
-def _roll(situation: Situation, round_: Round) -> tuple[Effect, ...]:
+def _roll(situation: RolloutState, round_: Round) -> tuple[Effect, ...]:
     new = situation.new
     if new is None:
         return make_new(situation, round_)
@@ -144,7 +144,7 @@ def _roll(situation: Situation, round_: Round) -> tuple[Effect, ...]:
     return independent(*_clean_up(situation), status)
 
 
-def _recreate(situation: Situation, round_: Round) -> tuple[Effect, ...]:
+def _recreate(situation: RolloutState, round_: Round) -> tuple[Effect, ...]:
     """Stop every old pod, wait until none is left, then start the new ones."""
     status = _write_rollout(situation, round_)
     shrink = [
@@ -170,7 +170,7 @@ def _has_pods(replicaset: RevisionRecord) -> bool:
     return not replicaset.observed or replicaset.actual > 0 or terminating > 0
 
 
-def _clean_up(situation: Situation) -> tuple[list[Effect], ...]:
+def _clean_up(situation: RolloutState) -> tuple[list[Effect], ...]:
     """Delete the oldest empty ReplicaSets beyond the history limit, each in a branch of its own.
 
     Not while a rollout goes on: it may fail, and have to be undone.

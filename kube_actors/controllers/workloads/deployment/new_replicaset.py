@@ -10,11 +10,11 @@ from kube_actors.controllers.loop import Create, Effect, Emit, Patch, Round, ref
 from kube_actors.controllers.objects import find_condition, write_status
 from kube_actors.controllers.workloads.deployment import replicasets, rollout
 from kube_actors.controllers.workloads.deployment import status as statuses
-from kube_actors.controllers.workloads.deployment.rollout_state import Situation
+from kube_actors.controllers.workloads.deployment.rollout_state import RolloutState
 from kube_actors.controllers.workloads.deployment.scaling import scaled_event
 
 
-def revision_effects(situation: Situation, round_: Round) -> list[Effect]:
+def revision_effects(situation: RolloutState, round_: Round) -> list[Effect]:
     """Give the new ReplicaSet its number and annotations, and the Deployment that number."""
     new, deployment = situation.new, situation.deployment
     if new is None:
@@ -37,7 +37,7 @@ def revision_effects(situation: Situation, round_: Round) -> list[Effect]:
     return [*write_status(deployment, status, {replicasets.REVISION: str(new.revision)})]
 
 
-def make_new(situation: Situation, round_: Round) -> tuple[Effect, ...]:
+def make_new(situation: RolloutState, round_: Round) -> tuple[Effect, ...]:
     """Create the ReplicaSet of the present template, as large as may be now."""
     deployment, plan = situation.deployment, situation.plan
     number = replicasets.next_revision(situation.old)

@@ -12,7 +12,7 @@ from kube_actors.controllers.workloads.deployment.rollout import Strategy
 
 
 @frozen
-class Situation:
+class RolloutState:
     """A Deployment's rollout state: its strategy, new ReplicaSet and old ReplicaSets."""
 
     deployment: Object
@@ -32,7 +32,7 @@ class Situation:
         return int((self.deployment.get("status") or {}).get("collisionCount", 0))
 
 
-def survey(deployment: Object, owned: Sequence[RevisionRecord]) -> Situation:
+def survey(deployment: Object, owned: Sequence[RevisionRecord]) -> RolloutState:
     """Find the ReplicaSet of the present template (the oldest of several) among those owned."""
     digest = template_digest(deployment["spec"]["template"])
     ordered = sorted(owned, key=lambda replicaset: (replicaset.created_s, replicaset.name))
@@ -40,4 +40,4 @@ def survey(deployment: Object, owned: Sequence[RevisionRecord]) -> Situation:
     # Releases that stored one template in two forms may have left an older one, scaled to zero.
     new = min(same, key=lambda replicaset: replicaset.replicas == 0, default=None)
     old = tuple(replicaset for replicaset in ordered if replicaset is not new)
-    return Situation(deployment, rollout.strategy_of(deployment["spec"]), digest, new, old)
+    return RolloutState(deployment, rollout.strategy_of(deployment["spec"]), digest, new, old)

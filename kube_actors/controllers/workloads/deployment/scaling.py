@@ -10,10 +10,10 @@ from kube_actors.controllers.loop import Effect, Emit, Patch, reference_to
 from kube_actors.controllers.workloads.deployment import replicasets, rollout
 from kube_actors.controllers.workloads.deployment.replicasets import RevisionRecord
 from kube_actors.controllers.workloads.deployment.rollout import Strategy
-from kube_actors.controllers.workloads.deployment.rollout_state import Situation
+from kube_actors.controllers.workloads.deployment.rollout_state import RolloutState
 
 
-def scale_changed(situation: Situation) -> bool:
+def scale_changed(situation: RolloutState) -> bool:
     """Check whether a set that has replicas was sized for another scale than the present one."""
     wanted = str(situation.plan.replicas)
     return any(
@@ -23,7 +23,9 @@ def scale_changed(situation: Situation) -> bool:
     )
 
 
-def resize(situation: Situation, replicaset: RevisionRecord, replicas: int) -> tuple[Effect, ...]:
+def resize(
+    situation: RolloutState, replicaset: RevisionRecord, replicas: int
+) -> tuple[Effect, ...]:
     """Ask for another size of a ReplicaSet and say so; nothing if it is that size already."""
     annotations = replicasets.scale_annotations(situation.plan)
     same = all(replicaset.annotations.get(key) == text for key, text in annotations.items())
@@ -37,14 +39,14 @@ def resize(situation: Situation, replicaset: RevisionRecord, replicas: int) -> t
     return (patch, scaled_event(situation, replicaset.name, replicaset.replicas, replicas))
 
 
-def scaled_event(situation: Situation, name: str, before: int, after: int) -> Emit:
+def scaled_event(situation: RolloutState, name: str, before: int, after: int) -> Emit:
     """Say that a set was asked for another size (reason ``ScalingReplicaSet``)."""
     direction = "up" if after > before else "down"
     text = f"Scaled {direction} replica set {name} from {before} to {after}"
     return Emit(reference_to(situation.deployment), "ScalingReplicaSet", text)
 
 
-def scale_effects(situation: Situation) -> list[Effect]:
+def scale_effects(situation: RolloutState) -> list[Effect]:
     """Spread the present scale over the sets: one takes it all, several by their share."""
     plan, new = situation.plan, situation.new
     active = [replicaset for replicaset in situation.everything if replicaset.replicas > 0]

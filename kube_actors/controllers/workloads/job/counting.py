@@ -15,7 +15,7 @@ from kube_actors.controllers.workloads.job.records import JobPod, JobState
 
 
 @frozen
-class Noted:
+class UncountedPods:
     """The pod UIDs in ``status.uncountedTerminatedPods``."""
 
     succeeded: tuple[str, ...]
@@ -35,7 +35,7 @@ class Count:
 
     active: tuple[JobPod, ...]
     terminating: int
-    noted: Noted
+    noted: UncountedPods
     counted_succeeded: int
     counted_failed: int
     new_succeeded: tuple[JobPod, ...]
@@ -52,8 +52,8 @@ def count(state: JobState) -> Count:
     spec, status = state.job["spec"], state.job.get("status") or {}
     tracked = {pod.uid for pod in state.pods if pod.tracked}
     before = status.get("uncountedTerminatedPods") or {}
-    earlier = Noted(tuple(before.get("succeeded") or ()), tuple(before.get("failed") or ()))
-    noted = Noted(
+    earlier = UncountedPods(tuple(before.get("succeeded") or ()), tuple(before.get("failed") or ()))
+    noted = UncountedPods(
         tuple(uid for uid in earlier.succeeded if uid in tracked),
         tuple(uid for uid in earlier.failed if uid in tracked),
     )

@@ -48,7 +48,7 @@ from kube_actors.controllers.workloads.job.records import (
     job_pod,
     job_record,
 )
-from kube_actors.controllers.workloads.job.status import Moved, job_status
+from kube_actors.controllers.workloads.job.status import PodChanges, job_status
 from kube_actors.controllers.workloads.job.tracking import untrack
 from kube_actors.controllers.workloads.pod_changes import delete_pods
 
@@ -85,7 +85,7 @@ def reconcile(state: JobState, round_: Round) -> tuple[Effect, ...]:
     return (*recorded, *independent(removals, effects))
 
 
-def _moved(state: JobState, now: Count, ending: Ending | None) -> Moved:
+def _moved(state: JobState, now: Count, ending: Ending | None) -> PodChanges:
     """Tell which pods are removed, and which need not be tracked any more."""
     removed = surplus(state, now) if ending is None else now.active
     if ending is not None:
@@ -99,7 +99,7 @@ def _moved(state: JobState, now: Count, ending: Ending | None) -> Moved:
         # Whatever has not succeeded when the Job fails has failed with it.
         failed |= {pod.uid for pod in state.pods if pod.phase != "Succeeded" and state.counts(pod)}
         failed -= {*now.noted.succeeded, *now.noted.failed}
-    return Moved(removed, tuple(settled), _failures(state, settled, failed))
+    return PodChanges(removed, tuple(settled), _failures(state, settled, failed))
 
 
 def _failures(state: JobState, settled: Iterable[JobPod], failed: set[str]) -> tuple[JobPod, ...]:
@@ -107,7 +107,7 @@ def _failures(state: JobState, settled: Iterable[JobPod], failed: set[str]) -> t
     return tuple(pod for pod in settled if pod.uid in failed and judge_failure(spec, pod).counted)
 
 
-def _removals(state: JobState, ending: Ending | None, moved: Moved) -> tuple[Effect, ...]:
+def _removals(state: JobState, ending: Ending | None, moved: PodChanges) -> tuple[Effect, ...]:
     deletes = delete_pods(state.owner, moved.removed)
     if ending is not None and ending.failed:
         return (*deletes, *untrack(moved.settled))

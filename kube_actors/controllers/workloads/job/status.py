@@ -17,7 +17,7 @@ from kube_actors.controllers.workloads.job.records import JobPod, JobState
 
 
 @frozen
-class Moved:
+class PodChanges:
     """Pod changes of one reconcile: ``removed`` are deleted, ``settled`` lose their finalizer.
 
     ``failures`` are those of the settled that count as failed from now on.
@@ -29,7 +29,7 @@ class Moved:
 
 
 def job_status(
-    state: JobState, now: Count, ending: Ending | None, moved: Moved, round_: Round
+    state: JobState, now: Count, ending: Ending | None, moved: PodChanges, round_: Round
 ) -> tuple[dict[str, Any], tuple[Effect, ...]]:
     """Return the status of this round, and the events that tell what has changed in it."""
     old = state.job.get("status") or {}
@@ -65,7 +65,7 @@ def job_status(
     return status, tuple(events)
 
 
-def _write_numbers(status: dict[str, Any], state: JobState, now: Count, moved: Moved) -> None:
+def _write_numbers(status: dict[str, Any], state: JobState, now: Count, moved: PodChanges) -> None:
     gone = {pod.uid for pod in moved.removed}
     active = [pod for pod in now.active if pod.uid not in gone]
     numbers = {
@@ -115,7 +115,7 @@ def _suspension(conditions: list[Any], suspended: bool, round_: Round) -> Any:
 
 
 def _with_ending(
-    state: JobState, now: Count, ending: Ending, moved: Moved, round_: Round
+    state: JobState, now: Count, ending: Ending, moved: PodChanges, round_: Round
 ) -> tuple[list[Any], bool]:
     """Announce the end; tell whether it is final."""
     conditions = list((state.job.get("status") or {}).get("conditions") or ())

@@ -22,7 +22,7 @@ _UPGRADE = (
     "X-Stream-Protocol-Version: {}\r\nContent-Length: 0\r\n\r\n"
 )
 _BROKEN = (
-    *(OSError, spdy.NotSpdy, anyio.EndOfStream, anyio.BrokenResourceError),
+    *(OSError, spdy.SpdyProtocolError, anyio.EndOfStream, anyio.BrokenResourceError),
     *(anyio.IncompleteRead, anyio.DelimiterNotFound),
 )
 _EXEC_FAILED = "Internal error occurred: error executing command in container: "

@@ -26,7 +26,7 @@ for pid in $groups; do kill -s KILL -- "-$pid"; done
 """
 
 
-class Keeper:
+class Reaper:
     """The reaper process: started with the first group, and restarted if killed."""
 
     def __init__(self) -> None:

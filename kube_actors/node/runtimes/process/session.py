@@ -47,7 +47,7 @@ def _resize_at(path: str, size: bytes) -> None:
             fcntl.ioctl(terminal, termios.TIOCSWINSZ, size)
 
 
-class Keyboard:
+class ProcessInput:
     """The standard input and terminal size of a process group."""
 
     def __init__(self, group: ProcessGroup) -> None:
@@ -97,7 +97,7 @@ class Keyboard:
             self._end = -1
 
 
-class CommandSession(Keyboard):
+class CommandSession(ProcessInput):
     """A command of its own; made before it begins, as it takes the group's outputs over."""
 
     def __init__(self, group: ProcessGroup) -> None:
@@ -157,7 +157,7 @@ class CommandSession(Keyboard):
             os.close(end)
 
 
-class AttachedSession(Keyboard):
+class AttachedSession(ProcessInput):
     """The container's own program, from now on; ``once`` is its ``stdinOnce``."""
 
     exit_code = 0

@@ -14,7 +14,7 @@ import anyio
 from attrs import frozen
 
 from kube_actors.node.runtimes.process.group import ProcessGroup
-from kube_actors.node.runtimes.process.reaper import Keeper
+from kube_actors.node.runtimes.process.reaper import Reaper
 
 REAP_S_MAX = 5.0
 _INF = float("inf")
@@ -33,7 +33,7 @@ class GroupWatch:
     def __init__(self) -> None:
         self._ends: dict[int, _Watched] = {}
         self._kill_at: dict[ProcessGroup, float] = {}
-        self._keeper = Keeper()
+        self._keeper = Reaper()
         self._poller = select.epoll()
         self._waker = os.eventfd(0, os.EFD_NONBLOCK | os.EFD_CLOEXEC)
         self._poller.register(self._waker, select.EPOLLIN)

@@ -4,16 +4,16 @@ from collections.abc import Iterator
 
 import attrs
 
-from kube_actors.scheduler.cache import Misfit, Question, Snapshot, Span, Tally
+from kube_actors.scheduler.cache import CountQuery, FilterFailure, Snapshot, Span, Tally
 from kube_actors.scheduler.plugins.profile import Profile
 from kube_actors.scheduler.plugins.rule import Rule
 from kube_actors.scheduler.pods import PodInfo
 
-ALONE = Misfit("InterPodAffinity", ("node(s) didn't match pod affinity rules",))
-AVOIDED = Misfit(
+ALONE = FilterFailure("InterPodAffinity", ("node(s) didn't match pod affinity rules",))
+AVOIDED = FilterFailure(
     "InterPodAffinity", ("node(s) didn't match pod anti-affinity rules",), resolvable=True
 )
-REPELLED = Misfit(
+REPELLED = FilterFailure(
     "InterPodAffinity",
     ("node(s) didn't satisfy existing pods anti-affinity rules",),
     resolvable=True,
@@ -21,7 +21,7 @@ REPELLED = Misfit(
 
 
 @attrs.frozen
-class Near:
+class AffinityFilter:
     """Affinity filter: the node's domain must contain a matching pod.
 
     The ``first`` pod of a group that matches its own terms may go to any domain.
@@ -37,7 +37,7 @@ class Near:
             return [slot for slot in slots if domains[slot]]
         return [slot for slot in slots if counts[domains[slot]]]
 
-    def refuse(self, slot: int) -> Misfit | None:
+    def refuse(self, slot: int) -> FilterFailure | None:
         """Return the failure if the node does not satisfy the affinity term."""
         return None if self.keep([slot]) else ALONE
 
@@ -46,18 +46,18 @@ class Near:
 
 
 @attrs.frozen
-class Apart:
+class AntiAffinityFilter:
     """Anti-affinity filter: the node's domain must contain no pod that ``tally`` counts."""
 
     tally: Tally
-    misfit: Misfit
+    misfit: FilterFailure
 
     def keep(self, slots: list[int]) -> list[int]:
         """Keep the nodes whose domain has no counted pod."""
         domains, counts = self.tally.region.domains, self.tally.counts
         return [slot for slot in slots if not counts[domains[slot]]]
 
-    def refuse(self, slot: int) -> Misfit | None:
+    def refuse(self, slot: int) -> FilterFailure | None:
         """Return the failure if the node's domain has a counted pod."""
         return None if self.keep([slot]) else self.misfit
 
@@ -73,16 +73,16 @@ def rules(pod: PodInfo, snapshot: Snapshot) -> list[Rule]:
     if company.affinity:
         # A pod counts only if it matches all terms.
         scopes = tuple(term.scope for term in company.affinity)
-        near = [census.tally(Question(scopes, Span(t.topology_key))) for t in company.affinity]
+        near = [census.tally(CountQuery(scopes, Span(t.topology_key))) for t in company.affinity]
         first = not any(tally.pods for tally in near) and snapshot.means(scopes, company)
-        found += [Near(tally, first) for tally in near]
+        found += [AffinityFilter(tally, first) for tally in near]
     for term in company.anti_affinity:
-        tally = census.tally(Question((term.scope,), Span(term.topology_key)))
+        tally = census.tally(CountQuery((term.scope,), Span(term.topology_key)))
         if tally.pods:
-            found.append(Apart(tally, AVOIDED))
+            found.append(AntiAffinityFilter(tally, AVOIDED))
     for carried in census.speaking_of(company):
         if carried.required == "apart":
-            found.append(Apart(carried.tally, REPELLED))
+            found.append(AntiAffinityFilter(carried.tally, REPELLED))
     return found
 
 
@@ -96,7 +96,7 @@ def scores(
     if not (profile.heeds_others or pod.company.preferred):
         return None
     wishes = [
-        (snapshot.census.tally(Question((term.scope,), Span(term.topology_key))), term.weight)
+        (snapshot.census.tally(CountQuery((term.scope,), Span(term.topology_key))), term.weight)
         for term in pod.company.preferred
     ]
     for carried in snapshot.census.speaking_of(pod.company):

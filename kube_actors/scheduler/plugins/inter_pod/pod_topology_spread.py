@@ -11,16 +11,16 @@ from operator import add
 
 import attrs
 
-from kube_actors.scheduler.cache import Misfit, Question, Snapshot, Span, Tally
+from kube_actors.scheduler.cache import CountQuery, FilterFailure, Snapshot, Span, Tally
 from kube_actors.scheduler.plugins.profile import HOSTNAME, ZONE, Profile
 from kube_actors.scheduler.pods import PodInfo, Scope, SpreadConstraint
 
 _UNMATCHED = "node(s) didn't match pod topology spread constraints"
-SKEWED = Misfit("PodTopologySpread", (_UNMATCHED,), resolvable=True)
+SKEWED = FilterFailure("PodTopologySpread", (_UNMATCHED,), resolvable=True)
 SYSTEM_SKEWS = {HOSTNAME: 3, ZONE: 5}
 COUNT_BITS = 32
 COUNT_MAX = (1 << COUNT_BITS) - 1
-UNLABELLED = Misfit("PodTopologySpread", (f"{_UNMATCHED} (missing required label)",))
+UNLABELLED = FilterFailure("PodTopologySpread", (f"{_UNMATCHED} (missing required label)",))
 
 
 @attrs.frozen
@@ -35,7 +35,7 @@ class Spread:
         domains, counts, most = self.tally.region.domains, self.tally.counts, self.most
         return [slot for slot in slots if (at := domains[slot]) and counts[at] <= most]
 
-    def refuse(self, slot: int) -> Misfit | None:
+    def refuse(self, slot: int) -> FilterFailure | None:
         """Return the failure for a node that lacks the label or whose domain is full."""
         domain = self.tally.region.domains[slot]
         if not domain:
@@ -56,7 +56,7 @@ def _tallies(
     keys = tuple(c.topology_key for c in constraints)
     return [
         snapshot.census.tally(
-            Question(
+            CountQuery(
                 (c.scope,),
                 Span(
                     c.topology_key,
@@ -140,6 +140,6 @@ def _worth(kind: int, weights: list[tuple[float, int]]) -> int:
 
 def _by_default(siblings: Scope, snapshot: Snapshot) -> list[tuple[Tally, int]]:
     return [
-        (snapshot.census.tally(Question((siblings,), Span(key), leaving=False)), skew)
+        (snapshot.census.tally(CountQuery((siblings,), Span(key), leaving=False)), skew)
         for key, skew in SYSTEM_SKEWS.items()
     ]

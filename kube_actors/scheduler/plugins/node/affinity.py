@@ -1,15 +1,15 @@
 """NodeAffinity plugin: filters by node selector and required terms, scores by preferred terms."""
 
 from kube_actors.api.selectors import allows
-from kube_actors.scheduler.cache import Misfit, NodeState
-from kube_actors.scheduler.pods import Needs
+from kube_actors.scheduler.cache import FilterFailure, NodeState
+from kube_actors.scheduler.pods import NodeRequirements
 
-UNMATCHED = Misfit("NodeAffinity", ("node(s) didn't match Pod's node affinity/selector",))
+UNMATCHED = FilterFailure("NodeAffinity", ("node(s) didn't match Pod's node affinity/selector",))
 # kube-scheduler does not look at nodes that the terms do not name, and words it differently.
-UNNAMED = Misfit("NodeAffinity", ("node(s) didn't satisfy plugin(s) [NodeAffinity]",))
+UNNAMED = FilterFailure("NodeAffinity", ("node(s) didn't satisfy plugin(s) [NodeAffinity]",))
 
 
-def refuse(needs: Needs, node: NodeState) -> Misfit | None:
+def refuse(needs: NodeRequirements, node: NodeState) -> FilterFailure | None:
     """Reject a node that the selector or the required terms exclude."""
     if not needs.node_selector and needs.required_terms is None:
         return None
@@ -19,7 +19,7 @@ def refuse(needs: Needs, node: NodeState) -> Misfit | None:
     return UNMATCHED
 
 
-def preferred(needs: Needs, node: NodeState) -> int:
+def preferred(needs: NodeRequirements, node: NodeState) -> int:
     """Sum the weights of the preferred terms that match."""
     info = node.info
     return sum(t.weight for t in needs.preferred_terms if t.matches(info.labels, info.name))

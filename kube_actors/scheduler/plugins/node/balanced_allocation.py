@@ -1,10 +1,10 @@
 """NodeResourcesBalancedAllocation: CPU and memory of a node should fill up evenly."""
 
 from kube_actors.scheduler.cache import NodeState
-from kube_actors.scheduler.pods import Needs
+from kube_actors.scheduler.pods import NodeRequirements
 
 
-def score(needs: Needs, node: NodeState) -> int:
+def score(needs: NodeRequirements, node: NodeState) -> int:
     """Score 100 minus half the gap between CPU and memory use; 0 if the pod requests neither.
 
     With two resources that equals kube-scheduler's 100 minus the standard deviation.

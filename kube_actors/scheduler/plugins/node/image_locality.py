@@ -7,7 +7,7 @@ would heap up on the first node that pulled it.
 from collections.abc import Mapping
 
 from kube_actors.scheduler.cache import NodeState
-from kube_actors.scheduler.pods import Needs
+from kube_actors.scheduler.pods import NodeRequirements
 
 MEGABYTE = 1024 * 1024
 LEAST_BYTES = 23 * MEGABYTE
@@ -19,7 +19,7 @@ def full_name(image: str) -> str:
     return image if ":" in image.rpartition("/")[2] else f"{image}:latest"
 
 
-def score(needs: Needs, node: NodeState, holders: Mapping[str, int], nodes: int) -> int:
+def score(needs: NodeRequirements, node: NodeState, holders: Mapping[str, int], nodes: int) -> int:
     """Score from 0 to 100 by the bytes that need not be pulled.
 
     ``holders`` says how many of all ``nodes`` have an image.

@@ -1,15 +1,15 @@
 """NodePorts plugin: a host port can be used once per node, address and protocol."""
 
 from kube_actors.api import ports_collide
-from kube_actors.scheduler.cache import Misfit, NodeState
-from kube_actors.scheduler.pods import Needs
+from kube_actors.scheduler.cache import FilterFailure, NodeState
+from kube_actors.scheduler.pods import NodeRequirements
 
-TAKEN = Misfit(
+TAKEN = FilterFailure(
     "NodePorts", ("node(s) didn't have free ports for the requested pod ports",), resolvable=True
 )
 
 
-def refuse(needs: Needs, node: NodeState) -> Misfit | None:
+def refuse(needs: NodeRequirements, node: NodeState) -> FilterFailure | None:
     """Reject a node on which one of the pod's host ports is in use."""
     for wanted in needs.host_ports:
         if any(ports_collide(wanted, taken) for taken in node.ports):

@@ -3,14 +3,14 @@
 from collections.abc import Callable
 from itertools import pairwise
 
-from kube_actors.scheduler.cache import Misfit, NodeState
+from kube_actors.scheduler.cache import FilterFailure, NodeState
 from kube_actors.scheduler.plugins.profile import Scoring, Strategy
-from kube_actors.scheduler.pods import Needs
+from kube_actors.scheduler.pods import NodeRequirements
 
 TOO_MANY_PODS = "Too many pods"
 
 
-def refuse(needs: Needs, node: NodeState) -> Misfit | None:
+def refuse(needs: NodeRequirements, node: NodeState) -> FilterFailure | None:
     """Reject a node with insufficient resources, listing each of them.
 
     Preemption could help unless a request exceeds the node's whole allocatable amount.
@@ -25,10 +25,10 @@ def refuse(needs: Needs, node: NodeState) -> Misfit | None:
     if not short:
         return None
     hopeless = any(v > allocatable.get(n, 0) for n, v in needs.checked.items())
-    return Misfit("NodeResourcesFit", tuple(short), resolvable=not hopeless)
+    return FilterFailure("NodeResourcesFit", tuple(short), resolvable=not hopeless)
 
 
-def score(needs: Needs, node: NodeState, scoring: Scoring) -> int:
+def score(needs: NodeRequirements, node: NodeState, scoring: Scoring) -> int:
     """Score from 0 to 100 how full the node would be with the pod, by the configured strategy."""
     rate = _RATES[scoring.strategy]
     total = weights = 0

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 
-from kube_actors.scheduler.cache import Answer, Misfit, NodeState, Snapshot
+from kube_actors.scheduler.cache import FilterFailure, NodeResult, NodeState, Snapshot
 from kube_actors.scheduler.plugins.node import (
     affinity,
     balanced_allocation,
@@ -13,9 +13,9 @@ from kube_actors.scheduler.plugins.node import (
     unschedulable,
 )
 from kube_actors.scheduler.plugins.profile import Profile
-from kube_actors.scheduler.pods import Needs
+from kube_actors.scheduler.pods import NodeRequirements
 
-FILTERS: tuple[Callable[[Needs, NodeState], Misfit | None], ...] = (
+FILTERS: tuple[Callable[[NodeRequirements, NodeState], FilterFailure | None], ...] = (
     unschedulable.refuse,
     taint_toleration.refuse,
     affinity.refuse,
@@ -24,7 +24,7 @@ FILTERS: tuple[Callable[[Needs, NodeState], Misfit | None], ...] = (
 )
 
 
-def refuse(needs: Needs, node: NodeState) -> Misfit | None:
+def refuse(needs: NodeRequirements, node: NodeState) -> FilterFailure | None:
     """Return the first filter failure, or None if the node passes all filters."""
     for check in FILTERS:
         misfit = check(needs, node)
@@ -33,11 +33,13 @@ def refuse(needs: Needs, node: NodeState) -> Misfit | None:
     return None
 
 
-def ask(needs: Needs, node: NodeState, profile: Profile, snapshot: Snapshot) -> Answer:
+def ask(
+    needs: NodeRequirements, node: NodeState, profile: Profile, snapshot: Snapshot
+) -> NodeResult:
     """Filter a node and, if it passes, score it."""
     misfit = refuse(needs, node)
     if misfit is not None:
-        return Answer(misfit)
+        return NodeResult(misfit)
     fit = resources_fit.score(needs, node, profile.scoring)
     balance = balanced_allocation.score(needs, node)
     images = image_locality.score(needs, node, snapshot.image_holders, len(snapshot.nodes))
@@ -46,7 +48,7 @@ def ask(needs: Needs, node: NodeState, profile: Profile, snapshot: Snapshot) -> 
         + profile.weight("NodeResourcesBalancedAllocation") * balance
         + profile.weight("ImageLocality") * images
     )
-    return Answer(
+    return NodeResult(
         None,
         points,
         affinity.preferred(needs, node) if needs.preferred_terms else 0,

@@ -1,14 +1,14 @@
 """NodeUnschedulable plugin: a cordoned node accepts only pods that tolerate its taint."""
 
 from kube_actors.api import UNSCHEDULABLE, Taint, repelled
-from kube_actors.scheduler.cache import Misfit, NodeState
-from kube_actors.scheduler.pods import Needs
+from kube_actors.scheduler.cache import FilterFailure, NodeState
+from kube_actors.scheduler.pods import NodeRequirements
 
 _TAINT = (Taint(UNSCHEDULABLE, "", "NoSchedule"),)
-CORDONED = Misfit("NodeUnschedulable", ("node(s) were unschedulable",))
+CORDONED = FilterFailure("NodeUnschedulable", ("node(s) were unschedulable",))
 
 
-def refuse(needs: Needs, node: NodeState) -> Misfit | None:
+def refuse(needs: NodeRequirements, node: NodeState) -> FilterFailure | None:
     """Reject a cordoned node, unless the pod tolerates the unschedulable taint."""
     if node.info.unschedulable and repelled(needs.tolerations, _TAINT):
         return CORDONED

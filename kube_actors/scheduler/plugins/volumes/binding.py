@@ -10,14 +10,16 @@ from collections.abc import Iterable
 import attrs
 
 from kube_actors.api.storage import NO_PROVISIONER, Claim, smallest
-from kube_actors.scheduler.cache import Misfit, NodeState, Snapshot, Storage
+from kube_actors.scheduler.cache import FilterFailure, NodeState, Snapshot, Storage
 from kube_actors.scheduler.plugins.rule import EachNode, Rule
 from kube_actors.scheduler.pods import PodInfo
 
-UNREACHED = Misfit("VolumeBinding", ("node(s) had volume node affinity conflict",))
-UNFOUND = Misfit("VolumeBinding", ("node(s) didn't find available persistent volumes to bind",))
-FULL = Misfit("VolumeBinding", ("node(s) did not have enough free storage",))
-VANISHED = Misfit(
+UNREACHED = FilterFailure("VolumeBinding", ("node(s) had volume node affinity conflict",))
+UNFOUND = FilterFailure(
+    "VolumeBinding", ("node(s) didn't find available persistent volumes to bind",)
+)
+FULL = FilterFailure("VolumeBinding", ("node(s) did not have enough free storage",))
+VANISHED = FilterFailure(
     "VolumeBinding", ("node(s) unavailable due to one or more pvc(s) bound to non-existent pv(s)",)
 )
 UNBOUND = "pod has unbound immediate PersistentVolumeClaims"
@@ -31,7 +33,7 @@ class VolumeChoice:
     volume: str
 
 
-def obstacle(pod: PodInfo, snapshot: Snapshot) -> Misfit | None:
+def obstacle(pod: PodInfo, snapshot: Snapshot) -> FilterFailure | None:
     """Return the failure if the pod's claims rule out every node."""
     storage, volumes = snapshot.storage, pod.volumes
     for name in volumes.claims:
@@ -56,9 +58,9 @@ def obstacle(pod: PodInfo, snapshot: Snapshot) -> Misfit | None:
                 f"PVC {claim.namespace}/{name} was not created for pod {pod.key} (pod is not owner)"
             )
         if text:
-            return Misfit("VolumeBinding", (text,))
+            return FilterFailure("VolumeBinding", (text,))
     if any(not claim.bound and not _waits(claim, storage) for claim in _claims(pod, storage)):
-        return Misfit("VolumeBinding", (UNBOUND,))
+        return FilterFailure("VolumeBinding", (UNBOUND,))
     return None
 
 
@@ -67,16 +69,16 @@ def rules(pod: PodInfo, snapshot: Snapshot) -> list[Rule]:
     if not pod.volumes.claims:
         return []
 
-    def check(node: NodeState) -> Misfit | None:
+    def check(node: NodeState) -> FilterFailure | None:
         found = choose_volumes(pod, snapshot, node)
-        return found if isinstance(found, Misfit) else None
+        return found if isinstance(found, FilterFailure) else None
 
     return [EachNode(snapshot.slots, check)]
 
 
 def choose_volumes(
     pod: PodInfo, snapshot: Snapshot, node: NodeState
-) -> tuple[VolumeChoice, ...] | Misfit:
+) -> tuple[VolumeChoice, ...] | FilterFailure:
     """Find a volume on this node for every claim that has none yet."""
     storage, info = snapshot.storage, node.info
     chosen: list[VolumeChoice] = []

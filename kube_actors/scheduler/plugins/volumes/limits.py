@@ -2,11 +2,11 @@
 
 from collections import Counter
 
-from kube_actors.scheduler.cache import Misfit, NodeState, Snapshot, Storage
+from kube_actors.scheduler.cache import FilterFailure, NodeState, Snapshot, Storage
 from kube_actors.scheduler.plugins.rule import EachNode, Rule
 from kube_actors.scheduler.pods import PodInfo
 
-FULL = Misfit("NodeVolumeLimits", ("node(s) exceed max volume count",), resolvable=True)
+FULL = FilterFailure("NodeVolumeLimits", ("node(s) exceed max volume count",), resolvable=True)
 
 
 def rules(pod: PodInfo, snapshot: Snapshot) -> list[Rule]:
@@ -14,7 +14,7 @@ def rules(pod: PodInfo, snapshot: Snapshot) -> list[Rule]:
     storage = snapshot.storage
     wanted = _attached(pod, storage) if storage.limits else {}
 
-    def check(node: NodeState) -> Misfit | None:
+    def check(node: NodeState) -> FilterFailure | None:
         limits = storage.limits.get(node.info.name)
         if not limits:
             return None

@@ -1,11 +1,11 @@
 """VolumeRestrictions: some disks and claims are for one pod, or one node, at a time."""
 
-from kube_actors.scheduler.cache import Misfit, NodeState, Snapshot
+from kube_actors.scheduler.cache import FilterFailure, NodeState, Snapshot
 from kube_actors.scheduler.plugins.rule import EachNode, Rule
 from kube_actors.scheduler.pods import PodInfo
 
-TAKEN = Misfit("VolumeRestrictions", ("node(s) had no available disk",), resolvable=True)
-ONE_POD = Misfit(
+TAKEN = FilterFailure("VolumeRestrictions", ("node(s) had no available disk",), resolvable=True)
+ONE_POD = FilterFailure(
     "VolumeRestrictions",
     (
         "node has pod using PersistentVolumeClaim with the same name and ReadWriteOncePod access"
@@ -31,7 +31,7 @@ def rules(pod: PodInfo, snapshot: Snapshot) -> list[Rule]:
         )
     disks = pod.volumes.disks
 
-    def check(node: NodeState) -> Misfit | None:
+    def check(node: NodeState) -> FilterFailure | None:
         for other in node.mounting.values():
             if any(disk.conflicts(theirs) for disk in disks for theirs in other.volumes.disks):
                 return TAKEN

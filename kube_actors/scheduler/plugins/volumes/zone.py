@@ -1,10 +1,10 @@
 """VolumeZone: a volume whose labels name zones or regions is mounted by nodes in them only."""
 
-from kube_actors.scheduler.cache import Misfit, NodeState, Snapshot
+from kube_actors.scheduler.cache import FilterFailure, NodeState, Snapshot
 from kube_actors.scheduler.plugins.rule import EachNode, Rule
 from kube_actors.scheduler.pods import PodInfo
 
-ELSEWHERE = Misfit("VolumeZone", ("node(s) had no available volume zone",))
+ELSEWHERE = FilterFailure("VolumeZone", ("node(s) had no available volume zone",))
 # The old names of the labels, and those that nodes have today.
 LABELS = {
     "failure-domain.beta.kubernetes.io/zone": "topology.kubernetes.io/zone",
@@ -27,7 +27,7 @@ def rules(pod: PodInfo, snapshot: Snapshot) -> list[Rule]:
                 (key, volume.labels[key].split("__")) for key in LABELS if key in volume.labels
             ]
 
-    def check(node: NodeState) -> Misfit | None:
+    def check(node: NodeState) -> FilterFailure | None:
         labels = node.info.labels
         if not any(key in labels for key in LABELS):
             return None

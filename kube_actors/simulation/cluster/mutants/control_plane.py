@@ -211,7 +211,7 @@ def rebuilt_under_its_number(patch: Patch) -> None:
         return old
 
     patch.setattr(rebuild, "_replace", replace)
-    patch.setattr(upkeep.Upkeep, "_introduce", lambda self: None)
+    patch.setattr(upkeep.Maintenance, "_introduce", lambda self: None)
 
 
 def blocks_forgotten(patch: Patch) -> None:

@@ -17,7 +17,7 @@ upkeep = inside("kube_actors.store.member.maintenance")
 
 def begins_after_a_while(patch: Patch) -> None:
     """Whoever heard nothing within an election timeout takes itself for a founder."""
-    patient = greetings.Greetings.end_founding
+    patient = greetings.PeerHandshakes.end_founding
 
     def impatient(self: Any) -> None:
         own = self._incarnation
@@ -29,7 +29,7 @@ def begins_after_a_while(patch: Patch) -> None:
     def unless_begun(self: Any, known: int) -> bool:
         return known not in (0, self.number) and not self.begun
 
-    patch.setattr(greetings.Greetings, "end_founding", impatient)
+    patch.setattr(greetings.PeerHandshakes, "end_founding", impatient)
     patch.setattr(incarnation.Incarnation, "knows_otherwise", unless_begun)
     patch.setattr(greetings, "is_restored", lambda *_: False)
 
@@ -60,4 +60,4 @@ def rebuilt_under_its_number(patch: Patch) -> None:
         return old
 
     patch.setattr(rebuild, "_replace", replace)
-    patch.setattr(upkeep.Upkeep, "_introduce", lambda self: None)
+    patch.setattr(upkeep.Maintenance, "_introduce", lambda self: None)

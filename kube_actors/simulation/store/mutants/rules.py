@@ -87,7 +87,7 @@ def reads_what_is_compacted(patch: Patch) -> None:
 
 def leases_measured_from_the_past(patch: Patch) -> None:
     """A new leader gives leases what was left of them, less what it guesses has passed."""
-    real = keeper.LeaseKeeper.begin
+    real = keeper.Lessor.begin
 
     def begin(self: Any) -> None:
         begun = self._begun
@@ -96,7 +96,7 @@ def leases_measured_from_the_past(patch: Patch) -> None:
             for lease in self._leases().all():
                 self._expiry.renew(lease.id, 0.3 * lease.ttl_s, self._now_s())
 
-    patch.setattr(keeper.LeaseKeeper, "begin", begin)
+    patch.setattr(keeper.Lessor, "begin", begin)
 
 
 def renewal_forgets_the_checkpoint(patch: Patch) -> None:
@@ -111,7 +111,7 @@ def renewal_forgets_the_checkpoint(patch: Patch) -> None:
         ttl_s = self._leases().get(request.id).ttl_s
         delivery.reply(keeper.LeaseState(request.id, ttl_s, ttl_s))
 
-    patch.setattr(keeper.LeaseKeeper, "keep_alive", keep_alive)
+    patch.setattr(keeper.Lessor, "keep_alive", keep_alive)
 
 
 def nobody_inherits_leases(patch: Patch) -> None:
@@ -120,7 +120,7 @@ def nobody_inherits_leases(patch: Patch) -> None:
     def begin(self: Any) -> None:
         self._begun = True
 
-    patch.setattr(keeper.LeaseKeeper, "begin", begin)
+    patch.setattr(keeper.Lessor, "begin", begin)
 
 
 def lease_leaves_its_keys(patch: Patch) -> None:
@@ -140,10 +140,10 @@ def never_full(patch: Patch) -> None:
 
 def removes_segments_early(patch: Patch) -> None:
     """A snapshot removes every file of the log but the last, whichever entries they hold."""
-    real = log_files.LogFiles.mark_snapshot
+    real = log_files.WriteAheadLog.mark_snapshot
 
     def mark_snapshot(self: Any, mark: Any) -> None:
         self._segments = [evolve(segment, last_index=0) for segment in self._segments]
         real(self, mark)
 
-    patch.setattr(log_files.LogFiles, "mark_snapshot", mark_snapshot)
+    patch.setattr(log_files.WriteAheadLog, "mark_snapshot", mark_snapshot)

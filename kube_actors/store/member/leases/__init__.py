@@ -1,9 +1,9 @@
 """Lease expiry (etcd's lessor): the leader tracks lease deadlines and proposes revocations.
 
-A member uses ``LeaseKeeper``; the deadline heap ``Expiry`` is internal to it. The leases themselves
+A member uses ``Lessor``; the deadline heap ``Expiry`` is internal to it. The leases themselves
 are part of the replicated state.
 """
 
-from kube_actors.store.member.leases.lessor import LeaseKeeper
+from kube_actors.store.member.leases.lessor import Lessor
 
-__all__ = ["LeaseKeeper"]
+__all__ = ["Lessor"]

@@ -34,7 +34,7 @@ CHECKPOINT_LEASES = 1000
 """How many leases one checkpoint describes."""
 
 
-class LeaseKeeper:
+class Lessor:
     """Expires leases while this member is the leader. ``leases`` returns the current leases."""
 
     def __init__(

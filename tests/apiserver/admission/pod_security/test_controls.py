@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from kube_actors.apiserver.admission.pod_security.policy import LATEST, Demand, policy_of
+from kube_actors.apiserver.admission.pod_security.policy import LATEST, LevelVersion, policy_of
 from kube_actors.apiserver.admission.pod_security.table import findings
 
 SAFE = {
@@ -16,7 +16,7 @@ SAFE = {
 
 
 def told(level: str, minor: int, spec: dict[str, Any], notes: dict[str, str] | None = None) -> str:
-    found = findings(Demand(level, minor), {"name": "p", "annotations": notes or {}}, spec)
+    found = findings(LevelVersion(level, minor), {"name": "p", "annotations": notes or {}}, spec)
     return ", ".join(map(str, found))
 
 
@@ -146,7 +146,7 @@ def test_a_version_has_the_controls_of_its_time() -> None:
 
 def test_labels_that_say_nothing_demand_the_most_and_warn_of_nothing() -> None:
     prefix = "pod-security.kubernetes.io"
-    assert policy_of({"a": "b"}).enforce == Demand()
+    assert policy_of({"a": "b"}).enforce == LevelVersion()
     policy = policy_of({f"{prefix}/enforce": "baseline", f"{prefix}/enforce-version": "v1.20"})
     assert str(policy.enforce) == str(policy.warn) == "baseline:v1.20"
     assert str(policy.audit) == "privileged:latest"

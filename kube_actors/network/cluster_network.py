@@ -26,7 +26,7 @@ _BATCH_CHARACTERS = 10_000
 """Unprivileged netlink messages are limited to 208 kB, and a rule grows tenfold when encoded."""
 
 
-class Fabric:
+class ClusterNetwork:
     """The router namespace between the nodes, and the owner of all the cluster's namespaces.
 
     Namespaces are identified by numbers; the router's is ``number``, and its IP is ``address``.

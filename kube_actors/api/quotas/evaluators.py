@@ -23,7 +23,7 @@ _ALL_DEVICES = Quantity.of(32)
 
 
 @frozen
-class Meter:
+class QuotaEvaluator:
     """The quota evaluator of one resource.
 
     ``covers`` checks whether a limit name applies, ``usage`` measures an object (at a unix time in
@@ -48,7 +48,7 @@ def is_counted(kind: Kind) -> bool:
 
 
 @lru_cache(maxsize=4096)
-def meter(group_resource: str) -> Meter:
+def meter(group_resource: str) -> QuotaEvaluator:
     """Return the meter of a resource, as ``pods`` or ``deployments.apps``."""
     found = _SPECIAL.get(group_resource)
     if found is not None:
@@ -57,7 +57,7 @@ def meter(group_resource: str) -> Meter:
     if group_resource in _ALIASES:
         names.append(group_resource)
     counted = dict.fromkeys(names, ONE)
-    return Meter(counted.__contains__, lambda _obj, _now_s: counted, plain=True)
+    return QuotaEvaluator(counted.__contains__, lambda _obj, _now_s: counted, plain=True)
 
 
 def resource_limited(name: str) -> str:
@@ -141,13 +141,13 @@ def _main(_new: Object, _old: Object, subresource: str) -> bool:
     return not subresource
 
 
-_SPECIAL: dict[str, Meter] = {
-    "pods": Meter(pods.covers, pods.usage, pods.in_scope, pods.missing, _pod_raised),
-    "services": Meter(_SERVICES.__contains__, _service_usage, raised=_main),
-    "persistentvolumeclaims": Meter(
+_SPECIAL: dict[str, QuotaEvaluator] = {
+    "pods": QuotaEvaluator(pods.covers, pods.usage, pods.in_scope, pods.missing, _pod_raised),
+    "services": QuotaEvaluator(_SERVICES.__contains__, _service_usage, raised=_main),
+    "persistentvolumeclaims": QuotaEvaluator(
         _covers_claims, _claim_usage, _claim_in_scope, raised=_main_or_status
     ),
-    "resourceclaims.resource.k8s.io": Meter(
+    "resourceclaims.resource.k8s.io": QuotaEvaluator(
         lambda name: name == "count/resourceclaims.resource.k8s.io" or name.endswith(_DEVICES),
         _devices_usage,
         raised=_main,

@@ -16,7 +16,7 @@ _STATUS_FIELDS = ("status", "message", "reason", "details")
 _UNTOLD = ("message", "details")
 
 
-class Trail:
+class AuditEventBuilder:
     """The audit event of one request.
 
     With ``secretive``, the message and details of a response's Status are not logged: they may

@@ -9,7 +9,7 @@ from functools import partial
 from typing import Any
 
 from kube_actors.api.kinds import Definition, Object
-from kube_actors.api.patterns import MalformedPattern, TooMuchWork, compile_pattern
+from kube_actors.api.patterns import MalformedPattern, RegexTooExpensive, compile_pattern
 from kube_actors.api.validation.custom.formats import INT64, has_format, in_range, known_format
 
 Schema = Mapping[str, Any]
@@ -26,7 +26,7 @@ def obviously_valid(definition: Definition, obj: Object) -> bool:
         fits = definition.derived["valid"] = _fits(definition.tree)
     try:
         return fits(obj)
-    except TooMuchWork:
+    except RegexTooExpensive:
         return False
 
 

@@ -41,7 +41,7 @@ def _values(data: bytes) -> int:
     return len(data) - len(data.translate(None, _MARKS))
 
 
-class SideThread:
+class WorkerThread:
     """An apiserver's worker thread; create it in the event loop's thread. Jobs run one at
     a time.
     """
