@@ -6,6 +6,7 @@ from functools import wraps
 from typing import Any, TypeVar, cast
 
 F = TypeVar("F", bound=Callable[..., Any])
+C = TypeVar("C", bound=type)
 
 
 def old_names(package: str) -> Callable[[str], Any]:
@@ -41,16 +42,40 @@ class OldAttribute:
         return old_attribute(instance, self._member)
 
 
+class WritableOldAttribute(OldAttribute):
+    """An old attribute that callers also assign to."""
+
+    def __set__(self, instance: object, value: Any) -> None:
+        from kube_actors._compat import set_old_attribute
+
+        set_old_attribute(instance, self._member, value)
+
+
 def accepts_old_keywords(function: F) -> F:
     """Let a function take its parameters under their old names too."""
+    return _translate_keywords(function, old_wins=False)
+
+
+def accepts_old_fields(cls: C) -> C:
+    """Let an attrs class take its fields under their old names too.
+
+    If both names are given the old one wins, because ``attrs.evolve`` adds the current value under
+    the new name.
+    """
+    type.__setattr__(cls, "__init__", _translate_keywords(vars(cls)["__init__"], old_wins=True))
+    return cls
+
+
+def _translate_keywords(function: F, *, old_wins: bool) -> F:
     signature = inspect.signature(function)
+    current = frozenset(signature.parameters)
 
     @wraps(function)
     def call(*args: Any, **keywords: Any) -> Any:
-        if not keywords.keys() <= signature.parameters.keys():
+        if not current.issuperset(keywords):
             from kube_actors._compat import old_keywords
 
-            keywords = old_keywords(function.__qualname__, keywords)
+            keywords = old_keywords(function.__qualname__, keywords, old_wins=old_wins)
         return function(*args, **keywords)
 
     old = inspect.Parameter("old_keywords", inspect.Parameter.VAR_KEYWORD)

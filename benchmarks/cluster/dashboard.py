@@ -22,13 +22,15 @@ SPEC = {"schedulerName": "nobody", "containers": [{"name": "c", "image": "i"}]}
 async def measure(pods: int, rounds: int) -> list[Row]:
     async with (
         Cluster(1, 10, runtime="simulated", listen=None) as cluster,
-        httpx.AsyncClient(transport=httpx.ASGITransport(cluster.page), base_url="http://x") as http,
+        httpx.AsyncClient(
+            transport=httpx.ASGITransport(cluster.dashboard), base_url="http://x"
+        ) as http,
     ):
 
         async def ask(what: str, **body: Any) -> Any:
             return (await http.post(what, json=body)).raise_for_status().json()
 
-        http.headers["authorization"] = f"Bearer {cluster.page.token}"
+        http.headers["authorization"] = f"Bearer {cluster.dashboard.token}"
         await cluster.wait_for("serviceaccount/default", "create")
         for number in range(pods):
             metadata = {"name": f"p{number}"}

@@ -5,7 +5,7 @@ Nothing imports this package until a program asks for an old name through one of
 code by strings, so that an old name loads only the package it belongs to.
 """
 
-from kube_actors._compat.lookup import old_attribute, old_keywords, old_name
+from kube_actors._compat.lookup import old_attribute, old_keywords, old_name, set_old_attribute
 from kube_actors._compat.modules import old_module
 
-__all__ = ["old_attribute", "old_keywords", "old_module", "old_name"]
+__all__ = ["old_attribute", "old_keywords", "old_module", "old_name", "set_old_attribute"]

@@ -27,14 +27,23 @@ def old_attribute(instance: object, member: str) -> Any:
     return attrgetter(target)(instance)
 
 
-def old_keywords(function: str, keywords: dict[str, Any]) -> dict[str, Any]:
+def set_old_attribute(instance: object, member: str, value: Any) -> None:
+    """Assign to the attribute that replaced the old ``Class.attribute``."""
+    setattr(instance, ATTRIBUTES[member], value)
+
+
+def old_keywords(
+    function: str, keywords: dict[str, Any], *, old_wins: bool = False
+) -> dict[str, Any]:
     """Translate the old keyword arguments of ``function``; others pass unchanged.
 
     Raises:
-        TypeError: An argument was given under both of its names.
+        TypeError: An argument was given under both of its names, and not ``old_wins``.
     """
     renamed = KEYWORDS[function]
     for old, new in renamed.items():
         if old in keywords and new in keywords:
-            raise TypeError(f"{function}() got both {new!r} and its old name {old!r}")
+            if not old_wins:
+                raise TypeError(f"{function}() got both {new!r} and its old name {old!r}")
+            keywords = {**keywords, new: keywords[old]}
     return {renamed.get(name, name): value for name, value in keywords.items()}

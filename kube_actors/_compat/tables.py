@@ -40,16 +40,33 @@ ATTRIBUTES: Final = {
     "ActorSystem.inhabit": "run_incarnation",
     "ActorSystem.supervisor_of": "kube_actors._compat.actor:supervisor_of",
     "ActorSystem.supervisors": "kube_actors._compat.actor:supervisors",
+    "Child.rests": "passivates",
+    "Client.hurried": "with_timeouts",
+    "Cluster.page": "dashboard",
+    "Cluster.troubles": "disk_errors",
+    "FailoverTransport.hurried": "with_timeouts",
+    "FailoverTransport.patience_s": "retry_s",
+    "RaftConfig.tell_commits": "broadcast_commits",
     "StreamWriter.sent": "_flow.sent",
     "Supervisor.system": "_runtime",
+    "Verbs.door": "transport",
 }
 """Members of classes: today's attribute path, or a target that is a method or a property. The hook
 is ``OldAttribute``."""
 
 KEYWORDS: Final = {
+    "Child.__init__": {"rests": "passivates"},
+    "Client.__init__": {"door": "transport"},
+    "Client.with_timeouts": {"patience_s": "retry_s"},
+    "FailoverTransport.__init__": {"patience_s": "retry_s"},
+    "FailoverTransport.with_timeouts": {"patience_s": "retry_s"},
+    "PodStream.__init__": {"door": "transport"},
+    "RaftConfig.__init__": {"tell_commits": "broadcast_commits"},
     "Supervisor.__init__": {"system": "runtime"},
+    "Verbs.__init__": {"door": "transport"},
+    "Watch.__init__": {"door": "transport"},
 }
-"""Renamed parameters. The hook is ``accepts_old_keywords``."""
+"""Renamed parameters. The hook is ``accepts_old_keywords`` or ``accepts_old_fields``."""
 
 MODULES: Final = {
     "kube_actors.actor.life": "kube_actors.actor.supervision",

@@ -69,7 +69,7 @@ def _quota(command: Any) -> Any:
     )(command)
 
 
-def _etcd_door(command: Any) -> Any:
+def _etcd_listener(command: Any) -> Any:
     """Add the options of the etcd endpoint: its address and who may connect."""
     options = [
         click.option(
@@ -251,8 +251,10 @@ def _runtime(command: Any) -> Any:
 )
 @click.option("--quick", is_flag=True, help="Detect failures in seconds instead of minutes.")
 @click.option("--dns/--no-dns", default=True, help="Serve cluster DNS [default: on].")
-@click.option("--page", is_flag=True, help="Serve the dashboard on loopback and print its URL.")
-@_etcd_door
+@click.option(
+    "--dashboard", "--page", is_flag=True, help="Serve the dashboard on loopback and print its URL."
+)
+@_etcd_listener
 @click.option(
     "--store",
     metavar="etcd=URL[,URL]",
@@ -344,7 +346,7 @@ def _joining(command: Any) -> Any:
     type=click.Path(dir_okay=False, path_type=Path),
     help="Where to write the kubeconfig [default: DATA_DIR/kubeconfig].",
 )
-@_etcd_door
+@_etcd_listener
 @_quota
 @_api
 @click.option(

@@ -101,9 +101,9 @@ async def _up(options: dict[str, Any]) -> None:
             if listen:
                 directory = kubeconfig.parent / "etcd"
                 lines = await stack.enter_async_context(serve_cluster(cluster, listen, directory))
-            if options["page"]:
-                lines.append(await stack.enter_async_context(_page(cluster)))
-            _greet(cluster, path, lines, options["store"])
+            if options["dashboard"]:
+                lines.append(await stack.enter_async_context(_serve_dashboard(cluster)))
+            _print_banner(cluster, path, lines, options["store"])
             for manifest in manifests:
                 await _apply(cluster, manifest)
             await anyio.sleep_forever()
@@ -111,12 +111,12 @@ async def _up(options: dict[str, Any]) -> None:
 
 
 @asynccontextmanager
-async def _page(cluster: Cluster) -> AsyncIterator[str]:
+async def _serve_dashboard(cluster: Cluster) -> AsyncIterator[str]:
     listener = await anyio.create_tcp_listener(local_host="127.0.0.1")
     async with listener, anyio.create_task_group() as tasks:
-        tasks.start_soon(serve, cluster.page, listener)
+        tasks.start_soon(serve, cluster.dashboard, listener)
         port = listener.extra(SocketAttribute.local_port)
-        yield f"the page: http://127.0.0.1:{port}/#{cluster.page.token}"
+        yield f"dashboard: http://127.0.0.1:{port}/#{cluster.dashboard.token}"
         tasks.cancel_scope.cancel()
 
 
@@ -140,7 +140,7 @@ async def _apply(cluster: Cluster, manifest: list[Any]) -> None:
         echo(f"applied {each['kind'].lower()}/{each['metadata']['name']}")
 
 
-def _greet(cluster: Cluster, path: Path, lines: list[str], store: str | None) -> None:
+def _print_banner(cluster: Cluster, path: Path, lines: list[str], store: str | None) -> None:
     config = cluster.config
     where = f"kept in {config.data_dir}" if config.data_dir else "in memory, gone when this ends"
     if store:
@@ -151,8 +151,8 @@ def _greet(cluster: Cluster, path: Path, lines: list[str], store: str | None) ->
     echo(f"the store is {where}")
     if config.masters == 1:
         echo("one master: the cluster cannot survive its failure")
-    for trouble in cluster.troubles:
-        echo(f"DEGRADED: {trouble}")
+    for error in cluster.disk_errors:
+        echo(f"DEGRADED: {error}")
     echo("")
     echo(f"  export KUBECONFIG={shlex.quote(os.path.abspath(path))}")
     for line in lines:

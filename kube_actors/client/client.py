@@ -6,6 +6,7 @@ It adds pod subresources, ``apply`` and ``wait_for`` to the basic verbs. See ``V
 from collections.abc import Sequence
 from pathlib import Path
 
+from kube_actors._compat_hooks import OldAttribute, accepts_old_keywords
 from kube_actors.actor import Actor, Address, Metrics
 from kube_actors.api import BUILTIN, Kind, Kinds, Object
 from kube_actors.client.apply import apply_all
@@ -31,11 +32,14 @@ class Client(Verbs, PodStreaming):
         user: The user to act as.
         groups: The user's groups.
         kinds: The kinds known without discovery.
-        door: A transport to use instead of one built from the other arguments.
+        transport: A transport to use instead of one built from the other arguments.
         metrics: Where requests are counted.
         namespace: Used when neither the call nor the object specifies a namespace.
     """
 
+    hurried = OldAttribute()
+
+    @accepts_old_keywords
     def __init__(
         self,
         actor: Actor,
@@ -44,35 +48,46 @@ class Client(Verbs, PodStreaming):
         user: str = "system:admin",
         groups: Sequence[str] = ("system:masters",),
         kinds: Kinds = BUILTIN,
-        door: FailoverTransport | None = None,
+        transport: FailoverTransport | None = None,
         metrics: Metrics | None = None,
         namespace: str = "default",
     ) -> None:
         addresses = tuple(Address(each) for each in apiservers)
-        door = door or FailoverTransport(actor, addresses, user, tuple(groups), metrics=metrics)
-        super().__init__(door, kinds, namespace)
+        transport = transport or FailoverTransport(
+            actor, addresses, user, tuple(groups), metrics=metrics
+        )
+        super().__init__(transport, kinds, namespace)
 
     @property
     def _api(self) -> Verbs:
         return self
 
-    def hurried(self, *, attempt_s: float, patience_s: float = 0.0) -> "Client":
+    @accepts_old_keywords
+    def with_timeouts(self, *, attempt_s: float, retry_s: float = 0.0) -> "Client":
         """Return a copy of this client with shorter timeouts, for callers that must fail fast.
 
         Args:
             attempt_s: Timeout of each attempt.
-            patience_s: How long to keep retrying when no server accepts the request.
+            retry_s: How long to keep retrying when no server accepts the request.
         """
-        door = self.door.hurried(attempt_s=attempt_s, patience_s=patience_s)
+        transport = self.transport.with_timeouts(attempt_s=attempt_s, retry_s=retry_s)
         return Client(
-            self.actor, door.apiservers, kinds=self.kinds, door=door, namespace=self.namespace
+            self.actor,
+            transport.apiservers,
+            kinds=self.kinds,
+            transport=transport,
+            namespace=self.namespace,
         )
 
     def acting_as(self, user: str, groups: Sequence[str]) -> "Client":
         """Return a copy of this client that acts as ``user`` in ``groups``."""
-        door = self.door.acting_as(user, groups)
+        transport = self.transport.acting_as(user, groups)
         return Client(
-            self.actor, door.apiservers, kinds=self.kinds, door=door, namespace=self.namespace
+            self.actor,
+            transport.apiservers,
+            kinds=self.kinds,
+            transport=transport,
+            namespace=self.namespace,
         )
 
     async def bind(self, namespace: str, pod: str, node: str, *, uid: str = "") -> Object:

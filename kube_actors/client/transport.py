@@ -12,6 +12,7 @@ from functools import lru_cache
 import anyio
 import orjson
 
+from kube_actors._compat_hooks import OldAttribute, WritableOldAttribute, accepts_old_keywords
 from kube_actors.actor import (
     Actor,
     ActorCrashed,
@@ -47,11 +48,15 @@ def status_of(response: ApiResponse) -> StatusError:
 class FailoverTransport:
     """One actor's transport to the API servers.
 
-    ``attempt_s`` is the timeout of one read attempt, ``write_s`` that of a write. ``patience_s`` is
+    ``attempt_s`` is the timeout of one read attempt, ``write_s`` that of a write. ``retry_s`` is
     how long to retry when no server accepts the request. Requests are counted in ``metrics``, which
     must include ``MEANINGS``.
     """
 
+    hurried = OldAttribute()
+    patience_s = WritableOldAttribute()
+
+    @accepts_old_keywords
     def __init__(
         self,
         actor: Actor,
@@ -61,7 +66,7 @@ class FailoverTransport:
         *,
         attempt_s: float = 10.0,
         write_s: float = 30.0,
-        patience_s: float = 5.0,
+        retry_s: float = 5.0,
         metrics: Metrics | None = None,
     ) -> None:
         self.actor = actor
@@ -69,7 +74,7 @@ class FailoverTransport:
         self.groups = tuple(groups)
         self.attempt_s = attempt_s
         self.write_s = write_s
-        self.patience_s = patience_s
+        self.retry_s = retry_s
         self._metrics = metrics
         self._servers = ServerSelector(apiservers, actor.address if actor else "")
 
@@ -94,7 +99,8 @@ class FailoverTransport:
             doubt_s = GONE_S
         self._servers.avoid(apiserver, self.actor.clock.monotonic(), doubt_s)
 
-    def hurried(self, *, attempt_s: float, patience_s: float) -> "FailoverTransport":
+    @accepts_old_keywords
+    def with_timeouts(self, *, attempt_s: float, retry_s: float) -> "FailoverTransport":
         """Return a transport to the same servers with other timeouts, to fail fast."""
         return FailoverTransport(
             self.actor,
@@ -103,15 +109,15 @@ class FailoverTransport:
             self.groups,
             attempt_s=attempt_s,
             write_s=attempt_s,
-            patience_s=patience_s,
+            retry_s=retry_s,
             metrics=self._metrics,
         )
 
     def acting_as(self, user: str, groups: Sequence[str]) -> "FailoverTransport":
         """Return a copy for another user; both share what they learn about server health."""
-        door = copy.copy(self)
-        door.user, door.groups = user, tuple(groups)
-        return door
+        transport = copy.copy(self)
+        transport.user, transport.groups = user, tuple(groups)
+        return transport
 
     def signed(self, request: ApiRequest) -> ApiRequest:
         """Return the request with this transport's user, unless it already has one."""
@@ -132,13 +138,13 @@ class FailoverTransport:
     async def request(self, request: ApiRequest) -> ApiResponse:
         """Send a request. A 503 or an overload 429 is returned only if no server does better.
 
-        Raises ``ActorError`` if no server is reachable within ``patience_s``, or if a write's
+        Raises ``ActorError`` if no server is reachable within ``retry_s``, or if a write's
         outcome is unknown.
         """
         request = self.signed(request)
         clock = self.actor.clock
         backoff: Backoff | None = None
-        give_up_s = clock.monotonic() + self.patience_s
+        give_up_s = clock.monotonic() + self.retry_s
         while True:
             refusal: ApiResponse | None = None
             failure: ActorError | None = None

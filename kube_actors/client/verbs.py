@@ -9,6 +9,7 @@ from typing import Any, Literal
 
 import orjson
 
+from kube_actors._compat_hooks import WritableOldAttribute, accepts_old_keywords
 from kube_actors.actor import Actor, Blob
 from kube_actors.api import Kind, Kinds, Object, UnknownKind
 from kube_actors.api.manifest import dump_json
@@ -43,15 +44,20 @@ def query_of(**options: str | int | bool | None) -> Query:
 class Verbs:
     """The API verbs for one user over one transport. Discovery extends ``kinds``."""
 
-    def __init__(self, door: FailoverTransport, kinds: Kinds, namespace: str = "default") -> None:
+    door = WritableOldAttribute()
+
+    @accepts_old_keywords
+    def __init__(
+        self, transport: FailoverTransport, kinds: Kinds, namespace: str = "default"
+    ) -> None:
         self.namespace = namespace
-        self.door = door
+        self.transport = transport
         self.kinds = kinds
 
     @property
     def actor(self) -> Actor:
         """The actor that sends the requests and whose random source sets retry delays."""
-        return self.door.actor
+        return self.transport.actor
 
     async def kind(self, kind: Kind | str) -> Kind:
         """Find a kind, asking the server for custom ones; raises ``UnknownKind``."""
@@ -105,10 +111,10 @@ class Verbs:
         """Send any request; the response may be a failure. Raises ``ActorError``."""
         if not isinstance(request, ApiRequest):
             raise TypeError(f"raw takes an ApiRequest('GET', '/api/v1/…'), not {request!r}")
-        return await self.door.request(request)
+        return await self.transport.request(request)
 
     async def _call(self, request: ApiRequest) -> Any:
-        response = await self.door.request(request)
+        response = await self.transport.request(request)
         if response.status >= 300:
             raise status_of(response)
         return orjson.loads(response.body)
@@ -402,7 +408,7 @@ class Verbs:
             timeoutSeconds=timeout_s,
         )
         request = ApiRequest("GET", path_of(found, namespace), query, accept=accept)
-        return Watch(self.door, request, credit=credit)
+        return Watch(self.transport, request, credit=credit)
 
 
 def _writing(dry_run: bool, validation: FieldValidation) -> Query:

@@ -9,6 +9,7 @@ from types import TracebackType
 
 import orjson
 
+from kube_actors._compat_hooks import accepts_old_keywords
 from kube_actors.actor import ActorError
 from kube_actors.api import from_status
 from kube_actors.client.messages import ApiRefused, ApiRequest, WatchBatch, WatchEvent
@@ -24,10 +25,15 @@ class Watch:
     event, and ``ActorError`` when the server is gone.
     """
 
-    def __init__(self, door: FailoverTransport, request: ApiRequest, *, credit: int = 64) -> None:
-        self.apiserver = door.apiserver
-        self._door = door
-        self.stream = door.actor.stream(self.apiserver, door.signed(request), credit=credit)
+    @accepts_old_keywords
+    def __init__(
+        self, transport: FailoverTransport, request: ApiRequest, *, credit: int = 64
+    ) -> None:
+        self.apiserver = transport.apiserver
+        self._transport = transport
+        self.stream = transport.actor.stream(
+            self.apiserver, transport.signed(request), credit=credit
+        )
         self._events: Iterator[WatchEvent] = iter(())
 
     async def __aenter__(self) -> "Watch":
@@ -67,10 +73,10 @@ class Watch:
 
     def _translated(self, error: ActorError) -> Exception:
         if not isinstance(error, ApiRefused):
-            self._door.avoid(self.apiserver, error)
+            self._transport.avoid(self.apiserver, error)
             return error
         if error.status in {500, 503, 504}:
-            self._door.avoid(self.apiserver)
+            self._transport.avoid(self.apiserver)
         try:
             return from_status(orjson.loads(error.body), error.status)
         except orjson.JSONDecodeError:

@@ -15,6 +15,7 @@ from typing import Any
 
 import anyio
 
+from kube_actors._compat_hooks import OldAttribute
 from kube_actors.actor import Actor, ActorSystem, Address, Child, Clock, MemoryNetwork, Supervisor
 from kube_actors.actor.loop import HostClock, serving
 from kube_actors.api import with_port
@@ -116,9 +117,12 @@ class Cluster(Lifecycle, ClusterPodStreaming):
     keys: ClusterKeys
     system: ActorSystem
     app: ApiLoadBalancer
-    page: DashboardApp
+    dashboard: DashboardApp
     wiring: PodNetwork
     _files: Path
+
+    page = OldAttribute()
+    troubles = OldAttribute()
 
     def __init__(
         self,
@@ -229,7 +233,7 @@ class Cluster(Lifecycle, ClusterPodStreaming):
         return kubeconfig(self.url, self.keys.authority.certificate_pem, client=self.keys.admin)
 
     @property
-    def troubles(self) -> list[str]:
+    def disk_errors(self) -> list[str]:
         """Messages about the store members that cannot use their disks, with the reasons."""
         return self.faults.troubles
 
@@ -302,7 +306,7 @@ class Cluster(Lifecycle, ClusterPodStreaming):
         async with open_pod_network(self.config, self._seed, api_at) as self.wiring:
             self.keys = self._keys((host, self.wiring.plan.api_address), clock)
             self.app = ApiLoadBalancer(ADMIN_GROUP, self.keys.admin_token, self._debug)
-            self.page = DashboardApp(self.app, self.keys.admin_token)
+            self.dashboard = DashboardApp(self.app, self.keys.admin_token)
             async with (
                 ActorSystem(network, clock, self._seed) as system,
                 Supervisor(system, name="cluster", intensity=RESTARTS_MAX) as root,
@@ -393,7 +397,7 @@ class Cluster(Lifecycle, ClusterPodStreaming):
         node = plan_node(spec, number, self.wiring, self._every("apiserver"), self.config.timings)
         machine = self.faults.machines[node.name] = Machine(node.name)
         run = partial(run_node, system, node, machine, self._files, self.config.images)
-        root.start(Child(node.name, run, rests=True))
+        root.start(Child(node.name, run, passivates=True))
 
     async def rebuild_store(self, master: int) -> int:
         """Discard a master's store data and replicate it again from the other members.

@@ -98,9 +98,9 @@ async def run_node(
             machine.shut_down = partial(actor.spawn, _shut_down, system, plan)
             try:
                 name = plan.spec.name
-                supervisor.start(Child(f"proxy/{name}", partial(_run_proxy, plan), rests=True))
+                supervisor.start(Child(f"proxy/{name}", partial(_run_proxy, plan), passivates=True))
                 kubelet = partial(_run_kubelet, plan, runtime)
-                supervisor.start(Child(f"kubelet/{name}", kubelet, rests=True))
+                supervisor.start(Child(f"kubelet/{name}", kubelet, passivates=True))
                 # A kubelet plans heartbeats, probes and token renewals in wall time. A new one
                 # plans them again and adopts the running containers.
                 restart = partial(supervisor.restart, f"kubelet/{name}")

@@ -53,7 +53,7 @@ class NodeReporter:
         self._config = config
         # An API server that is cut off must not hold a heartbeat until the lease has expired.
         attempt_s = min(10.0, config.lease_renew_s / 2)
-        self._client = client.hurried(attempt_s=attempt_s)
+        self._client = client.with_timeouts(attempt_s=attempt_s)
         self._clock = clock
         self._uid = ""
         self._registered = False

@@ -9,6 +9,8 @@ from typing import Any
 
 from attrs import Attribute, field, frozen
 
+from kube_actors._compat_hooks import OldAttribute, accepts_old_fields
+
 
 def _positive(_: object, attribute: "Attribute[Any]", value: int) -> None:
     if value < 1:
@@ -23,6 +25,7 @@ class ReadOnly(Enum):
     LEASE = "lease"
 
 
+@accepts_old_fields
 @frozen(kw_only=True)
 class RaftConfig:
     """Validated on construction; raises ValueError naming the field.
@@ -32,7 +35,7 @@ class RaftConfig:
     waited for, 0 means ten election timeouts. ``uncommitted_bytes_max`` limits what the leader
     accepts before it commits; one entry always passes. ``forward_proposals``: whether a follower
     passes proposals on to the leader or refuses them. ``step_down_on_removal``: whether a leader
-    that the committed configuration drops or makes a learner stops leading. ``tell_commits``:
+    that the committed configuration drops or makes a learner stops leading. ``broadcast_commits``:
     whether a leader sends every commit at once, in a message of its own if need be; else it goes
     with the next append or heartbeat, unless ``Raft.tell_commit`` is called.
 
@@ -48,7 +51,7 @@ class RaftConfig:
     check_quorum: bool = True
     forward_proposals: bool = True
     step_down_on_removal: bool = True
-    tell_commits: bool = True
+    broadcast_commits: bool = True
     message_bytes_max: int = field(default=1 << 20, validator=_positive)
     inflight_messages_max: int = field(default=256, validator=_positive)
     inflight_bytes_max: int = field(default=64 << 20, validator=_positive)
@@ -58,6 +61,8 @@ class RaftConfig:
     promote_lag_max: int = field(default=1000, validator=_positive)
     read_only: ReadOnly = ReadOnly.SAFE
     lease_drift: int = 1
+
+    tell_commits = OldAttribute()
 
     def __attrs_post_init__(self) -> None:
         if self.heartbeat_ticks >= self.election_ticks:

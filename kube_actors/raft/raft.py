@@ -208,7 +208,7 @@ class Raft:
 
     def tell_commit(self, member: int = 0) -> None:
         """Tell ``member``, or everybody, the commit index now, if this one leads and it is news:
-        for a caller that set ``tell_commits`` to False and knows who waits."""
+        for a caller that set ``broadcast_commits`` to False and knows who waits."""
         replication.tell_commit(self._state, member)
 
     def step_down(self) -> None:

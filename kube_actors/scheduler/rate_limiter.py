@@ -9,9 +9,11 @@ from kube_actors.client import ApiRequest, ApiResponse, Client, FailoverTranspor
 from kube_actors.scheduler.configuration import Rate
 
 
-class _PacedDoor(FailoverTransport):
-    def __init__(self, door: FailoverTransport, rate: Rate, metrics: Metrics) -> None:
-        super().__init__(door.actor, door.apiservers, door.user, door.groups, metrics=metrics)
+class _RateLimitedTransport(FailoverTransport):
+    def __init__(self, transport: FailoverTransport, rate: Rate, metrics: Metrics) -> None:
+        super().__init__(
+            transport.actor, transport.apiservers, transport.user, transport.groups, metrics=metrics
+        )
         self._rate = rate
         self._full_s = -math.inf
 
@@ -26,5 +28,5 @@ def paced(client: Client, rate: Rate | None, metrics: Metrics) -> Client:
     """Return a client for the same user with its own token bucket; ``client`` if no rate."""
     if rate is None:
         return client
-    door = _PacedDoor(client.door, rate, metrics)
-    return Client(client.actor, door.apiservers, door=door)
+    transport = _RateLimitedTransport(client.transport, rate, metrics)
+    return Client(client.actor, transport.apiservers, transport=transport)

@@ -16,12 +16,12 @@ class CrashingTransport(FailoverTransport):
 
     def __init__(
         self,
-        door: FailoverTransport,
+        transport: FailoverTransport,
         writes: int,
         window: tuple[float, float],
         crash: Callable[[], None],
     ) -> None:
-        super().__init__(door.actor, door.apiservers, door.user, door.groups)
+        super().__init__(transport.actor, transport.apiservers, transport.user, transport.groups)
         self._left, self._window = writes, window
         self._crash = crash
 

@@ -42,8 +42,8 @@ async def live(
             with anyio.CancelScope() as life, suppress(StatusError, ActorError):
                 if left and left[0].amount:
                     window = (begun_s + left[0].at_s, begun_s + world.plan.shape.faults_s)
-                    client.door = CrashingTransport(
-                        client.door, int(left[0].amount), window, life.cancel
+                    client.transport = CrashingTransport(
+                        client.transport, int(left[0].amount), window, life.cancel
                     )
                 timed = next((each for each in left if not each.amount), None)
                 life.deadline = begun_s + timed.at_s if timed else life.deadline

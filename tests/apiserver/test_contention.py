@@ -15,7 +15,7 @@ async def test_sixty_patches_of_one_object_on_three_masters_all_land() -> None:
         await cluster.client.apply(shared)
 
         async def add(number: int) -> None:
-            master = cluster.client.door.apiservers[number % 3]
+            master = cluster.client.transport.apiservers[number % 3]
             client = Client(cluster.actor, (master,), user="me", groups=("system:masters",))
             await client.patch("configmaps", "shared", {"data": {f"k{number}": ""}}, "default")
 

@@ -81,15 +81,15 @@ async def test_without_any_api_server_the_client_gives_up_in_bounded_time() -> N
 async def test_a_write_whose_outcome_is_unknown_is_not_repeated() -> None:
     async with open_world() as world, world.system.client("client/a") as actor:
         client = Client(actor, world.apiservers)
-        client.door.write_s = 5
-        first = client.door.apiserver
+        client.transport.write_s = 5
+        first = client.transport.apiserver
         world.supervisor.pause(first)
         with pytest.raises(ActorError) as caught:
             await client.create(config_map("a"))
         assert not isinstance(caught.value, Unreachable)
         assert world.live("configmaps", "default", "a") is None
         # The next request goes elsewhere.
-        assert client.door.apiserver != first
+        assert client.transport.apiserver != first
         await client.create(config_map("a"))
 
 
@@ -98,9 +98,9 @@ async def test_a_read_from_a_server_that_crashes_is_asked_of_another() -> None:
     async with open_world() as world, world.system.client("client/a") as actor:
         client = Client(actor, world.apiservers)
         world.add(config_map("a"))
-        world.supervisor.pause(client.door.apiserver)
+        world.supervisor.pause(client.transport.apiserver)
         async with anyio.create_task_group() as tasks:
-            tasks.start_soon(_kill_soon, world.supervisor.kill, client.door.apiserver)
+            tasks.start_soon(_kill_soon, world.supervisor.kill, client.transport.apiserver)
             assert (await client.get("configmaps", "a"))["metadata"]["name"] == "a"
 
 
@@ -163,7 +163,7 @@ async def test_a_refused_write_stays_refused_when_the_others_are_silent() -> Non
     async with open_world() as world, world.system.client("client/a") as actor:
         client = Client(actor, world.apiservers)
         for address in world.apiservers:
-            if address != client.door.apiserver:
+            if address != client.transport.apiserver:
                 world.supervisor.pause(address)
         world.store.refuse = errors.service_unavailable("1 of 3 store members answers")
         began_s = anyio.current_time()

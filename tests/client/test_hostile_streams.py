@@ -92,7 +92,7 @@ async def test_what_is_for_a_pod_is_not_for_the_server_of_a_kubeconfig(tmp_path:
         # Only who asks through a proxy has a use for a redirect: a watch would seem to have ended.
         moved = ApiRequest("GET", "/api/v1/namespaces/default/pods/proxy/proxy", (("watch", "1"),))
         with pytest.raises(StatusError, match="301"):
-            async with open_api_stream(client.door, moved) as items:
+            async with open_api_stream(client.transport, moved) as items:
                 await anext(items, None)
         for headers, heard in (
             ({"Impersonate-User": "ann"}, None),

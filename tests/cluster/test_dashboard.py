@@ -40,7 +40,7 @@ PATIENCE_S = 120
 @pytest.fixture
 def up(ups: Any, tmp_path: Path) -> Up:
     (tmp_path / "pods.yaml").write_text(PODS)
-    return ups("--runtime", "simulated", "--nodes", "2", "--page", "-f", "pods.yaml").ready()
+    return ups("--runtime", "simulated", "--nodes", "2", "--dashboard", "-f", "pods.yaml").ready()
 
 
 @pytest.mark.skipif(not shutil.which("chromium"), reason="there is no chromium")
@@ -51,7 +51,7 @@ def test_the_page_follows_explains_breaks_and_goes_back(up: Up) -> None:
         page, errors = browser.new_page(viewport={"width": 375, "height": 700}), []
         page.set_default_timeout(PATIENCE_S * 1000)
         page.on("pageerror", lambda error: errors.append(error.message))
-        page.goto(re.findall(r"the page: (\S+)", up.log)[0])
+        page.goto(re.findall(r"dashboard: (\S+)", up.log)[0])
         expect(page.locator(".pod.Running.good")).to_have_count(2)
         page.locator(".pod.Pending").first.click()
         expect(page.locator("#chosen")).to_contain_text("Insufficient cpu")
@@ -120,12 +120,12 @@ def test_trace_tells_of_one_client(up: Up) -> None:
 async def test_its_token_opens_the_page_and_nothing_else(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys.modules["kube_actors.cluster.dashboard.rows"], "_AT_ONCE", 2)
     async with Cluster(1, 3, runtime="simulated", listen=None, seed=1) as cluster:
-        site = Starlette(routes=[Mount("/p", cluster.page), Mount("/k", cluster.app)])
+        site = Starlette(routes=[Mount("/p", cluster.dashboard), Mount("/k", cluster.app)])
         async with httpx.AsyncClient(
             transport=httpx.ASGITransport(site), base_url="http://x"
         ) as http:
             assert [(await http.get(path)).status_code for path in ("/p/", "/p/rows")] == [200, 401]
-            http.headers["authorization"] = f"Bearer {cluster.page.token}"
+            http.headers["authorization"] = f"Bearer {cluster.dashboard.token}"
             secret = {"key": "/registry/core/secrets/default/a"}
             paths = ("/p/history", "/p/store/snapshot", "/k/api", "/k/debug/kube-actors/status")
             assert [(await http.post(path, json=secret)).status_code for path in paths] == [

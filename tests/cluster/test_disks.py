@@ -88,7 +88,7 @@ async def test_a_directory_of_yesterday_is_refused_once_and_named(
         cluster.faults.revive(f"store/{place}")
         await anyio.sleep(30)
         await works(cluster, "much-later")
-        (trouble,) = cluster.troubles
+        (trouble,) = cluster.disk_errors
         assert trouble.startswith(f"store/{place}: store/")
         assert "this disk is older than what it has promised" in trouble
         assert caplog.messages.count(f"{trouble}; this member stays down") == 1

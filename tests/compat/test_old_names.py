@@ -4,12 +4,14 @@ import ssl
 from functools import partial
 
 import anyio
+import attrs
 import pytest
 from click.testing import CliRunner
 
 from kube_actors import Cluster, controllers, etcd, raft, scheduler
 from kube_actors.actor import ActorSystem, Child, MemoryNetwork, State, Supervisor
 from kube_actors.cli import main
+from kube_actors.client import ApiRequest, Client, FailoverTransport, Watch
 from kube_actors.raft.rules import replication
 
 pytestmark = pytest.mark.anyio
@@ -86,3 +88,52 @@ def test_chaos_takes_its_kubeconfig_before_the_verb_too(words, tmp_path):
     )
     assert str(chosen) in result.output
     assert str(other) not in result.output
+
+
+@pytest.mark.parametrize(
+    ("make", "old", "new", "default"),
+    [
+        (partial(raft.RaftConfig, id=1), "tell_commits", "broadcast_commits", True),
+        (partial(Child, "a/1", anyio.sleep), "rests", "passivates", False),
+    ],
+)
+def test_a_renamed_field_is_set_read_and_evolved_under_both_names(make, old, new, default):
+    assert getattr(make(), old) is getattr(make(), new) is default
+    for name in (old, new):
+        changed = make(**{name: not default})
+        assert getattr(changed, old) is getattr(changed, new) is (not default)
+        assert attrs.evolve(make(), **{name: not default}) == changed == attrs.evolve(changed)
+        assert attrs.evolve(changed, **{name: default}) == make()
+    with pytest.raises(TypeError, match="unexpected keyword argument 'unknown'"):
+        make(unknown=1)
+
+
+@pytest.mark.parametrize(
+    ("attribute", "method", "retry"),
+    [("door", "hurried", "patience_s"), ("transport", "with_timeouts", "retry_s")],
+)
+async def test_a_client_takes_its_transport_and_timeouts_under_both_names(attribute, method, retry):
+    async with ActorSystem(MemoryNetwork()) as system, system.client("user") as actor:
+        transport = FailoverTransport(actor, ["apiserver/1"], "me", (), **{retry: 7})
+        client = Client(actor, ["apiserver/1"], **{attribute: transport})
+        assert client.transport is client.door is transport
+        assert transport.retry_s == transport.patience_s == 7
+        assert getattr(client, method)(attempt_s=1, **{retry: 2}).transport.retry_s == 2
+        other = getattr(transport, method)(attempt_s=1, **{retry: 3})
+        setattr(client, attribute, other)
+        assert client.transport.retry_s == 3
+        setattr(other, retry, 4)
+        assert client.door.retry_s == 4
+        watch = Watch(request=ApiRequest("GET", "/api/v1/pods"), **{attribute: other})
+        assert watch.apiserver == "apiserver/1"
+
+
+async def test_a_cluster_has_its_dashboard_and_disk_errors_under_both_names():
+    async with Cluster(1, 0, runtime="simulated", listen=None) as cluster:
+        assert cluster.page is cluster.dashboard
+        assert cluster.troubles == cluster.disk_errors == []
+
+
+@pytest.mark.parametrize("flag", ["--page", "--dashboard"])
+def test_up_takes_the_dashboard_flag_under_both_names(flag):
+    assert main.commands["up"].make_context("up", [flag]).params["dashboard"] is True

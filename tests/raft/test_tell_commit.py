@@ -5,7 +5,7 @@ from tests.raft.raft_group import Group
 
 
 def quiet_group() -> tuple[Group, Raft]:
-    group = Group(3, tell_commits=False)
+    group = Group(3, broadcast_commits=False)
     leader = group.elect(1)
     group.tick(2)
     group.sent.clear()

@@ -128,7 +128,7 @@ class Actor:
     def resting(self) -> WaitQueue:
         """Where the actor's own function, and no task of it, waits: for messages too.
 
-        It takes no task if the ``Child`` ``rests``. Who is woken looks whether it was for him.
+        It takes no task if the ``Child`` ``passivates``. Who is woken looks whether it was for him.
         """
         return self._port.parking
 

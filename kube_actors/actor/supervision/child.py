@@ -5,6 +5,7 @@ from enum import Enum
 
 import attrs
 
+from kube_actors._compat_hooks import OldAttribute, accepts_old_fields
 from kube_actors.actor.messaging import Overflow
 from kube_actors.actor.supervision.actor import Actor
 
@@ -20,12 +21,13 @@ class Restart(Enum):
     TEMPORARY = "temporary"
 
 
+@accepts_old_fields
 @attrs.frozen
 class Child:
     """One actor to run; ``mailbox_max`` counts messages.
 
-    One that ``rests`` has no task while its function waits in ``receive`` or in ``actor.resting``,
-    which it must do with no cancel scope or task group open; see ``resting.py``.
+    With ``passivates``, the actor has no task while it waits in ``receive`` or ``actor.resting``.
+    It must wait there with no cancel scope or task group open; see ``passivation.py``.
     """
 
     address: str
@@ -33,7 +35,9 @@ class Child:
     restart: Restart = Restart.PERMANENT
     mailbox_max: int = attrs.field(default=4096, validator=attrs.validators.ge(1))
     overflow: Overflow = Overflow.REJECT
-    rests: bool = False
+    passivates: bool = False
+
+    rests = OldAttribute()
 
 
 class State(Enum):

@@ -147,7 +147,7 @@ class Supervisor:
             raise RuntimeError(f"supervisor {self.name} is not running")
         if child.address in self._records:
             raise ValueError(f"the address {child.address} is taken")
-        assert child.rests or not isinstance(self._tasks, PassivatedActor)
+        assert child.passivates or not isinstance(self._tasks, PassivatedActor)
         record = ChildRecord(child, self._runtime)
         self._launch(record)
         self._records[child.address] = record
@@ -237,7 +237,7 @@ class Supervisor:
     def _launch(self, record: ChildRecord) -> None:
         assert self._tasks is not None
         record.begin()
-        if record.child.rests:
+        if record.child.passivates:
             home = self._tasks.home if isinstance(self._tasks, PassivatedActor) else self._tasks
             record.live_resting(home, self._exited)
         else:

@@ -68,7 +68,7 @@ class LeaderElector:
     ) -> None:
         self.identity = identity
         self._times = times or ElectionTimes()
-        self._client = client.hurried(attempt_s=self._times.renew_deadline_s / 4)
+        self._client = client.with_timeouts(attempt_s=self._times.renew_deadline_s / 4)
         self._namespace = lease_namespace
         self._name = lease_name
         self._clock = clock

@@ -199,7 +199,7 @@ class Informer(Generic[T]):
         actor = self._client.actor
         backoff = Backoff(lambda: actor.random)
         while True:
-            failed_at = self._client.door.apiserver
+            failed_at = self._client.transport.apiserver
             try:
                 await self._watch_once(backoff, parking)
                 continue
@@ -212,14 +212,14 @@ class Informer(Generic[T]):
                 delay_s = backoff.next_s()
                 if self._synced and isinstance(error, StatusError) and error.code in _UNWATCHABLE:
                     delay_s = max(delay_s, backoff.max_s)
-                moved = self._client.door.apiserver != failed_at
-            if not moved or self._failures % len(self._client.door.apiservers) == 0:
+                moved = self._client.transport.apiserver != failed_at
+            if not moved or self._failures % len(self._client.transport.apiservers) == 0:
                 await anyio.sleep(delay_s)
 
     def _needs_relist(self, error: StatusError) -> bool:
         if any(cause.type == "ResourceVersionTooLarge" for cause in error.causes):
             # One of several servers may lag; the only one has had its store restored.
-            return len(self._client.door.apiservers) == 1
+            return len(self._client.transport.apiservers) == 1
         return error.code == 410 or error.code in _UNWATCHABLE
 
     async def _watch_once(self, backoff: Backoff, parking: WaitQueue | None) -> None:

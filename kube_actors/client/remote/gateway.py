@@ -65,11 +65,11 @@ async def connect(kubeconfig: str | Path | None = None, context: str = "") -> As
         ):
             root.start(Child(_ADDRESS, partial(_serve, transport)))
             # No patience: the transport has made the retries that the server asked for.
-            times = {"attempt_s": _REQUEST_S, "write_s": _REQUEST_S, "patience_s": 0.0}
-            door = FailoverTransport(
+            times = {"attempt_s": _REQUEST_S, "write_s": _REQUEST_S, "retry_s": 0.0}
+            failover = FailoverTransport(
                 actor, (_ADDRESS,), "system:admin", ("system:masters",), metrics=None, **times
             )
-            yield Client(actor, (_ADDRESS,), door=door, namespace=access.config.namespace)
+            yield Client(actor, (_ADDRESS,), transport=failover, namespace=access.config.namespace)
     except ExceptionGroup as group:
         raise only(group) from None
 

@@ -63,7 +63,7 @@ class PodStreaming(ABC):
         """
         query = _log_query(container, previous, timestamps, tail_lines, limit_bytes, since_s)
         request = ApiRequest("GET", _path(namespace, pod, "log"), query, accept="*/*")
-        response = await self._api.door.request(request)
+        response = await self._api.transport.request(request)
         if response.status >= 400:
             raise status_of(response)
         return bytes(response.body).decode(errors="replace")
@@ -91,7 +91,7 @@ class PodStreaming(ABC):
         path = _path(namespace, pod, "log")
         request = ApiRequest("GET", path, (*query, ("follow", "true")), accept="*/*")
         async with (
-            open_api_stream(self._api.door, request) as chunks,
+            open_api_stream(self._api.transport, request) as chunks,
             aclosing(bytes(each.data) async for each in chunks) as pieces,
         ):
             yield pieces
@@ -242,7 +242,7 @@ class PodStreaming(ABC):
             accept="*/*",
             headers=tuple((headers or {}).items()),
         )
-        async with proxied(self._api.door, request) as response:
+        async with proxied(self._api.transport, request) as response:
             yield response
 
     @asynccontextmanager
@@ -343,7 +343,9 @@ class PodStreaming(ABC):
     def _talk(
         self, namespace: str, pod: str, how: str, query: Query
     ) -> AbstractAsyncContextManager[PodStream]:
-        return open_stream(self._api.door, ApiRequest("GET", _path(namespace, pod, how), query))
+        return open_stream(
+            self._api.transport, ApiRequest("GET", _path(namespace, pod, how), query)
+        )
 
 
 def _path(namespace: str, pod: str, subresource: str) -> str:

@@ -45,9 +45,11 @@ class ProxyResponse:
 
 
 @asynccontextmanager
-async def proxied(door: FailoverTransport, request: ApiRequest) -> AsyncIterator[ProxyResponse]:
+async def proxied(
+    transport: FailoverTransport, request: ApiRequest
+) -> AsyncIterator[ProxyResponse]:
     """Send the request once. Raises like ``opened``, and a 503 if the body is truncated."""
-    async with open_api_stream(door, request) as items:
+    async with open_api_stream(transport, request) as items:
         head = await anext(items)
         async with aclosing(bytes(each.data) async for each in items) as pieces:
             yield ProxyResponse(head.status, head.headers, pieces)

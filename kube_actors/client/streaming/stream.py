@@ -9,6 +9,7 @@ import anyio
 import orjson
 from anyio.abc import ByteStream
 
+from kube_actors._compat_hooks import accepts_old_keywords
 from kube_actors.actor import Blob, StreamReader
 from kube_actors.api import errors, from_status
 from kube_actors.client.messages import ApiRefused, ApiRequest, ApiResponse
@@ -31,9 +32,10 @@ class PodStream(ByteStream):
         exit_code: The command's exit code, once it has ended.
     """
 
-    def __init__(self, items: StreamReader, door: FailoverTransport, number: int) -> None:
+    @accepts_old_keywords
+    def __init__(self, items: StreamReader, transport: FailoverTransport, number: int) -> None:
         self._items, self._number = items, number
-        self._open = partial(door.actor.stream, items.target)
+        self._open = partial(transport.actor.stream, items.target)
         self._over = False
         self._rest = b""
         self.source = ""
@@ -98,20 +100,22 @@ def _exit_code(status: dict[str, Any]) -> int:
 
 @asynccontextmanager
 async def open_api_stream(
-    door: FailoverTransport, request: ApiRequest
+    transport: FailoverTransport, request: ApiRequest
 ) -> AsyncIterator[StreamReader]:
     """Open a stream on one server, without retries. Raises ``StatusError``, ``ActorError``."""
     # Find a live server with a read, which is safe to retry and needs no permission.
-    await door.request(ApiRequest("GET", "/version"))
+    await transport.request(ApiRequest("GET", "/version"))
     try:
-        async with door.actor.stream(door.apiserver, door.signed(request)) as items:
+        async with transport.actor.stream(transport.apiserver, transport.signed(request)) as items:
             yield items
     except ApiRefused as refusal:
         raise status_of(ApiResponse(refusal.status, refusal.body)) from None
 
 
 @asynccontextmanager
-async def open_stream(door: FailoverTransport, request: ApiRequest) -> AsyncIterator[PodStream]:
+async def open_stream(
+    transport: FailoverTransport, request: ApiRequest
+) -> AsyncIterator[PodStream]:
     """Open an exec, attach or port-forward session; raises like ``open_api_stream``."""
-    async with open_api_stream(door, request) as items:
-        yield PodStream(items, door, (await anext(items)).number)
+    async with open_api_stream(transport, request) as items:
+        yield PodStream(items, transport, (await anext(items)).number)

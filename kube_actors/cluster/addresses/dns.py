@@ -76,7 +76,7 @@ async def run_cluster_dns(
 
     async def dns(actor: Actor) -> None:
         servers = machine_servers(address) if sockets else ()
-        await run_dns(actor, DnsConfig(sockets, client.door.apiservers, upstreams=servers))
+        await run_dns(actor, DnsConfig(sockets, client.transport.apiservers, upstreams=servers))
 
     root.start(Child(name, dns))
 

@@ -83,9 +83,11 @@ class PodNetwork:
         tasks.start_soon(self._start_dns, root, client)
         if self.plan.real:
             nodes = [each.address for each in self.nodes.values()]
-            balancer = partial(run_load_balancer, apiservers=client.door.apiservers, nodes=nodes)
+            balancer = partial(
+                run_load_balancer, apiservers=client.transport.apiservers, nodes=nodes
+            )
         else:
-            balancer = partial(run_simulated_load_balancer, apiservers=client.door.apiservers)
+            balancer = partial(run_simulated_load_balancer, apiservers=client.transport.apiservers)
         root.start(Child(f"load-balancer{self.suffix}", balancer))
 
     def start(self, tasks: TaskGroup, root: Supervisor, client: Client, faults: Faults) -> None:
@@ -115,7 +117,9 @@ class PodNetwork:
         # Every policy that restricts egress lets DNS through by these.
         dns = Peer(ip_address(self.plan.dns_address), "kube-system", {"k8s-app": "kube-dns"})
         known = partial(run_network_policies, nodes=list(self.nodes.values()), others=(dns,))
-        root.start(Child("network-policies", partial(known, apiservers=client.door.apiservers)))
+        root.start(
+            Child("network-policies", partial(known, apiservers=client.transport.apiservers))
+        )
 
     async def _follow(self, fabric: ClusterNetwork, faults: Faults, actor: Actor) -> None:
         def delay_s(source: str, target: str) -> float:

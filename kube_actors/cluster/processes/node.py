@@ -141,7 +141,7 @@ class NodeProcess:
                     )
                     await run_node(system, known, machine, directory, options.images, actor)
 
-                root.start(Child(plan.name, run, rests=True))
+                root.start(Child(plan.name, run, passivates=True))
                 yield self
 
     def _plan(self) -> NodePlan:

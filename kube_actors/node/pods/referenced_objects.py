@@ -39,7 +39,7 @@ class ReferencedObjects:
     """A kubelet's cache of referenced objects, for runtimes that use files."""
 
     def __init__(self, client: Client, tasks: Tasks, changed: Callable[[str], None]) -> None:
-        self._client = client.hurried(attempt_s=ATTEMPT_S)
+        self._client = client.with_timeouts(attempt_s=ATTEMPT_S)
         self._tasks = tasks
         self._changed = changed
         self.tokens = PodTokens(self._client, tasks, changed)

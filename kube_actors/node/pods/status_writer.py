@@ -25,7 +25,7 @@ class StatusWriter:
     """Pod status writer; calls ``written`` with a pod's UID when a response may change its plan."""
 
     def __init__(self, client: Client, tasks: Tasks, written: Callable[[str], None]) -> None:
-        self._client = client.hurried(attempt_s=ATTEMPT_S)
+        self._client = client.with_timeouts(attempt_s=ATTEMPT_S)
         self._tasks = tasks
         self._written = written
         self._queue: dict[str, PodEntry] = {}

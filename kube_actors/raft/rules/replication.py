@@ -53,7 +53,7 @@ def broadcast_heartbeat(state: RaftState) -> None:
     """Send a heartbeat of the newest read round to every other member."""
     state.heartbeat_elapsed = 0
     me, term, committed, number = state.id, state.term, state.log.committed, state.reads.round
-    lazy = not state.config.tell_commits
+    lazy = not state.config.broadcast_commits
     for member, progress in state.progress.items():
         if member != me:
             # Not beyond what is stored there: it may not have those entries yet.
@@ -68,7 +68,7 @@ def flush(state: RaftState) -> None:
     slices: Slices = {}
     log = state.log
     me, committed, last_index = state.id, log.committed, log.last_index
-    lazy = not state.config.tell_commits
+    lazy = not state.config.broadcast_commits
     for member, progress in state.progress.items():
         if member == me:
             continue
@@ -90,7 +90,7 @@ def _send_append(state: RaftState, member: int, progress: Progress, slices: Slic
     last_index = log.last_index
     committed = log.committed
     told = progress.sent_commit >= committed or progress.sent_commit >= previous
-    if not (told or progress.tell_commit or state.config.tell_commits):
+    if not (told or progress.tell_commit or state.config.broadcast_commits):
         told = True
     if told and previous >= last_index and not progress.must_send:
         return False
@@ -192,7 +192,8 @@ def on_append_reply(state: RaftState, message: AppendReply) -> None:
     if news and index > log.committed:
         maybe_commit(state)
     if progress.next_index <= log.last_index or (
-        progress.sent_commit < log.committed and (state.config.tell_commits or progress.tell_commit)
+        progress.sent_commit < log.committed
+        and (state.config.broadcast_commits or progress.tell_commit)
     ):
         state.dirty = True
     if state.transferee == message.source:

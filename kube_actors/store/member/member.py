@@ -149,7 +149,7 @@ def recovered_raft(actor: Actor, config: MemberConfig, recovered: Recovered) -> 
             election_ticks=config.election_ticks,
             heartbeat_ticks=config.heartbeat_ticks,
             forward_proposals=False,
-            tell_commits=not config.commit_notice_s,
+            broadcast_commits=not config.commit_notice_s,
         ),
         random=actor.random,
         members=config.founders,

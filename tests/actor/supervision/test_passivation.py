@@ -19,12 +19,12 @@ class Machine:
 
     def __init__(self) -> None:
         self.lives = Lives()
-        self.child = Child("machine/1", self._run, rests=True)
+        self.child = Child("machine/1", self._run, passivates=True)
 
     async def _run(self, actor: Actor) -> None:
         try:
             async with Supervisor(actor.runtime, name="in", intensity=1, within=actor) as inner:
-                inner.start(Child("part/1", self._part, rests=True))
+                inner.start(Child("part/1", self._part, passivates=True))
                 await self.lives.run(actor)
         finally:
             self.lives.log.append("off")
@@ -60,7 +60,7 @@ async def test_it_has_a_task_only_while_it_works_and_may_use_scopes_then() -> No
         system.client("client/1") as actor,
     ):
         tasks = len(anyio.get_running_tasks())
-        supervisor.start(Child("echo/1", run_echo, rests=True))
+        supervisor.start(Child("echo/1", run_echo, passivates=True))
         for number in range(3):
             assert await actor.call("echo/1", Ask(number)) == Ask(number)
             await anyio.sleep(1)
@@ -99,7 +99,9 @@ async def test_who_is_cancelled_from_above_at_work_has_not_crashed() -> None:
     with anyio.move_on_after(1):
         async with ActorSystem() as system, Supervisor(system, name="root", intensity=1) as root:
             for number in range(5):
-                root.start(Child(f"busy/{number}", lambda _: anyio.sleep_forever(), rests=True))
+                root.start(
+                    Child(f"busy/{number}", lambda _: anyio.sleep_forever(), passivates=True)
+                )
             with anyio.CancelScope(shield=True):
                 await anyio.sleep(2)
     assert root.statistics().restarts == 0
@@ -108,7 +110,7 @@ async def test_who_is_cancelled_from_above_at_work_has_not_crashed() -> None:
 async def test_killed_before_it_began_it_never_does() -> None:
     lives = Lives()
     async with ActorSystem() as system, Supervisor(system, name="root") as supervisor:
-        supervisor.start(Child("a/1", lives.run, rests=True))
+        supervisor.start(Child("a/1", lives.run, passivates=True))
         supervisor.kill("a/1")
         await anyio.sleep(1)
         assert (lives.take(), state(supervisor, "a/1")) == ("", State.KILLED)
@@ -142,7 +144,7 @@ def test_to_rest_with_a_scope_open_fails_loudly(backend: str) -> None:
 
     async def story() -> None:
         async with ActorSystem() as system, Supervisor(system, name="root") as supervisor:
-            supervisor.start(Child("a/1", careless, rests=True))
+            supervisor.start(Child("a/1", careless, passivates=True))
             await anyio.wait_all_tasks_blocked()
 
     with pytest.raises(RuntimeError, match="ancel scope"):

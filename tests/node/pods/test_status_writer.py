@@ -63,7 +63,7 @@ async def test_a_written_status_is_news_unless_the_pod_runs_on_as_it_says(
     entry = PodEntry("u", "", "p", record_of(pod, Blob(orjson.dumps(pod))), 0.0)
 
     class Api:
-        def hurried(self, attempt_s: float) -> Any:
+        def with_timeouts(self, attempt_s: float) -> Any:
             return self
 
         async def update_status(self, given: Object) -> Any:
@@ -75,7 +75,7 @@ async def test_a_written_status_is_news_unless_the_pod_runs_on_as_it_says(
 
     told: list[str] = []
     async with anyio.create_task_group() as tasks:
-        writer = StatusWriter(Api().hurried(0), tasks, told.append)
+        writer = StatusWriter(Api().with_timeouts(0), tasks, told.append)
         writer.submit(entry, orjson.dumps({"phase": phase}), 1)
     assert told == ["u"] * again
 
@@ -94,7 +94,7 @@ async def test_a_pod_that_is_not_found_is_not_decided_on_again_before_the_view_h
     asked_at: list[float] = []
 
     class Api:
-        def hurried(self, attempt_s: float) -> Any:
+        def with_timeouts(self, attempt_s: float) -> Any:
             return self
 
         async def update_status(self, given: Object) -> Any:
@@ -108,7 +108,7 @@ async def test_a_pod_that_is_not_found_is_not_decided_on_again_before_the_view_h
 
     told: list[str] = []
     async with anyio.create_task_group() as tasks:
-        writer = StatusWriter(Api().hurried(0), tasks, told.append)
+        writer = StatusWriter(Api().with_timeouts(0), tasks, told.append)
         writer.submit(entry, orjson.dumps({"phase": "Running"}), 1)
     assert (told, entry.wanted) == ([], None)
     assert [each - asked_at[0] for each in asked_at[1:]] == pytest.approx([RETRY_S] * is_there)
