@@ -1,4 +1,4 @@
-"""Lazy, cached loading of the schemas and descriptions of the built-in types."""
+"""Lazy, cached loading of the schemas of the built-in types."""
 
 import gzip
 from functools import cache
@@ -44,18 +44,4 @@ def zeros() -> dict[str, Zeros]:
 def _read(name: str) -> dict[str, Any]:
     packed = resources.files(__package__).joinpath(name).read_bytes()
     loaded: dict[str, Any] = orjson.loads(gzip.decompress(packed))
-    return loaded
-
-
-@cache
-def descriptions() -> dict[str, dict[str, str]]:
-    """Return descriptions by definition and field ("" is the definition itself).
-
-    Request parameters are described under ``parameters``. The file is optional, and the result is
-    empty without it; ``generate.py --descriptions`` writes it.
-    """
-    file = resources.files(__package__).joinpath("descriptions.json.gz")
-    if not file.is_file():
-        return {}
-    loaded: dict[str, dict[str, str]] = orjson.loads(gzip.decompress(file.read_bytes()))
     return loaded

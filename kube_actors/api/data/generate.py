@@ -137,46 +137,6 @@ def closure(source: dict[str, Any]) -> dict[str, Any]:
     return dict(sorted(kept.items()))
 
 
-def prose(source: dict[str, Any], kept: dict[str, Any]) -> dict[str, dict[str, str]]:
-    """Collect the descriptions of the kept definitions by field, "" for the definition's own."""
-    found: dict[str, dict[str, str]] = {}
-    for name in kept:
-        texts = {
-            field: child["description"]
-            for field, child in source[name].get("properties", {}).items()
-            if "description" in child
-        }
-        if "description" in source[name]:
-            texts[""] = source[name]["description"]
-        if texts:
-            found[name] = texts
-    return found
-
-
-_OPTIONS = {
-    "api/core/v1": ("PodLogOptions",),
-    "apimachinery/pkg/apis/meta/v1": (
-        "PatchOptions",
-        "CreateOptions",
-        "DeleteOptions",
-        "ListOptions",
-    ),
-}
-"""The Go packages and types whose fields are request parameters."""
-
-
-def parameters(root: pathlib.Path) -> dict[str, str]:
-    """Collect the description of each request parameter from the Go types' documentation."""
-    found: dict[str, str] = {}
-    for package, names in _OPTIONS.items():
-        text = (root / package / "types_swagger_doc_generated.go").read_text()
-        for name in names:
-            [body] = re.findall(rf"^var map_{name} = .*?^\}}", text, re.MULTILINE | re.DOTALL)
-            rows = re.findall(r'^\t"(\w+)": +(".*"),$', body, re.MULTILINE)
-            found |= {field: orjson.loads(said) for field, said in rows}
-    return found
-
-
 def package_path(name: str) -> pathlib.Path:
     """Return the directory of an installed package; exits saying what to install."""
     spec = importlib.util.find_spec(name)
@@ -227,7 +187,6 @@ def differences(models: pathlib.Path) -> list[str]:
 def main() -> None:
     """Write the structure data, and the other files that the options request."""
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--descriptions", action="store_true", help="with --types: the prose too")
     parser.add_argument("--types", type=pathlib.Path, help="a directory of Go's types")
     options = parser.parse_args()
     schemas = package_path("kubernetes_validate") / "kubernetes-json-schema"
@@ -243,9 +202,6 @@ def main() -> None:
         types = GoTypes(options.types)
         found = {name: types.written(name) for name in kept if "properties" in kept[name]}
         write(here / "zeros.json.gz", {name: fields for name, fields in found.items() if fields})
-    if options.descriptions and options.types:
-        told = {**prose(source, kept), "parameters": parameters(options.types)}
-        write(here / "descriptions.json.gz", told)
 
 
 if __name__ == "__main__":

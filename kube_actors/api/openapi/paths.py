@@ -7,7 +7,7 @@ kubectl reads three things from here: which kind a path is about, whether a PATC
 import re
 from typing import Any
 
-from kube_actors.api.data import descriptions
+from kube_actors.api.data import parameter_description
 from kube_actors.api.kinds import Kind, Subresource, schema_name
 from kube_actors.api.openapi.schemas import (
     DELETE_OPTIONS,
@@ -290,5 +290,5 @@ def _title(text: str) -> str:
 def _parameter(name: str) -> Document:
     schema: Document = {"type": _TYPES.get(name, "string"), "uniqueItems": True}
     about = {"name": name, "in": "query", "schema": schema}
-    said = descriptions().get("parameters", {}).get(name)
-    return about if said is None else {"description": said, **about}
+    description = parameter_description(name)
+    return about if description is None else {"description": description, **about}

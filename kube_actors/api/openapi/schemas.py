@@ -67,7 +67,7 @@ def _references(schema: Mapping[str, Any]) -> Iterable[str]:
 
 
 def _published(name: str, schema: Mapping[str, Any]) -> Schema:
-    prose = descriptions().get(name, {})
+    prose = descriptions(name)
     result: Schema = {"description": prose[""]} if "" in prose else {}
     result.update(_translated(schema, prose))
     return result
@@ -138,7 +138,7 @@ def _unfolded(schema: Mapping[str, Any]) -> Schema:
 
 def _every_object(metadata: Schema) -> Schema:
     """Return the fields that all objects have; what is said of them is the same everywhere."""
-    prose = descriptions().get(_CONFIG_MAP, {})
+    prose = descriptions(_CONFIG_MAP)
     fields = {"apiVersion": {"type": "string"}, "kind": {"type": "string"}, "metadata": metadata}
     return {name: _described(schema, prose.get(name)) for name, schema in fields.items()}
 
