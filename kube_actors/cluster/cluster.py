@@ -169,20 +169,7 @@ class Cluster(Lifecycle, ClusterPodStreaming):
             pod_network=pod_network,
             ip_family=ip_family,
         )
-        waits = isinstance(ready_timeout_s, int | float)
-        check_argument(waits, "ready_timeout_s", "a number of seconds", ready_timeout_s)
-        check_argument(
-            isinstance(snapshot, bytes | None),
-            "snapshot",
-            "the bytes returned by snapshot()",
-            snapshot,
-        )
-        check_argument(
-            engine is None or callable(engine), "engine", "a function of an actor", engine
-        )
-        check_argument(
-            disk is None or callable(disk), "disk", "a function of a member's number", disk
-        )
+        _check_arguments(ready_timeout_s, snapshot, engine, disk)
         self._ready_timeout_s = ready_timeout_s
         self._seed = seed if seed is not None else int.from_bytes(os.urandom(8))
         self._network = network
@@ -466,3 +453,12 @@ class Cluster(Lifecycle, ClusterPodStreaming):
         if not leader:
             raise ValueError("the store has no leader now")
         return f"store/{leader}"
+
+
+def _check_arguments(timeout_s: object, snapshot: object, engine: object, disk: object) -> None:
+    """Raise InvalidConfig for a wrong argument of ``Cluster`` that its config does not hold."""
+    is_number, is_bytes = isinstance(timeout_s, int | float), isinstance(snapshot, bytes | None)
+    check_argument(is_number, "ready_timeout_s", "a number of seconds", timeout_s)
+    check_argument(is_bytes, "snapshot", "the bytes returned by snapshot()", snapshot)
+    check_argument(engine is None or callable(engine), "engine", "a function of an actor", engine)
+    check_argument(disk is None or callable(disk), "disk", "a function of a member's number", disk)

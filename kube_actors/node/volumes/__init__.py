@@ -1,4 +1,7 @@
-"""Pod volume contents, and atomic updates of their files on disk."""
+"""Pod volume contents, and atomic updates of their files on disk.
+
+``sources`` computes the files from ConfigMaps, Secrets and the downward API. ``files`` writes them.
+"""
 
 from kube_actors.node.volumes.files import make_volume, write_volume
 from kube_actors.node.volumes.sources import (

@@ -19,9 +19,9 @@ def _done(answer: Any) -> bool:
     return not isinstance(answer, Exception)
 
 
-_APPLYING = "store.member.applying:Applier"
-_FILES = "store.disk.log_files:LogFiles"
-_KEEPER = "store.member.leases.keeper:LeaseKeeper"
+_APPLYING = "store.member.apply_loop:Applier"
+_FILES = "store.disk.wal:WriteAheadLog"
+_KEEPER = "store.member.leases.lessor:Lessor"
 _STATE = "store.state"
 
 STORE_HAPPENINGS: Final[Happenings] = {
@@ -95,7 +95,7 @@ STORE_HAPPENINGS: Final[Happenings] = {
     ),
     "store: no room": Happening(
         "a write is refused for want of room",
-        "store.member.upkeep:Upkeep.check_write",
+        "store.member.maintenance:Maintenance.check_write",
         answered=_fails(NoSpace),
     ),
     "store: no quorum": Happening(

@@ -43,13 +43,16 @@ def test_query_parameters_are_described():
 WITHOUT_THE_EXTRA = """
 import json, sys
 sys.modules["kubernetes"] = None
-from kube_actors.api import BUILTIN, openapi
+from kube_actors.api import openapi
+from kube_actors.api.kinds import BUILTIN
 schemas = json.loads(openapi.document(BUILTIN, "apps", "v1"))["components"]["schemas"]
 print(schemas["io.k8s.api.apps.v1.DeploymentSpec"]["properties"]["replicas"])
 """
 
 
 def test_without_the_extra_the_structure_is_served():
-    shown = subprocess.check_output([sys.executable, "-c", WITHOUT_THE_EXTRA], text=True)
+    shown = subprocess.check_output(
+        [sys.executable, "-c", WITHOUT_THE_EXTRA], text=True, timeout=300
+    )
     assert "'type': 'integer'" in shown
     assert "description" not in shown

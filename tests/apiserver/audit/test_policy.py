@@ -48,7 +48,7 @@ rules:
             "apiVersion: expected one of audit.k8s.io/v1",
         ),
         (HEAD, "rules: it is missing"),
-        (HEAD + b"rules: []", "rules: there are none"),
+        (HEAD + b"rules: []", "rules: at least one rule is required"),
         (RULES + b"- {}", "rules[0].level: it is missing"),
         (RULES + b"- level: All", "rules[0].level: expected one of None, Metadata"),
         (RULES + b"- level: None\n- {level: None, user: [a]}", 'rules[1]: unknown field "user"'),

@@ -238,7 +238,12 @@ def test_the_checker_and_recordings_stand_alone(part: str) -> None:
     done = subprocess.run(
         [sys.executable, "-c", script], capture_output=True, text=True, check=True, timeout=500
     )
-    ours = {"kube_actors", "kube_actors.simulation", module}
+    ours = {
+        "kube_actors",
+        "kube_actors._compat_finder",
+        "kube_actors._compat_hooks",
+        "kube_actors.simulation",
+    }
     # Histories and recordings are data at rest: they are read at a boundary.
     alone = (module, "kube_actors.serialization", "kube_actors.host")
     others = [
