@@ -17,7 +17,7 @@ SUBJECT = "kube-actors-front-proxy-ca"
 
 
 def front_proxy_authority(config: ApiServerConfig) -> KeyPair | None:
-    """Return the authority, the same on every master; None where there is no shared key."""
+    """Return the front-proxy CA, the same on every master; None without a shared key or CA."""
     if not config.service_account_key_pem or not config.authority_pem:
         return None
     numbers = count()
@@ -31,7 +31,7 @@ def front_proxy_authority(config: ApiServerConfig) -> KeyPair | None:
 
 
 def front_proxy_client(config: ApiServerConfig, now_s: float) -> KeyPair | None:
-    """Return the certificate that is shown to other API servers, with its key."""
+    """Return the client certificate and key presented to extension API servers."""
     authority = front_proxy_authority(config)
     if authority is None:
         return None

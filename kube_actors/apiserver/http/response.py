@@ -1,4 +1,4 @@
-"""The bytes of a response: status line, headers and framing. Pure."""
+"""Encoding of HTTP/1.1 responses: status line, headers and chunk framing. Does no I/O."""
 
 from collections.abc import Iterable
 from http import HTTPStatus
@@ -11,7 +11,7 @@ LAST_CHUNK = b"0\r\n\r\n"
 
 
 def encode_head(status: int, headers: Iterable[tuple[bytes, bytes]], extra: bytes) -> bytes:
-    """Return the head; ``extra`` is ready-made header lines such as the framing."""
+    """Encode the status line and headers; ``extra`` holds already encoded header lines."""
     line = _STATUS_LINES.get(status) or b"HTTP/1.1 %d Unknown\r\n" % status
     parts = [line]
     for name, value in headers:

@@ -9,10 +9,10 @@ from kube_actors.apiserver.call import Call
 
 
 async def catch_up(call: Call) -> None:
-    """Let the cache hold every role that was acknowledged before this write of another one.
+    """Wait until the watch cache holds every role acknowledged before this write.
 
-    A role that was made through another master a moment ago may be the one that is bound now.
-    Raises the store's error when that cannot be known: then nothing is written either.
+    The role being bound may have just been created through another master. Raises the store's
+    error if the cache's freshness cannot be confirmed; nothing is written in that case.
     """
     if may_escalate(call.kind, call.user):
         stale = await call.server.read_index.wait()
@@ -30,6 +30,6 @@ def check(call: Call, new: Object, old: Object | None = None) -> None:
 
 
 def may_use_signer(call: Call, verb: str, signer: str) -> bool:
-    """Say whether the caller may ``approve``, ``sign`` or ``attest`` under this name."""
+    """Check whether the caller may ``approve``, ``sign`` or ``attest`` for this signer."""
     asked = Attributes(verb, "certificates.k8s.io", "signers", name=signer)
     return call.server.authorizer.allows(call.user, asked)
