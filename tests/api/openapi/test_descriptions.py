@@ -43,9 +43,9 @@ def test_query_parameters_are_described():
 WITHOUT_THE_EXTRA = """
 import json, sys
 sys.modules["kubernetes"] = None
-from kube_actors.api import openapi
+from kube_actors.api.openapi import documents
 from kube_actors.api.kinds import BUILTIN
-schemas = json.loads(openapi.document(BUILTIN, "apps", "v1"))["components"]["schemas"]
+schemas = json.loads(documents.document(BUILTIN, "apps", "v1"))["components"]["schemas"]
 print(schemas["io.k8s.api.apps.v1.DeploymentSpec"]["properties"]["replicas"])
 """
 
