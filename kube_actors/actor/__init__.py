@@ -1,9 +1,9 @@
-"""How actors live and talk.
+"""Actor runtime: mailboxes, messaging and supervision.
 
-An actor is one async function with one mailbox, run by a ``Supervisor`` inside an
-``ActorSystem``; it says ``message`` classes to addresses by ``tell``, ``call`` and ``stream``.
-Every message crosses as msgpack bytes over a ``Network`` that can be broken on purpose. Runs on
-asyncio and trio, and imports nothing else of this package.
+An actor is one async function with one mailbox, run by a ``Supervisor`` inside an ``ActorSystem``.
+It sends instances of ``message`` classes to addresses with ``tell``, ``call`` and ``stream``. Every
+message is serialized as msgpack and crosses a ``Network`` that supports fault injection. Runs on
+asyncio and trio.
 """
 
 from typing import TYPE_CHECKING

@@ -1,8 +1,8 @@
-"""Names of actors: paths such as ``store/1`` or ``controller/deployment/2``.
+"""Actor addresses: paths such as ``store/1`` or ``controller/deployment/2``.
 
-An address says who, never where: whether its owner lives in this process is the network's
-business. Groups of addresses are named by a prefix that ends at a slash, so ``store/1`` covers
-``store/1`` and ``store/1/disk`` but not ``store/10``; the empty prefix covers everybody.
+Addresses are location-transparent: only the network knows which process an actor runs in. A group
+of addresses is named by a prefix that ends at a slash, so ``store/1`` covers ``store/1`` and
+``store/1/disk`` but not ``store/10``. The empty prefix covers every address.
 """
 
 from collections.abc import Iterable
@@ -21,5 +21,5 @@ def covering(address: str) -> list[str]:
 
 
 def prefixes(group: str | Iterable[str]) -> tuple[str, ...]:
-    """Take one prefix or several, in the order given."""
+    """Normalize one prefix or several to a tuple, keeping their order."""
     return (group,) if isinstance(group, str) else tuple(group)

@@ -1,9 +1,9 @@
-"""What can go wrong between two actors, as values that cross the wire.
+"""Errors of calls and streams between actors, serializable as messages.
 
-Everything a call or stream raises is an ``ActorError``: those below, raised by the runtime, and
-those a component declares with ``@message`` and answers with ``Delivery.fail``. They say what is
-known, never more: a call that ended with ``DeadlineExceeded`` or ``ActorCrashed`` may have been
-done or not, one that ended with ``Unreachable`` or ``Overloaded`` was not.
+Everything a call or stream raises is an ``ActorError``: either one of the runtime errors below, or
+one that a component declares with ``@message`` and returns with ``Delivery.fail``. After
+``DeadlineExceeded`` or ``ActorCrashed`` the outcome of the call is unknown. After ``Unreachable``
+or ``Overloaded`` the call was not executed.
 """
 
 import attrs
@@ -25,23 +25,23 @@ class ActorError(Exception):
 
 
 class ExternalError(Exception):
-    """Base of what an actor ends with when its program is not at fault: a full disk, say.
+    """Base class for actor crashes caused by the environment, such as a full disk, not by a bug.
 
-    Its supervisor tells it in one line, without a traceback, and once however often the next
-    attempts meet the same.
+    The supervisor logs it in one line without a traceback, and only once if restarts keep hitting
+    the same error.
     """
 
 
 @message("actor.malformed")
 class MalformedMessage(ActorError, ValueError):
-    """Bytes that are no known message: unknown tag, wrong fields, wrong types, bad msgpack."""
+    """A message is invalid: unknown tag, wrong fields, wrong types or bad msgpack."""
 
     text: str
 
 
 @message("actor.unreachable")
 class Unreachable(ActorError):
-    """Nobody has this address; the message was not received."""
+    """No actor has this address; the message was not received."""
 
     address: str
 
@@ -51,7 +51,7 @@ class Unreachable(ActorError):
 
 @message("actor.deadline_exceeded")
 class DeadlineExceeded(ActorError):
-    """No answer came in time; whether the message was acted upon is unknown."""
+    """No reply arrived in time; the message may or may not have been processed."""
 
     text: str
 
@@ -68,7 +68,7 @@ class Overloaded(ActorError):
 
 @message("actor.crashed")
 class ActorCrashed(ActorError):
-    """``address`` ended, or its link broke, while it held the call or stream."""
+    """The actor at ``address`` exited, or its link broke, while the call or stream was open."""
 
     address: str
 
@@ -78,7 +78,7 @@ class ActorCrashed(ActorError):
 
 @message("actor.ended")
 class ActorEnded(ActorCrashed):
-    """Who asks has ended itself: whatever it asks now, and whomever, fails at once."""
+    """The calling actor itself has exited, so all its new calls and streams fail immediately."""
 
     def __str__(self) -> str:
         return f"{self.address} has ended, with its cluster perhaps: it can ask nothing any more"

@@ -1,9 +1,9 @@
-"""The event log: what happens to a running system, in lines that people and programs read.
+"""Structured event logging on top of ``logging``.
 
-An event has a component, a name and fields, which ride on an ordinary ``logging`` record as its
-``component``, ``event`` and ``fields``; its message spells them ``store/1 leader-elected term=3``.
-Names and numbers are logged, never what an object or a message holds. No handler is installed, and
-without one nothing is said.
+An event has a component, a name and fields, attached to an ordinary log record as ``component``,
+``event`` and ``fields``. The record's message reads ``store/1 leader-elected term=3``. Only names
+and numbers are logged, never the contents of an object or message. No handler is installed, and
+without one nothing is logged.
 """
 
 import logging
@@ -18,7 +18,7 @@ _PLAIN = re.compile(r"[^\s\"=\\]+")
 def log_event(
     logger: logging.Logger, level: int, component: str, event: str, **fields: str | int | float
 ) -> None:
-    """Log one event, if anybody listens; ``event`` is a fact such as ``member-lost``."""
+    """Log one event, such as ``member-lost``, if the logger is enabled and has a handler."""
     if logger.isEnabledFor(level) and logger.hasHandlers():
         words = " ".join((component, event, *map(format_field, fields.items())))
         # The words are no format: a field may hold anything.
@@ -26,12 +26,12 @@ def log_event(
 
 
 def event_of(component: str, event: str, **fields: Any) -> dict[str, Any]:
-    """Return ``extra`` for a record whose message says more than the fields."""
+    """Return the ``extra`` dict of an event, for a log record with a custom message."""
     return {"component": component, "event": event, "fields": fields}
 
 
 def format_field(field: tuple[str, Any]) -> str:
-    """Write a field as ``name=value``, in quotes where the value would be read as more."""
+    """Format a field as ``name=value``, quoting and escaping the value if necessary."""
     name, value = field
     text = str(value)
     if _PLAIN.fullmatch(text) and text.isprintable():

@@ -1,8 +1,7 @@
-"""Which links between addresses are cut, held or faulty: the rules that fault verbs write.
+"""Network fault injection rules: which links between addresses are cut, held or faulty.
 
-Pure. A rule names two groups of address prefixes; of the rules that match a link the latest
-decides, so cutting three links and mending one of them means what it says. Writing a rule again
-for the same groups replaces it.
+Pure. A rule names two groups of address prefixes. The latest matching rule wins, so cutting three
+links and then repairing one works as expected. A new rule for the same groups replaces the old one.
 """
 
 from typing import Generic, TypeVar
@@ -22,11 +21,11 @@ def _probability(_: object, attribute: "attrs.Attribute[float]", value: float) -
 
 @attrs.frozen
 class Fault:
-    """What a link does to each envelope; probabilities are between 0 and 1.
+    """Faults that a link applies to each envelope; probabilities are between 0 and 1.
 
-    ``delay_s`` is (least, most) seconds. Delayed envelopes keep their order, as on a connection,
-    except those that ``reorder`` picks: they wait up to ``reorder_s`` longer and are overtaken.
-    A ``corrupt`` one has a bit flipped, which its checksum notices: it arrives as a loss.
+    ``delay_s`` is (minimum, maximum) seconds. Delayed envelopes keep their order, as on a
+    connection, except those selected by ``reorder``, which wait up to ``reorder_s`` longer.
+    ``corrupt`` flips a bit; the checksum detects that, so the envelope is lost.
     """
 
     drop: float = attrs.field(default=0.0, validator=_probability)
@@ -46,16 +45,16 @@ NO_FAULT = Fault()
 
 
 class Rules(Generic[T]):
-    """Verdicts for links, by groups of sources and of targets."""
+    """Ordered rules that assign a value to links, by source group and target group."""
 
     def __init__(self, default: T) -> None:
         self._default = default
         self._rules: dict[tuple[frozenset[str], frozenset[str] | None], T] = {}
 
     def put(self, sources: Group, targets: Group | None, verdict: T) -> None:
-        """Rule on the links from ``sources`` to ``targets``.
+        """Set the value for the links from ``sources`` to ``targets``.
 
-        None as targets means the border of the group ``sources``: links that cross it, either way.
+        If ``targets`` is None, the rule covers all links into and out of the group ``sources``.
         """
         key = (frozenset(sources), None if targets is None else frozenset(targets))
         self._rules.pop(key, None)
@@ -64,7 +63,7 @@ class Rules(Generic[T]):
             self._rules.clear()
 
     def verdict(self, source: str, target: str) -> T:
-        """Find what the latest matching rule says."""
+        """Return the value of the latest matching rule, or the default."""
         if not self._rules:
             return self._default
         above_source, above_target = covering(source), covering(target)

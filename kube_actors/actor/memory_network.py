@@ -1,9 +1,9 @@
-"""A network inside one process, with faults on demand and a seed that decides them.
+"""In-process network with seeded fault injection.
 
-Without faults, sending is a function call into the receiver's mailbox. The verbs cut, hold,
-delay, lose, repeat, swap and damage what goes from one group of addresses to another; every link
-draws from its own randomness, so what happens on one does not depend on the traffic of another.
-An envelope under way is lost when its link is cut before it arrives.
+Without faults, sending is a function call into the receiver's mailbox. Traffic between groups of
+addresses can be partitioned, held, delayed, dropped, duplicated, reordered or corrupted. Every link
+has its own random generator, so its faults do not depend on the traffic of other links. An envelope
+in flight is lost if its link is cut before it arrives.
 """
 
 import random
@@ -25,7 +25,7 @@ HELD_MAX = 65_536
 
 @attrs.define
 class NetworkStatistics:
-    """Envelopes that met a fault, by what happened to them."""
+    """Counts of envelopes affected by each kind of fault."""
 
     cut: int = 0
     dropped: int = 0
@@ -39,7 +39,7 @@ class NetworkStatistics:
 
 
 class _Link:
-    """One direction between two addresses, as the rules have it now."""
+    """Current fault state of the one-way link between two addresses."""
 
     __slots__ = ("cut", "fault", "free_s", "held", "queue", "random")
 
@@ -57,7 +57,11 @@ class _Link:
 
 
 class MemoryNetwork:
-    """The network of one process; groups in its verbs are a prefix or several."""
+    """In-process ``Network`` with fault injection.
+
+    The fault methods take groups of addresses, each given as one prefix or several. ``seed``
+    determines the random faults.
+    """
 
     lossy = False
     """True from the first fault on: the messages that it dropped stay lost after healing."""
@@ -73,26 +77,28 @@ class MemoryNetwork:
         self._calm = True
         self._counts = NetworkStatistics()
 
-    # What ports ask of it.
+    # The Network interface.
 
     def loses(self, one: Address, other: Address) -> bool:
-        """Say whether one of the two links is cut, drops or damages."""
+        """Check whether the link is cut, dropping or corrupting in either direction."""
         if self._calm:
             return False
         return self._link(one, other).loses or self._link(other, one).loses
 
     def attach(self, address: Address, deliver: Callable[[Envelope], None], timers: Timers) -> None:
-        """Give an address to a port, whose timers bring what is delayed; ValueError when taken."""
+        """Bind an address to a port, whose timers deliver delayed envelopes; ValueError
+        if taken.
+        """
         if address in self._ports:
             raise ValueError(f"the address {address} is taken")
         self._ports[address] = (deliver, timers)
 
     def detach(self, address: Address) -> None:
-        """Take the address back; what is under way to it is answered as undeliverable."""
+        """Unbind an address; envelopes in flight to it are bounced as undeliverable."""
         self._ports.pop(address, None)
 
     def send(self, envelope: Envelope) -> None:
-        """Call the receiver, or do to the envelope what the rules of its link say."""
+        """Deliver an envelope, applying the fault rules of its link."""
         if self._calm:
             port = self._ports.get(envelope.target)
             if port is not None:
@@ -101,31 +107,31 @@ class MemoryNetwork:
         self._carry(envelope)
 
     def flush(self) -> None:
-        """Nothing is gathered here."""
+        """Do nothing: this network does not buffer."""
 
-    # What can be done to it.
+    # Fault injection.
 
     def partition(
         self, a: str | Iterable[str], b: str | Iterable[str] = "", *, both: bool = True
     ) -> None:
-        """Cut the links from ``a`` to ``b``, and back unless ``both`` is False: silence."""
+        """Silently drop all traffic from ``a`` to ``b``, and back unless ``both`` is False."""
         self._rule(self._cuts, a, b, True, both)
 
     def repair(
         self, a: str | Iterable[str], b: str | Iterable[str] = "", *, both: bool = True
     ) -> None:
-        """Mend the links that ``partition`` or ``isolate`` cut."""
+        """Restore links that ``partition`` or ``isolate`` cut."""
         self._rule(self._cuts, a, b, False, both)
 
     def isolate(self, group: str | Iterable[str]) -> None:
-        """Cut a group from everybody else, in both directions; inside it nothing changes."""
+        """Cut a group off from all other addresses, both ways; links within it are unaffected."""
         self._cuts.put(prefixes(group), None, True)
         self._changed()
 
     def hold(
         self, a: str | Iterable[str], b: str | Iterable[str] = "", *, both: bool = True
     ) -> None:
-        """Keep what is sent between two groups until ``release``."""
+        """Queue the traffic between two groups until ``release``."""
         self._rule(self._holds, a, b, True, both)
 
     def release(
@@ -145,10 +151,18 @@ class MemoryNetwork:
         reorder: float = 0.0,
         corrupt: float = 0.0,
     ) -> None:
-        """Make the links from ``source`` to ``target`` faulty, replacing an earlier fault.
+        """Make the links from ``source`` to ``target`` faulty, replacing any earlier fault.
 
-        Probabilities are per envelope; ``delay_s`` is a time or (least, most). Without any, the
-        links are sound again.
+        Calling it with no fault arguments makes the links healthy again.
+
+        Args:
+            source: Address prefixes of the senders.
+            target: Address prefixes of the receivers; all by default.
+            drop: Probability that an envelope is lost.
+            delay_s: Delay in seconds, or (minimum, maximum).
+            duplicate: Probability that an envelope is delivered twice.
+            reorder: Probability that an envelope is delayed so that later ones can overtake it.
+            corrupt: Probability that a bit is flipped, so that the envelope is discarded.
         """
         span = delay_s if isinstance(delay_s, tuple) else (delay_s, delay_s)
         fault = Fault(drop, span, duplicate, reorder, corrupt)
@@ -163,10 +177,10 @@ class MemoryNetwork:
         self._changed()
 
     def statistics(self) -> NetworkStatistics:
-        """Count what faults did so far."""
+        """Return a snapshot of the fault counters."""
         return attrs.evolve(self._counts)
 
-    # How it does it.
+    # Internals.
 
     def _rule(
         self,
@@ -223,7 +237,7 @@ class MemoryNetwork:
             self._counts.overflowed += 1
 
     def _pass(self, link: _Link, envelope: Envelope) -> None:
-        """Send an envelope over a link that is not held, with what the link does to it."""
+        """Send an envelope over a link that is not held, applying the link's faults."""
         fault, draw = link.fault, link.random.random
         if link.cut:
             self._counts.cut += 1
@@ -283,7 +297,7 @@ class MemoryNetwork:
             self.send(answer)
 
     def _damaged(self, link: _Link, envelope: Envelope) -> bool:
-        """Flip one bit of the frame as it would cross a socket; say whether it was noticed."""
+        """Flip one bit of the serialized frame and return whether the checksum detects it."""
         data = bytearray(envelope.frame.to_bytes())
         bit = link.random.randrange(len(data) * 8)
         data[bit // 8] ^= 1 << bit % 8

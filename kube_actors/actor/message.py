@@ -1,8 +1,8 @@
-"""What an actor may say: frozen attrs classes registered under a tag.
+"""Message classes: frozen attrs classes registered under a wire tag.
 
-``@message("store.put")`` turns an annotated class into an immutable one and makes it known to
-the wire. On a subclass of ``ActorError`` it makes an exception that can be raised through a call.
-Annotations are read when the class is first encoded or decoded, so classes may name each other.
+``@message("store.put")`` makes an annotated class immutable and serializable. On a subclass of
+``ActorError`` it creates an exception that can be raised through a call. Annotations are resolved
+when the class is first encoded or decoded, so classes may refer to each other.
 """
 
 from collections.abc import Callable
@@ -11,7 +11,7 @@ from typing import Any, NewType, TypeVar, dataclass_transform
 import attrs
 
 Blob = NewType("Blob", bytes)
-"""Opaque bytes of a message that cross beside its header, shared by reference in one process."""
+"""Opaque bytes sent beside a message's msgpack header; shared by reference within a process."""
 
 T = TypeVar("T")
 
@@ -21,10 +21,13 @@ _tags: dict[type, str] = {}
 
 @dataclass_transform(frozen_default=True, field_specifiers=(attrs.field,))
 def message(tag: str) -> Callable[[type[T]], type[T]]:
-    """Make a class a message known as ``tag`` on the wire.
+    """Return a class decorator that defines a message with the wire tag ``tag``.
 
-    Blobs and values are left out of its ``repr``: objects, logs and snapshots hold secrets, which
-    no log of ours may. Raises ValueError when the tag is empty or already names another class.
+    ``Blob`` fields and fields named ``value`` are left out of the ``repr``, because objects, logs
+    and snapshots contain secrets that must not be logged.
+
+    Raises:
+        ValueError: The tag is empty or already names another class.
     """
 
     def define(cls: type[T]) -> type[T]:
@@ -49,9 +52,10 @@ def _without_bytes(cls: type, fields: "list[attrs.Attribute[Any]]") -> "list[att
 
 
 def register(tag: str, cls: type) -> None:
-    """Make a frozen attrs class that was defined elsewhere known as ``tag`` on the wire.
+    """Register an existing frozen attrs class as a message with the wire tag ``tag``.
 
-    Raises ValueError when the tag is empty or already names another class.
+    Raises:
+        ValueError: The tag is empty or already names another class.
     """
     known = _classes.get(tag)
     if not tag or (known is not None and _name(known) != _name(cls)):

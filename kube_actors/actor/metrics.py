@@ -1,9 +1,8 @@
-"""Numbers for Prometheus: counters, gauges and histograms, written in its text format.
+"""Prometheus metrics: counters, gauges and histograms in the text exposition format.
 
-Updating costs a look-up in a dict and an addition; a scrape costs what there is to print. Names,
-types and labels are those of the Kubernetes component or of etcd where the meaning is the same.
-Each component is an actor and keeps numbers of its own: whoever wants them calls it with
-``ReadMetrics``.
+An update costs a dict lookup and an addition; a scrape is linear in its output. Names, types and
+labels follow the Kubernetes component or etcd where the meaning is the same. Each component is an
+actor with its own metrics, which are scraped by calling it with ``ReadMetrics``.
 """
 
 from bisect import bisect_left
@@ -19,12 +18,12 @@ Labels = tuple[tuple[str, str], ...]
 
 @message("metrics.read")
 class ReadMetrics:
-    """A call to any component, answered by ``MetricsText``."""
+    """Request for a component's metrics; the reply is ``MetricsText``."""
 
 
 @message("metrics.text")
 class MetricsText:
-    """``text`` is what Prometheus reads, in its format 0.0.4."""
+    """Metrics in the Prometheus text format 0.0.4."""
 
     text: Blob
 
@@ -40,12 +39,12 @@ class Histogram:
         self.sum = 0.0
 
     def observe(self, value: float) -> None:
-        """Add one."""
+        """Record one observation."""
         self.counts[bisect_left(self.bounds, value)] += 1
         self.sum += value
 
     def lines(self, name: str, labels: Labels) -> Iterable[str]:
-        """Give its samples."""
+        """Yield the histogram's bucket, sum and count lines."""
         total = 0
         for bound, count in zip((*self.bounds, inf), self.counts, strict=True):
             total += count
@@ -56,9 +55,9 @@ class Histogram:
 
 
 class Metrics:
-    """Series appear at first use; ``meanings`` has a sentence for each name.
+    """Metrics registry of one component; ``meanings`` maps each metric name to its HELP text.
 
-    The process that it lives in is told of with every exposition.
+    Series are created on first use. Every scrape also includes the ``process_*`` metrics.
     """
 
     def __init__(self, meanings: Mapping[str, str]) -> None:
@@ -67,7 +66,7 @@ class Metrics:
         self._gauges: dict[str, dict[Labels, float]] = {}
         self._histograms: dict[str, dict[Labels, Histogram]] = {}
         self.before: dict[str, Callable[[], None]] = {}
-        """Called before each exposition, to put in what is counted elsewhere; by who counts."""
+        """Collectors called before each scrape to copy in external counts, keyed by owner."""
 
     def count(self, name: str, labels: Labels = (), amount: float = 1) -> None:
         """Add to a counter; a series begins with its first count."""
@@ -75,7 +74,7 @@ class Metrics:
         series[labels] = series.get(labels, 0) + amount
 
     def counted(self, name: str, total: float, labels: Labels = ()) -> None:
-        """Set a counter to what somebody else has counted."""
+        """Set a counter to a total that is maintained elsewhere."""
         self._counters.setdefault(name, {})[labels] = total
 
     def gauge(self, name: str, value: float, labels: Labels = ()) -> None:
@@ -83,14 +82,14 @@ class Metrics:
         self._gauges.setdefault(name, {})[labels] = value
 
     def forget(self, name: str) -> None:
-        """Drop what is no longer so of a name that others count."""
+        """Remove all gauge and counter series of a metric, to drop stale labels."""
         self._gauges.pop(name, None)
         self._counters.pop(name, None)
 
     def histogram(
         self, name: str, labels: Labels = (), bounds: tuple[float, ...] = SECONDS
     ) -> Histogram:
-        """Return the histogram of one series, to keep where there is much to observe."""
+        """Return the histogram of one series; hot paths can keep the reference."""
         series = self._histograms.setdefault(name, {})
         found = series.get(labels)
         if found is None:
@@ -98,7 +97,7 @@ class Metrics:
         return found
 
     def put(self, name: str, histogram: Histogram, labels: Labels = ()) -> None:
-        """Show a histogram that somebody else keeps."""
+        """Expose a histogram that is maintained elsewhere."""
         self._histograms.setdefault(name, {})[labels] = histogram
 
     def observe(self, name: str, value: float, labels: Labels = ()) -> None:
@@ -132,12 +131,12 @@ class Metrics:
         return f"# HELP {name} {meaning}", f"# TYPE {name} {kind}"
 
     def message(self) -> MetricsText:
-        """Answer ``ReadMetrics``."""
+        """Return the reply to ``ReadMetrics``."""
         return MetricsText(Blob(self.exposition().encode()))
 
 
 def read_help_texts(table: str) -> dict[str, str]:
-    """Read a table with a line for each name: the name, then what it says."""
+    """Parse a table of metric HELP texts; each line has a name, a space and the text."""
     return {name: text.strip() for name, _, text in (x.partition(" ") for x in table.split("\n"))}
 
 

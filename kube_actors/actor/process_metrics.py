@@ -1,6 +1,6 @@
-"""What the operating system says of this process, by the names of every Prometheus client.
+"""The standard Prometheus ``process_*`` metrics, read from ``/proc``.
 
-Components that share a process say the same. Where there is no ``/proc`` nothing is said.
+Components in the same process report the same values. Without ``/proc``, none are reported.
 """
 
 import os
@@ -17,12 +17,12 @@ MEANINGS = {
     "process_start_time_seconds": "Start time of the process since unix epoch in seconds.",
     "process_virtual_memory_bytes": "Virtual memory size in bytes.",
 }
-# Places in /proc/self/stat behind the name of the program, see proc_pid_stat(5).
+# Field indexes in /proc/self/stat after the program name, see proc_pid_stat(5).
 _USER, _SYSTEM, _STARTED, _VIRTUAL, _RESIDENT = 11, 12, 19, 20, 21
 
 
 def process_numbers() -> Iterator[tuple[str, float]]:
-    """Give name and value of each."""
+    """Yield the name and value of each process metric."""
     if (most := descriptors_max()) is None or not hasattr(os, "sysconf"):
         return
     try:

@@ -1,10 +1,9 @@
-"""What of the event loop the actors use: its clock, timers in one heap, and parked tasks.
+"""Event loop primitives for actors: clocks, a timer heap and wait queues.
 
-Each is there for asyncio and for trio under one promise, without a task, scope or event per
-message: ``running_library`` chooses between the two. Everything is given the loop's own time, so
-virtual time moves it too. Threads are beside it, and what to do where there are none; what keeps
-every loop from running, the garbage collector, can be kept short. Nothing here knows what an actor
-or a message is.
+Each has one interface for asyncio and trio, and needs no task, cancel scope or event per message;
+``running_library`` selects the backend. Everything uses the loop's own time, so virtual time
+applies. The package also offloads work to threads (with a fallback when none can start) and
+shortens garbage collector pauses. It knows nothing about actors or messages.
 """
 
 from kube_actors.actor.loop.clock import Clock, loop_time

@@ -1,4 +1,4 @@
-"""Where tasks wait on asyncio: the promises of ``parking``, kept by bare futures."""
+"""asyncio backend for wait queues (``WaitQueue``) and ``Slot``, built on bare futures."""
 
 import asyncio
 from collections.abc import Callable, Coroutine
@@ -8,7 +8,7 @@ from kube_actors.actor.loop.wait_queue import Slot, WaitQueue
 
 
 class AsyncioWaitQueue:
-    """One future for each waiting task; ``new`` makes one."""
+    """Wait queue with one future per waiting task, created by ``new``."""
 
     __slots__ = ("_new", "_waiting")
 
@@ -18,7 +18,7 @@ class AsyncioWaitQueue:
         self._waiting: list[asyncio.Future[None]] = []
 
     async def wait(self) -> None:
-        """Wait until woken; cancelled after it was woken, it passes the wake on."""
+        """Wait until woken; a task cancelled after being woken passes the wake-up on."""
         future = self._new()
         self._waiting.append(future)
         woken = False
@@ -64,11 +64,11 @@ class AsyncioLibrary:
         self.sleep = asyncio.sleep
 
     def slot(self) -> Slot:
-        """Make a future: asyncio's own place for one answer."""
+        """Create a ``Slot``, which on asyncio is a plain future."""
         return self._new()
 
     def parking(self) -> WaitQueue:
-        """Make a parking on this loop's futures."""
+        """Create a wait queue on this loop."""
         return AsyncioWaitQueue(self._new)
 
     def begin_task(self, run: Callable[[], Coroutine[Any, Any, None]], /) -> object:

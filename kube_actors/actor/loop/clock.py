@@ -1,7 +1,7 @@
-"""Wall time that follows the event loop's clock, so that virtual time moves it too.
+"""Wall clock that follows the event loop's clock, so that virtual time applies to it.
 
-A clock is an argument of every system: nothing else reads the machine's. It starts at an epoch
-and advances with the running loop; two systems may live in different years.
+Every actor system takes a clock as an argument; nothing else reads the machine's clock. It starts
+at an epoch and advances with the running loop, so two systems can have different dates.
 """
 
 import asyncio
@@ -16,8 +16,10 @@ import sniffio
 
 
 def loop_time() -> float:
-    """Read the clock of the running event loop, in seconds: ``anyio.current_time`` for those who
-    ask at every message. Raises anyio.NoEventLoopError when none runs."""
+    """Return the event loop's time in seconds: a faster ``anyio.current_time`` for hot paths.
+
+    Raises anyio.NoEventLoopError if no loop is running.
+    """
     loop = asyncio._get_running_loop()
     # Trio can be a guest of an asyncio loop.
     if loop is None or sniffio.thread_local.name is not None:
@@ -25,7 +27,7 @@ def loop_time() -> float:
     return loop.time()
 
 
-# Every write is dated some times over, and many fall into one second.
+# Each write formats several timestamps, and many writes fall into the same second.
 @lru_cache(maxsize=64)
 def _written(unix_s: int) -> str:
     return datetime.fromtimestamp(unix_s, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
@@ -42,7 +44,7 @@ class Clock:
 
     @classmethod
     def of_machine(cls) -> "Clock":
-        """Start at the machine's present time."""
+        """Return a clock that starts at the machine's current time."""
         return cls(time.time())
 
     def at(self, address: str) -> "Clock":
@@ -50,14 +52,14 @@ class Clock:
         return self
 
     def monotonic(self) -> float:
-        """Seconds of the running event loop, as deadlines are; only differences mean anything."""
+        """Return event loop time in seconds, as deadlines use it; only differences matter."""
         return loop_time()
 
     def steady(self) -> float:
-        """Seconds as this machine counts them, for waits that other machines rely on.
+        """Return this machine's monotonic time in seconds, for waits that other machines rely on.
 
-        Only differences mean anything. A machine that runs fast or slow does so here, while timers
-        go by ``monotonic``; on a real machine both are one.
+        Only differences matter. Simulated clock drift affects this value, while timers follow
+        ``monotonic``. On a real machine the two are equal.
         """
         return loop_time()
 
@@ -77,9 +79,9 @@ class Clock:
         return nullcontext()
 
     def timestamp(self) -> str:
-        """Kubernetes' ``Time``: ``2026-01-01T00:00:00Z``."""
+        """Return the current time as a Kubernetes ``Time``: ``2026-01-01T00:00:00Z``."""
         return _written(int(self.now() // 1))
 
     def micro_timestamp(self) -> str:
-        """Kubernetes' ``MicroTime``: ``2026-01-01T00:00:00.000000Z``."""
+        """Return the current time as a ``MicroTime``: ``2026-01-01T00:00:00.000000Z``."""
         return datetime.fromtimestamp(self.now(), UTC).isoformat("T", "microseconds")[:26] + "Z"

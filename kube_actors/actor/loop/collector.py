@@ -1,9 +1,9 @@
-"""Keeps the pauses of Python's garbage collector short, however much a process holds.
+"""Garbage collector (GC) tuning that keeps pauses short regardless of heap size.
 
-A full collection walks over every object of the process in one piece, and nobody runs meanwhile:
-the more a store remembers, the longer. Here what has lived through one of the small ones is set
-aside and not walked over again. What of that becomes garbage in a circle stays until twice as much
-is there as when all was looked at last; all the rest goes at once, as ever.
+A full collection scans every object and blocks the process, so its pause grows with the store.
+Here, objects that survive a young collection are frozen (``gc.freeze``) and not scanned again.
+Frozen cyclic garbage stays until the heap has doubled since the last full collection. Reference
+counting still frees everything else immediately.
 """
 
 import gc
@@ -16,18 +16,18 @@ from kube_actors.host import on_fork
 
 _SERVING, _SHORT, _GROWING = 5_000, 10_000, 200_000
 _OF_A_REQUEST = 300
-"""Objects that there are for a request while it is under way, and some more."""
+"""Generous estimate of the number of live objects per in-flight request."""
 BLOCKS_MIN = 1_000_000
-"""Blocks of memory, about two to an object, below which it is not worth looking at all again."""
+"""Allocated blocks (about two per object) below which a full collection is not worthwhile."""
 
 
 @contextmanager
 def short_collections() -> Iterator[None]:
-    """Collect so for as long as the block lasts: for a process that is ours alone."""
+    """Freeze surviving objects while the block runs; only for a process that we own entirely."""
     collector = _Collector()
     gc.callbacks.append(collector.collected)
     young, middle, _ = gc.get_threshold()
-    # While nothing is set aside, the collection that looks at all is to come soon.
+    # Nothing is frozen until the first full collection, so make that happen soon.
     gc.set_threshold(young, 0)
     try:
         with _THRESHOLD.at_least(_SHORT):
@@ -39,22 +39,24 @@ def short_collections() -> Iterator[None]:
 
 
 def growing() -> AbstractContextManager[None]:
-    """Collect seldom while the block lasts: for one in which much is made that will stay."""
+    """Collect rarely while the block runs; for code that allocates many long-lived objects."""
     return _THRESHOLD.at_least(_GROWING)
 
 
 def serving(at_once: int = 0) -> AbstractContextManager[None]:
-    """Let a batch of requests end before it is looked at.
+    """Raise the GC threshold so that a batch of requests finishes before it is scanned.
 
-    Else it grows old in a moment, and brings on full collections: a fifth of a busy cluster's time.
-    ``at_once`` is how many requests are known to come in one moment.
+    Otherwise its objects are promoted quickly and trigger full collections, which take a fifth of a
+    busy cluster's time. ``at_once`` is the number of requests known to arrive simultaneously.
     """
     return _THRESHOLD.at_least(max(_SERVING, at_once * _OF_A_REQUEST))
 
 
 class _Threshold:
-    """The highest that a block of any thread wants; the process's own stays if it is higher, or
-    0."""
+    """Sets the GC threshold to the highest value that any thread currently requests.
+
+    The process's own threshold is kept if it is higher, or 0.
+    """
 
     def __init__(self) -> None:
         self._wanted: list[int] = []
@@ -92,7 +94,7 @@ class _Collector:
         self._at_all = True
 
     def collected(self, phase: str, info: dict[str, int]) -> None:
-        """Hear from Python that a collection begins or has ended."""
+        """Handle a ``gc.callbacks`` notification of a collection starting or stopping."""
         if phase != "stop" or (self._at_all and info["generation"] < 2):
             return
         gc.freeze()

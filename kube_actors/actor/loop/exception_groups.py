@@ -1,12 +1,12 @@
-"""What went wrong, without the groups that task groups wrap around it.
+"""Unwrapping of exception groups that contain a single exception.
 
-A task group raises a group even for a single failure; whoever opened a block of ours expects the
-exception itself. Groups of several stay groups.
+A task group raises a group even for a single failure, but users of our context managers expect the
+exception itself. Groups of several exceptions are left as they are.
 """
 
 
 def only(group: BaseException) -> BaseException:
-    """See through exception groups of one."""
+    """Unwrap nested exception groups that contain exactly one exception."""
     error = group
     while isinstance(error, BaseExceptionGroup) and len(error.exceptions) == 1:
         error = error.exceptions[0]

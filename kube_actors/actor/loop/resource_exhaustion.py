@@ -1,6 +1,6 @@
-"""What a process may be out of: memory, descriptors, threads.
+"""Detection of resource exhaustion: out of memory, file descriptors or threads.
 
-Each may be there again in a moment: who ends for want of one is worth another attempt.
+Exhaustion may be transient, so an actor that crashes from it is worth restarting.
 """
 
 import errno
@@ -22,19 +22,19 @@ _BY_NUMBER = {
     errno.ENFILE: DESCRIPTORS,
 }
 _NO_THREAD = "can't start new thread"
-"""The interpreter has no class of its own for it."""
+"""Matched by message, because Python has no exception class for this error."""
 _NO_BUFFER = "Not enough memory to allocate buffer"
-"""What orjson calls an error in the document."""
+"""orjson's out-of-memory message, which it reports as a parse error."""
 
 
 class Reserve:
-    """Memory that is kept unused and given up when there is no other: to say so takes some, too."""
+    """Emergency memory reserve, released on out-of-memory so that the error can be reported."""
 
     def __init__(self) -> None:
         self._kept: mmap.mmap | None = None
 
     def keep(self) -> bool:
-        """Hold it if there is room beside it, else give it up; say which."""
+        """Hold the reserve if memory is available beyond it, else release it; return if held."""
         with suppress(OSError, MemoryError):
             self._kept = self._kept or mmap.mmap(-1, ROOM_BYTES)
         if not has_room():
@@ -42,18 +42,18 @@ class Reserve:
         return self._kept is not None
 
     def give_up(self) -> None:
-        """Let everybody have it."""
+        """Release the reserve."""
         self._kept = None
 
 
 RESERVE = Reserve()
-"""The process has one address space; only a program that owns the process fills this."""
+"""The process-wide reserve; only a program that owns the process allocates it."""
 
 
 def shortage(error: BaseException | None) -> str:
-    """Return what was missing when ``error`` was raised, or what caused it; "" for nothing.
+    """Return the exhausted resource behind ``error`` or its causes, or "" if there is none.
 
-    If it was memory, the reserve is given up: who asks is about to tell somebody.
+    If it is memory, the reserve is released, because the caller is about to report the error.
     """
     missing = _missing(error)
     if missing == MEMORY:
@@ -75,10 +75,9 @@ def _missing(error: BaseException | None) -> str:
 
 
 def has_room() -> bool:
-    """Say whether the system would still give ``ROOM_BYTES``; nothing touches them.
+    """Check whether ``ROOM_BYTES`` can still be mapped, without touching the pages.
 
-    Libraries in C do not all survive it when an allocation fails: who is about to make large ones
-    there asks first.
+    Some C libraries do not survive a failed allocation, so check before making large ones there.
     """
     try:
         mmap.mmap(-1, ROOM_BYTES).close()
@@ -88,9 +87,9 @@ def has_room() -> bool:
 
 
 async def run_aside(work: Callable[[], T], limiter: CapacityLimiter | None = None) -> T:
-    """Do ``work`` in a thread, or at once where none can be started; raises what it raises.
+    """Run ``work`` in a thread, or inline if no thread can be started; propagates its errors.
 
-    A cancelled caller waits for its end.
+    A cancelled caller still waits for it to finish.
     """
     begun = False
 

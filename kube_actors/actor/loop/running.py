@@ -1,4 +1,4 @@
-"""Finds which library's event loop runs: the one place of ``loop`` that knows both."""
+"""Detection of the running event loop backend; the only module in ``loop`` that knows both."""
 
 import sniffio
 
@@ -7,7 +7,7 @@ from kube_actors.actor.loop.wait_queue import Library
 
 
 def running_library() -> Library:
-    """Find the library of the running event loop; AsyncLibraryNotFoundError when none runs."""
+    """Return the running loop's backend; raises AsyncLibraryNotFoundError if none is running."""
     if sniffio.current_async_library() == "trio":
         # Only a process that runs on trio pays for its import.
         from kube_actors.actor.loop.trio_wait_queue import TrioLibrary

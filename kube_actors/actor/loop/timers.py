@@ -1,8 +1,8 @@
-"""All timers of one system in one heap, waited for by one task.
+"""Timer heap: all timers of one actor system, served by one task.
 
-A call puts its deadline here instead of opening a cancel scope of its own: one push a call. A
-timer that is no longer wanted stays until its time comes or until the dead outnumber the living,
-then the heap is rebuilt; so memory is bounded by twice what is pending.
+A call pushes its deadline here instead of opening its own cancel scope. A cancelled timer stays in
+the heap until it is due or until cancelled timers outnumber live ones, at which point the heap is
+rebuilt. Memory is therefore bounded by twice the number of pending timers.
 """
 
 import heapq
@@ -15,7 +15,7 @@ from kube_actors.actor.loop.wait_queue import Library
 
 
 class Timer:
-    """Something that happens at a time unless it is cancelled before."""
+    """A cancellable callback scheduled for a later time."""
 
     __slots__ = ("_action", "live", "timers")
 
@@ -25,18 +25,18 @@ class Timer:
         self._action = action
 
     def cancel(self) -> None:
-        """Forget it; harmless when it has already happened."""
+        """Cancel the timer; no-op if it has already fired."""
         if self.live:
             self.live = False
             self.timers.died()
 
     def fire(self) -> None:
-        """Do what was asked for; what it raises ends the task of all timers."""
+        """Run the callback; an exception ends the task that serves all timers."""
         self._action()
 
 
 class Timers:
-    """The heap, and the task that waits for its first entry."""
+    """A heap of timers, and the task that waits for the earliest one."""
 
     def __init__(self, library: Library) -> None:
         self.now = library.time
@@ -53,7 +53,7 @@ class Timers:
         return timer
 
     def add(self, delay_s: float, timer: Timer) -> None:
-        """Fire a timer of one's own class in ``delay_s`` seconds: ``after`` without a closure."""
+        """Schedule a ``Timer`` subclass instance in ``delay_s`` seconds, avoiding a closure."""
         when_s = self.now() + delay_s
         self._sequence += 1
         heapq.heappush(self._heap, (when_s, self._sequence, timer))
@@ -61,7 +61,7 @@ class Timers:
             self._parking.wake()
 
     def died(self) -> None:
-        """Count a cancelled timer, and sweep when most are."""
+        """Count a cancelled timer, and rebuild the heap if most timers are cancelled."""
         self._dead += 1
         if self._dead > 256 and self._dead * 2 > len(self._heap):
             self._heap = [entry for entry in self._heap if entry[2].live]

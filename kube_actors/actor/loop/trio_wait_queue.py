@@ -1,4 +1,4 @@
-"""Where tasks wait on trio: the same promises as in ``parking``, kept by trio's own primitives."""
+"""trio backend for wait queues (``WaitQueue``) and ``Slot``, built on ``trio.lowlevel``."""
 
 from collections.abc import Callable, Coroutine, Generator
 from typing import Any
@@ -9,7 +9,7 @@ from kube_actors.actor.loop.wait_queue import Slot, WaitQueue
 
 
 class TrioSlot:
-    """One answer, for which a task of trio waits to be rescheduled."""
+    """One-shot future that reschedules its waiting trio task."""
 
     __slots__ = ("_done", "_result", "_task")
 
@@ -19,7 +19,7 @@ class TrioSlot:
         self._done = False
 
     def set_result(self, result: Any, /) -> None:
-        """Give the answer; the task that waits for it, if any, runs on."""
+        """Set the result and reschedule the waiting task, if any."""
         self._result = result
         self._done = True
         if self._task is not None:
@@ -27,7 +27,7 @@ class TrioSlot:
             trio.lowlevel.reschedule(task)
 
     def done(self) -> bool:
-        """Say whether the answer was given; a cancelled wait leaves it open."""
+        """Check whether the result is set; a cancelled wait leaves it unset."""
         return self._done
 
     def __await__(self) -> Generator[Any, Any, Any]:
@@ -44,7 +44,7 @@ class TrioSlot:
 
 
 class TrioWaitQueue:
-    """The waiting tasks themselves: trio reschedules them one by one."""
+    """Wait queue that holds trio tasks and reschedules them directly."""
 
     __slots__ = ("_waiting",)
 

@@ -1,9 +1,9 @@
-"""The promises of the places where tasks wait: what asyncio and trio both keep.
+"""Wait queue and future interfaces, implemented for both asyncio and trio.
 
-``Slot`` is one answer for one waiter; ``WaitQueue`` is a place where tasks wait in order until
-somebody wakes the first. Both wait on the library's own primitive: an anyio event costs several
-times as much, and these are on the path of every message. Waking from another thread is refused
-by neither library and works in none: do not.
+``Slot`` is a one-shot future for one waiter. ``WaitQueue`` is a FIFO wait queue, like trio's
+ParkingLot. Both use the backend's own primitives, because they are on the path of every message and
+an anyio event costs several times as much. They are not thread-safe, and neither backend detects a
+wake-up from another thread.
 """
 
 from collections.abc import Awaitable, Callable, Coroutine, Generator
@@ -11,22 +11,22 @@ from typing import Any, Protocol
 
 
 class Slot(Protocol):
-    """One answer, awaited by one task, given at most once."""
+    """One-shot future, awaited by one task and set at most once."""
 
     def set_result(self, result: Any, /) -> None:
-        """Give the answer and let the waiting task go on; check ``done`` first."""
+        """Set the result and wake the waiting task; check ``done`` first."""
 
     def done(self) -> bool:
-        """Say whether giving an answer is too late: one was given, or nobody can take it."""
+        """Check whether it is too late to set a result: one is set, or the waiter is gone."""
 
     def __await__(self) -> Generator[Any, Any, Any]: ...
 
 
 class WaitQueue(Protocol):
-    """Tasks waiting in the order of their arrival."""
+    """FIFO wait queue of tasks."""
 
     def wait(self) -> Awaitable[None]:
-        """Wait until woken; a wake that meets a cancelled task goes to the next one."""
+        """Wait until woken; a wake-up for a cancelled task goes to the next one."""
 
     def wake(self) -> None:
         """Wake the first task, if any; one that comes later waits for the next wake."""
@@ -36,22 +36,22 @@ class WaitQueue(Protocol):
 
 
 class Library(Protocol):
-    """What the running event loop offers, found once per system."""
+    """Event loop backend (asyncio or trio), detected once per actor system."""
 
     def slot(self) -> Slot:
-        """Make a place for one answer."""
+        """Create a one-shot future."""
 
     def parking(self) -> WaitQueue:
-        """Make a place where tasks wait."""
+        """Create a wait queue."""
 
     def time(self) -> float:
         """Read the event loop's clock, in seconds; only differences mean anything."""
 
     async def sleep(self, seconds: float, /) -> None:
-        """Wait for a time above 0: for loops that wait often, and for ever."""
+        """Sleep for a duration above 0; meant for endless loops that sleep often."""
 
     def begin_task(self, run: Callable[[], Coroutine[Any, Any, None]], /) -> object:
-        """Start a task that no other waits for; it is cancelled when the loop ends.
+        """Start a detached task, which is cancelled when the loop ends.
 
-        It must not raise. Keep what is returned for as long as it may run.
+        It must not raise. Keep a reference to the return value while the task may run.
         """

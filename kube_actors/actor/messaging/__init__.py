@@ -1,12 +1,12 @@
-"""How a message gets from one actor to another, and how it becomes bytes on the way.
+"""Messaging between actors: serialization, envelopes, mailboxes, calls and streams.
 
-In this order: ``codec`` turns a message into a tuple of plain values and checks its annotations;
-``wire`` packs that as the msgpack header of a ``Frame``, with the blobs beside it; an ``Envelope``
-says from whom to whom, and in which conversation. The sender's ``Port`` hands it to a ``Network``:
-the one in memory passes it on as it is, blobs by reference, the one over TCP lays it out in bytes
-(``tcp.frames``). The receiver's ``Port`` puts it into its mailbox as a ``Delivery``, which ``wire``
-decodes when it is taken out, checked before anybody sees it. Nothing here knows who runs an actor,
-or which network carries the envelopes.
+A message passes through these steps. ``codec`` type-checks it and turns it into a tuple of plain
+values. ``wire`` packs that as the msgpack header of a ``Frame``, with the blobs beside it. An
+``Envelope`` adds the source, the target and the ID of the call or stream. The sender's ``Port``
+hands it to a ``Network``: the in-memory network passes it on unchanged, and the TCP network
+serializes it (``tcp.frames``). The receiver's ``Port`` puts it in the mailbox as a ``Delivery``,
+which ``wire`` decodes and validates when it is taken out. This package depends neither on
+supervision nor on a particular network.
 """
 
 from kube_actors.actor.messaging.delivery import Delivery, StreamWriter

@@ -1,6 +1,6 @@
-"""An open call: the place where its answer arrives, and its own deadline.
+"""An outstanding call: the future for its reply, and its deadline.
 
-As it is itself the timer of its deadline, a call costs one object and one push on the heap.
+The call is itself the deadline timer, so it costs one object and one heap push.
 """
 
 import math
@@ -11,7 +11,7 @@ from kube_actors.actor.loop import Library, Timer, Timers
 
 
 class Caller(Protocol):
-    """What a call needs of the port that it was made through."""
+    """The part of ``Port`` that a ``Call`` uses."""
 
     library: Library
     timers: Timers
@@ -21,7 +21,7 @@ class Caller(Protocol):
 
 
 class Call(Timer):
-    """``number`` names the conversation; ``timeout_s`` may be infinite, then it never fires."""
+    """An outstanding call with ID ``number``; it never expires if ``timeout_s`` is infinite."""
 
     __slots__ = ("number", "port", "slot", "target", "timeout_s")
 
@@ -35,5 +35,5 @@ class Call(Timer):
         self.slot = port.library.slot()
 
     def fire(self) -> None:
-        """Let the port give it up."""
+        """Expire the call."""
         self.port.expire(self)

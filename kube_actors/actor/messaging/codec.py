@@ -1,10 +1,9 @@
-"""Turns message classes into pairs of functions between instances and plain tuples.
+"""Code generator for message encoders and decoders, which convert to and from plain tuples.
 
-A message becomes ``(tag, field, …)`` in the order of declaration, nested ones likewise; what the
-functions refuse is exact: no coercion, no missing, no extra field. They are generated as source
-once per class, because this is the hottest code of the house: a generic walk costs ten times as
-much. Types that cannot cross (lists, ``Any``, unions that look alike) are refused with TypeError
-when the class is first used.
+A message becomes ``(tag, field, …)`` in declaration order, and so do nested messages. Validation is
+strict: no coercion, no missing or extra fields. The functions are generated as source once per
+class, because this is the hottest code in the project and a generic walk costs ten times as much.
+Unsupported types (lists, ``Any``, ambiguous unions) raise TypeError when the class is first used.
 """
 
 import threading
@@ -39,7 +38,7 @@ def refuse(where: str, expected: str, value: object) -> typing.NoReturn:
 
 
 def as_text(where: str, value: object) -> str:
-    """Take subclasses of str (enumerations) as the text they are."""
+    """Convert a subclass of str, such as a string enum, to a plain str."""
     if isinstance(value, str):
         return str(value)
     refuse(where, "str", value)
@@ -53,7 +52,7 @@ def as_float(where: str, value: object) -> float:
 
 
 class Codec:
-    """The compiled classes; grows as classes are first used."""
+    """Cache of generated encoders and decoders, filled as classes are first used."""
 
     def __init__(self) -> None:
         self.encoders: dict[type, Encoder] = {}
@@ -81,7 +80,7 @@ class Codec:
         return self.encoders[cls]
 
     def decoder(self, tag: object) -> Decoder:
-        """Find or compile the decoder for a tag; MalformedMessage when nobody has it."""
+        """Find or compile the decoder for a tag; raises MalformedMessage if the tag is unknown."""
         cls = class_of(tag) if type(tag) is str else None
         if cls is None:
             raise MalformedMessage(f"unknown message tag {tag!r:.60}")
@@ -115,7 +114,7 @@ class Codec:
         return self._namespace[f"{verb}_{self._names[cls]}"]
 
     def index(self, cls: type) -> int:
-        """Number a class, and see to it that it gets compiled."""
+        """Return a class's number, queueing the class for compilation if it is new."""
         if cls not in self._names:
             self._numbered += 1
             self._names[cls] = self._numbered
@@ -124,20 +123,20 @@ class Codec:
         return self._names[cls]
 
     def constant(self, value: object) -> str:
-        """Name a value inside the generated source."""
+        """Bind a value in the generated code's namespace and return its name."""
         name = f"constant_{len(self._namespace)}"
         self._namespace[name] = value
         return name
 
     def union(self, members: tuple[type, ...]) -> str:
-        """Name a table from tag to decoder for the messages of a union."""
+        """Bind a tag-to-decoder table for the messages of a union and return its name."""
         table: dict[str, Decoder] = {}
         self._unions.append((table, members))
         return self.constant(table)
 
 
 class _Source:
-    """Writes the two functions of one class."""
+    """Generates the source of one class's encoder and decoder."""
 
     def __init__(self, codec: Codec, cls: type) -> None:
         self._codec = codec
@@ -175,9 +174,9 @@ class _Source:
     def _construct(
         self, index: int, fields: tuple["attrs.Attribute[Any]", ...], values: list[str]
     ) -> None:
-        """Write how an instance is made: without its constructor when that adds nothing.
+        """Generate the code that builds an instance, bypassing a constructor that only assigns.
 
-        While its fields are stored it is of a twin class that is not frozen, which halves the cost.
+        The fields are assigned on a non-frozen subclass, which halves the cost.
         """
         if only_stores(self._cls, fields):
             unguarded = {"__setattr__": object.__setattr__, "__delattr__": object.__delattr__}
@@ -202,7 +201,7 @@ class _Source:
         self._put(f"if {test}: refuse({self._where!r}, {expected!r}, {value})")
 
     def _encode(self, hint: Any, value: str) -> str:
-        """Write the check and conversion of one value; name the result."""
+        """Generate the check and conversion of one value; return the result's variable name."""
         result = self._name()
         if hint is Blob:
             self._check(f"type({value}) is not bytes", "bytes", value)
@@ -354,6 +353,6 @@ class _Source:
 
 
 def taker(blobs: Iterable[bytes]) -> tuple[Callable[[], bytes], Iterator[bytes]]:
-    """Give the function that takes the next blob, and the iterator to see that none is left."""
+    """Return a function that returns the next blob, and its iterator to check for leftovers."""
     left = iter(blobs)
     return left.__next__, left

@@ -1,8 +1,8 @@
-"""One message as its receiver holds it, with the means to answer.
+"""Receiver side of a message: ``Delivery`` for replying and ``StreamWriter`` for streaming.
 
-Answers go straight to the asking task, not through its mailbox. A caller that stops waiting, or
-whose deadline passes, is seen here as ``cancelled``; answering it then does nothing. A stream is
-opened with ``open`` and fed through the writer it gives.
+Replies go straight to the calling task, bypassing its mailbox. If the caller stops waiting or its
+deadline passes, the delivery becomes ``cancelled`` and replying does nothing. To respond to a
+stream request, call ``open`` and send items through the returned writer.
 """
 
 import math
@@ -35,14 +35,14 @@ _EXPECTS: tuple[Literal["nothing", "reply", "stream"], ...] = ("nothing", "reply
 
 
 class Receiver(Sender, Protocol):
-    """What a delivery needs of the port that received it."""
+    """The part of ``Port`` that a ``Delivery`` uses."""
 
     def forget(self, delivery: "Delivery") -> None:
-        """Take note that a delivery was answered in full, or is not waited for any more."""
+        """Stop tracking a delivery that is complete or cancelled."""
 
 
 class Delivery:
-    """A received message and the way back to its sender."""
+    """A received message, with methods to reply to its sender."""
 
     __slots__ = (
         "_cancelled",
@@ -67,7 +67,7 @@ class Delivery:
 
     @property
     def source(self) -> Address:
-        """The address of the actor that said it."""
+        """The sender's address."""
         return self._envelope.source
 
     @property
@@ -77,12 +77,12 @@ class Delivery:
 
     @property
     def expects(self) -> Literal["nothing", "reply", "stream"]:
-        """What its sender waits for: it came by ``tell``, ``call`` or ``stream``."""
+        """The expected response, depending on ``tell``, ``call`` or ``stream``."""
         return _EXPECTS[self._envelope.kind]
 
     @property
     def key(self) -> tuple[Address, int]:
-        """The conversation it began: the sender's address and number, unique for its life."""
+        """The request's ID: the sender's address and its call or stream number."""
         return self._envelope.source, self._envelope.number
 
     def read(self) -> None:
@@ -90,16 +90,16 @@ class Delivery:
         self._message = decode(self._envelope.frame)
 
     def forget_message(self) -> None:
-        """Let go of what was said: for a stream that stays open long after it was understood."""
+        """Free the request message; for streams that stay open long after it was processed."""
         self._message = None
         self._envelope = self._envelope._replace(frame=EMPTY)
 
     def bare(self) -> "Delivery":
-        """Return another of this conversation that holds only the way back."""
+        """Return a copy without the message, usable only for responding."""
         return Delivery(self._port, self._envelope._replace(frame=EMPTY))
 
     def reply(self, message: Any) -> None:
-        """Answer a call; no-op when nothing is expected or the caller is gone."""
+        """Reply to a call; no-op if no reply is expected or the caller is gone."""
         if self._envelope.kind == STREAM:
             self.fail(MalformedMessage(f"{type(self._message).__name__} is called, not streamed"))
         elif not self.closed:
@@ -129,7 +129,7 @@ class Delivery:
         return self._expires_s - self._port.time()
 
     async def wait_cancelled(self) -> None:
-        """Wait until ``cancelled``, also when it was answered meanwhile."""
+        """Wait until ``cancelled`` is true, even if a reply was sent meanwhile."""
         if self.cancelled:
             await anyio.lowlevel.checkpoint()
             return
@@ -139,12 +139,12 @@ class Delivery:
             await self._parking.wait()
 
     def answer(self, kind: int, frame: Frame, amount: float = 0) -> None:
-        """Send an envelope of this conversation back to its sender."""
+        """Send an envelope for this call or stream back to the sender."""
         envelope, port = self._envelope, self._port
         port.send(Envelope(kind, port.address, envelope.source, envelope.number, frame, amount))
 
     def cancel(self) -> None:
-        """Take note that the other side is gone."""
+        """Mark the delivery as cancelled because the caller is gone."""
         self._cancelled = True
         self.closed = True
         if self._parking is not None:
@@ -153,10 +153,10 @@ class Delivery:
             self.writer.gone()
 
     def open(self) -> "StreamWriter":
-        """Begin to answer a stream.
+        """Accept a stream request and return its writer.
 
-        When the message did not come by ``stream`` its caller is told so, and the writer is one
-        whose reader is gone.
+        If the message was not sent with ``stream``, the caller gets an error and the returned
+        writer is already closed.
         """
         if self.writer is None:
             is_stream = self._envelope.kind == STREAM
@@ -179,10 +179,11 @@ class Delivery:
 
 
 class StreamWriter:
-    """The sending end of a stream; the reader's credit bounds what is under way and what is kept.
+    """Sending end of a stream, with credit-based flow control and retransmission.
 
-    It says how far it is with every keepalive, and over a link that loses until it is answered;
-    the reader says how far that is, and what lies between is sent again. So is the end.
+    The reader's credit bounds the items in flight and those kept for retransmission. The writer
+    reports its sequence number in every keepalive, and on a lossy link repeats that until it is
+    acknowledged. Items after the acknowledged one are resent, as is the end of the stream.
     """
 
     __slots__ = (
@@ -250,7 +251,7 @@ class StreamWriter:
             self._wake()
 
     def keep_alive(self) -> None:
-        """Say how far the stream is, or where it has ended."""
+        """Send the current sequence number, or the end of the stream if it has ended."""
         self._insist()
         if self._end is not None:
             self._delivery.answer(END, self._end, self._flow.sent)
@@ -258,14 +259,14 @@ class StreamWriter:
             self._delivery.answer(KEEPALIVE, EMPTY, self._flow.sent)
 
     def allow(self, limit: int) -> None:
-        """Raise how many items may have been sent in all."""
+        """Handle new credit: ``limit`` is the total number of items that may be sent."""
         self.heard_s = self._port.time()
         if self._flow.allow(limit):
             self._again_s = min(self._again_s, AGAIN_S / 2)
             self._wake()
 
     def acknowledged(self, received: int) -> None:
-        """Hear up to which place the reader has all, and send what follows again."""
+        """Handle a cumulative acknowledgement, and resend the items after it."""
         self.heard_s, before = self._port.time(), len(self._flow.kept)
         missing = self._flow.confirm(received)
         if len(self._flow.kept) < before:
@@ -276,14 +277,14 @@ class StreamWriter:
             self._delivery.answer(ITEM, frame, place)
 
     def gone(self) -> None:
-        """The reader is gone: wake whoever waits to send."""
+        """Close the writer because the reader is gone, and wake blocked senders."""
         self._open = self._unsure = False
         self._end = None
         self._flow.kept.clear()
         self._wake()
 
     def _insist(self) -> None:
-        """Ask soon whether it has come, if the link loses; ``_again_s`` is 0 without a timer."""
+        """Start the retransmission timer if the link is lossy; ``_again_s`` is 0 without one."""
         port = self._port
         if port.network.loses(port.address, self._delivery.source):
             self._unsure = True

@@ -1,10 +1,15 @@
-"""What a network carries: a frame with who, to whom, and which conversation it belongs to.
+"""Envelopes, the unit that a network carries: a frame with source, target, kind and request ID.
 
-``number`` names the conversation (a call or a stream) at the side that opened it. ``amount`` is
-the conversation's own measure: seconds left for CALL, items allowed so far for STREAM and CREDIT,
-the place of an ITEM in its stream (from 1), the last place for END and KEEPALIVE, the place
-up to which all has come for ACK, and for DOUBT the seconds since a STREAM that is not answered.
-UNHEARD answers that: it never came to this incarnation, which has lived for so many seconds.
+``number`` identifies the call or stream at the side that opened it. The meaning of ``amount``
+depends on the kind:
+
+- CALL: seconds until the deadline.
+- STREAM, CREDIT: total number of items allowed so far.
+- ITEM: its sequence number, from 1.
+- END, KEEPALIVE: the last sequence number sent.
+- ACK: the sequence number up to which all items have arrived.
+- DOUBT (a probe asking whether a request arrived): seconds since the STREAM was sent.
+- UNHEARD (the reply that it did not): the age in seconds of the replying incarnation.
 """
 
 from typing import Final, NamedTuple
@@ -43,16 +48,16 @@ KINDS: Final = (
 )
 
 UNKNOWN: Final = -1.0
-"""As the amount of END: whoever has this address holds no such stream."""
+"""``amount`` of an END that means the actor at this address has no such stream."""
 
 LONG_AGO_S: Final = 1e12
-"""As the amount of DOUBT about a CALL: no incarnation is old enough to be asked again."""
+"""``amount`` of a DOUBT about a CALL: older than any incarnation, so calls are never resent."""
 
 EMPTY: Final = Frame(b"", ())
 
 
 class Envelope(NamedTuple):
-    """One thing under way between two addresses; ``kind`` is one of the constants above."""
+    """One packet between two addresses; ``kind`` is one of the constants above."""
 
     kind: int
     source: Address
@@ -63,10 +68,10 @@ class Envelope(NamedTuple):
 
 
 def unknown_stream(envelope: Envelope) -> Envelope:
-    """Answer credit for a stream that nobody holds here."""
+    """Return the reply to credit or an acknowledgement for an unknown stream."""
     return Envelope(END, envelope.target, envelope.source, envelope.number, EMPTY, UNKNOWN)
 
 
 def unheard_stream(envelope: Envelope, lived_s: float) -> Envelope:
-    """Answer doubt about a stream whose start was lost."""
+    """Return the reply to a DOUBT about a stream whose opening request was lost."""
     return Envelope(UNHEARD, envelope.target, envelope.source, envelope.number, EMPTY, lived_s)

@@ -1,8 +1,8 @@
-"""One message in bytes: a msgpack header and the blobs that cross beside it.
+"""A serialized message: a msgpack header and the blobs sent beside it.
 
-In one process a frame is handed over as it is, blobs by reference. Between processes ``tcp.frames``
-lays it out together with its envelope. ``to_bytes`` lays out a frame alone: ``MemoryNetwork`` does
-so to damage one as a socket would see it, and ``from_bytes`` says whether that is noticed.
+Within a process a frame is passed as it is, with blobs by reference. Between processes
+``tcp.frames`` serializes it together with its envelope. ``to_bytes`` and ``from_bytes`` handle a
+frame alone; ``MemoryNetwork`` uses them to inject corruption and see whether it is detected.
 """
 
 import struct
@@ -15,13 +15,13 @@ _HEAD = struct.Struct("<III")
 
 
 class Frame(NamedTuple):
-    """``header`` is msgpack; ``blobs`` are in the order in which the header refers to them."""
+    """A serialized message: a msgpack ``header``, and ``blobs`` in the order it refers to them."""
 
     header: bytes
     blobs: tuple[bytes, ...] = ()
 
     def to_bytes(self) -> bytes:
-        """Lay out: CRC-32 of the rest, count of blobs, lengths (header first), then the bytes."""
+        """Serialize as CRC-32, blob count, size, lengths (header first), then the bytes."""
         lengths = struct.pack(
             f"<{len(self.blobs) + 1}I", len(self.header), *(len(blob) for blob in self.blobs)
         )

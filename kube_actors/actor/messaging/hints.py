@@ -1,4 +1,4 @@
-"""What the annotations of a message class mean on the wire: all that the codec asks of them."""
+"""Inspection of a message class's type annotations, for the codec."""
 
 import enum
 import typing
@@ -11,7 +11,7 @@ from kube_actors.actor.message import Blob
 
 
 def only_stores(cls: type, fields: tuple["attrs.Attribute[Any]", ...]) -> bool:
-    """Say whether a constructor only stores its arguments."""
+    """Check whether a class's constructor only assigns its arguments."""
     hooks = ("__attrs_pre_init__", "__attrs_post_init__")
     return (
         not issubclass(cls, BaseException)
@@ -22,7 +22,7 @@ def only_stores(cls: type, fields: tuple["attrs.Attribute[Any]", ...]) -> bool:
 
 
 def underlying(hint: Any) -> Any:
-    """See through NewType and Annotated, but not through Blob."""
+    """Unwrap NewType and Annotated, except for Blob."""
     while hint is not Blob:
         if isinstance(hint, typing.NewType):
             hint = hint.__supertype__
@@ -34,12 +34,12 @@ def underlying(hint: Any) -> Any:
 
 
 def is_enumeration(hint: Any) -> bool:
-    """Say whether it is an ``Enum``, whose members cross as their values."""
+    """Check whether ``hint`` is an ``Enum``; members are serialized as their values."""
     return isinstance(hint, type) and issubclass(hint, enum.Enum)
 
 
 def wire_type(hint: Any) -> type:
-    """What a value of this annotation is after msgpack."""
+    """Return the Python type that a value of this annotation has after msgpack decoding."""
     if hint is Blob:
         return int
     hint = underlying(hint)

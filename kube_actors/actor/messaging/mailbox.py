@@ -1,8 +1,8 @@
-"""The bounded queue of messages that an actor has not received yet.
+"""Mailbox: the bounded queue of messages that an actor has not received yet.
 
-A full mailbox says what happens: ``REJECT`` refuses the newcomer, ``DROP_OLDEST`` gives up what
-has waited longest. A call or stream given up fails with ``Overloaded`` at once; a tell is lost
-and counted.
+When it is full, ``REJECT`` discards the new message and ``DROP_OLDEST`` discards the oldest. A
+discarded call or stream fails immediately with ``Overloaded``; a discarded ``tell`` is lost and
+counted.
 """
 
 from collections import deque
@@ -12,7 +12,7 @@ from kube_actors.actor.messaging.delivery import Delivery
 
 
 class Overflow(Enum):
-    """What a full mailbox does with one more message."""
+    """Overflow policy of a full mailbox."""
 
     REJECT = "reject"
     DROP_OLDEST = "drop_oldest"
@@ -30,14 +30,14 @@ class Mailbox:
         self.accepted = 0
         self.given_up = 0
         self._overflow = overflow
-        # Most actors are spoken to seldom or never.
+        # Allocated lazily: most actors rarely or never receive a message.
         self._items: deque[Delivery] | None = None
 
     def __len__(self) -> int:
         return len(self._items) if self._items else 0
 
     def put(self, delivery: Delivery) -> Delivery | None:
-        """Add a delivery; gives back the one that had to be given up, if any."""
+        """Add a delivery; return the delivery discarded on overflow, if any."""
         if self._items is None:
             self._items = deque()
         if len(self._items) < self.size_max:

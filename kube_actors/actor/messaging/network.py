@@ -1,8 +1,8 @@
-"""The promise of every network: envelopes go to addresses, perhaps.
+"""The ``Network`` interface: best-effort delivery of envelopes to addresses.
 
-A network carries envelopes between the ports attached to it. It may lose, delay, repeat or swap
-them when it is ``lossy``; then the ends of streams keep each other informed. A call or stream to
-an address that nobody has is answered with ``Unreachable``, unless the link is silent.
+A network carries envelopes between the ports attached to it. If it is ``lossy`` it may drop, delay,
+duplicate or reorder them, and the ends of streams then exchange keepalives. A call or stream to an
+unbound address fails with ``Unreachable``, unless the link drops it.
 """
 
 from collections.abc import Callable
@@ -14,27 +14,29 @@ from kube_actors.actor.messaging.envelope import Envelope
 
 
 class Network(Protocol):
-    """What carries envelopes; ports use nothing else of it."""
+    """Transport for envelopes, as ports see it."""
 
     @property
     def lossy(self) -> bool:
-        """Whether envelopes may be lost, so that silence must be told from absence."""
+        """True if envelopes may be lost, so that keepalives are needed."""
 
     def loses(self, one: Address, other: Address) -> bool:
-        """Say whether losses between two are to be expected now, either way.
+        """Check whether losses between two addresses are expected now, in either direction.
 
-        The ends of a stream then ask each other soon what has come, not with the next keepalive.
+        If so, streams request acknowledgements promptly instead of with the next keepalive.
         """
 
     def attach(self, address: Address, deliver: Callable[[Envelope], None], timers: Timers) -> None:
-        """Give an address to a port; ValueError when it is taken."""
+        """Bind an address to a port; raises ValueError if it is taken."""
 
     def detach(self, address: Address) -> None:
-        """Take the address back; no-op when nobody has it."""
+        """Unbind an address; no-op if it is not bound."""
 
     def send(self, envelope: Envelope) -> None:
         """Carry an envelope; never waits, never raises."""
 
     def flush(self) -> None:
-        """Let what was sent leave now, where it is gathered for a turn of the loop: for who is
-        going to keep the loop busy while others wait for it. Never waits, never raises."""
+        """Send buffered envelopes now instead of in the next event loop iteration.
+
+        For callers about to block the loop. Never waits, never raises.
+        """

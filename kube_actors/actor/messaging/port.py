@@ -1,9 +1,9 @@
-"""One living actor's connection to its network: mailbox, open calls and streams, both ways.
+"""A running actor's network endpoint: its mailbox and its incoming and outgoing calls and streams.
 
-Everything that arrives is a plain function call that ends in a mailbox or wakes the task that
-waits for an answer. A port lives as long as one incarnation of its actor; closing it fails
-whoever waits for that incarnation and tells those it was waiting for, at once. A paused port
-holds what comes and what goes, as the kernel does for a stopped process.
+Delivery is a plain function call that fills the mailbox or wakes the task waiting for a reply. A
+port lives as long as one incarnation of its actor. Closing it immediately fails its incoming
+requests and cancels its outgoing ones. A paused port buffers traffic in both directions, as the
+kernel does for a stopped process.
 """
 
 from collections.abc import Callable
@@ -53,7 +53,7 @@ HELD_MAX = 65_536
 
 
 class Host(Protocol):
-    """What a port needs of its system."""
+    """The part of ``ActorSystem`` that a ``Port`` uses."""
 
     network: Network
     library: Library
@@ -61,11 +61,11 @@ class Host(Protocol):
     numbers: "count[int]"
 
     def stream_opened(self) -> None:
-        """See to it that streams are kept alive."""
+        """Make sure that the keepalive timer is running."""
 
 
 class Port:
-    """The only way in and out of one incarnation of an actor."""
+    """Network endpoint of one incarnation of an actor; all its traffic passes through here."""
 
     def __init__(self, host: Host, address: Address, mailbox: Mailbox) -> None:
         self.address = address
@@ -89,7 +89,7 @@ class Port:
         self._held_out: list[Envelope] = []
         self.network.attach(address, self.deliver, host.timers)
 
-    # What the actor does.
+    # Called by the actor.
 
     def send(self, envelope: Envelope) -> None:
         """Hand an envelope to the network; held while paused, lost once closed, never waits."""
@@ -100,22 +100,25 @@ class Port:
             self.network.send(envelope)
 
     def flush(self) -> None:
-        """Let what was sent leave now, where the network gathers it for a turn of the loop."""
+        """Send envelopes that the network has buffered for the next event loop iteration."""
         self.network.flush()
 
     async def call(self, target: Address, message: Any, timeout_s: float) -> Any:
-        """Send a message and wait for its answer, at most ``timeout_s`` (``math.inf``: for ever).
+        """Send a message and wait at most ``timeout_s`` for the reply (``math.inf``: forever).
 
-        The deadline is a timer of the system, and goes on while this port is paused. When it
-        passes, and when the waiting task is cancelled, the other side is sent CANCEL: its delivery
-        turns ``cancelled``, or is skipped if it still waits in the mailbox.
+        The deadline keeps running while this port is paused. On timeout or cancellation the
+        receiver is sent CANCEL: its delivery becomes ``cancelled``, or is skipped if still in the
+        mailbox. Closing this port does not end the wait, since its tasks are being cancelled
+        anyway.
 
-        Raises DeadlineExceeded then; the ActorError that the other side failed with; Unreachable
-        when nobody has the address; Overloaded when its mailbox is full; ActorCrashed when it
-        ended or was cut off before it answered, when ``keep_alive`` finds that the call or its
-        answer was lost, or when this port is closed already; and MalformedMessage when the
-        message, or the answer, breaks its annotations. A port that closes meanwhile does not end
-        the waiting: its tasks are being cancelled anyway.
+        Raises:
+            DeadlineExceeded: The deadline passed.
+            ActorError: The receiver failed the call with this error.
+            Unreachable: No actor has the address.
+            Overloaded: The receiver's mailbox is full.
+            ActorCrashed: The receiver exited or was disconnected before replying, ``keep_alive``
+                found that the call or its reply was lost, or this port is already closed.
+            MalformedMessage: The message or the reply does not match its annotations.
         """
         frame = encode(message)
         if self.closed:
@@ -135,7 +138,7 @@ class Port:
             if self._calls.pop(number, None) is not None:
                 call.cancel()
                 self.send(Envelope(CANCEL, self.address, target, number))
-            # The call stays among the timers for a while; what was answered must not.
+            # The call stays in the timer heap for a while and must not keep the reply alive.
             del call.slot
         if isinstance(answer, ActorError):
             raise answer
@@ -145,18 +148,18 @@ class Port:
         return result
 
     def open_stream(self, reader: StreamReader) -> int:
-        """Hand what comes for a new conversation to ``reader``; returns its number."""
+        """Register ``reader`` for a new stream and return the stream's number."""
         number = next(self._numbers)
         self.readers[number] = reader
         self._host.stream_opened()
         return number
 
     def close_stream(self, number: int) -> None:
-        """Hand nothing to that reader any more; what still comes is answered with CANCEL."""
+        """Unregister a stream's reader; later envelopes for it get a CANCEL in response."""
         self.readers.pop(number, None)
 
     async def receive(self) -> Delivery:
-        """Wait for the next delivery that ``take`` would give; a checkpoint once in a while."""
+        """Wait for the next delivery from ``take``, yielding to other tasks periodically."""
         while True:
             self._operations_left -= 1
             if self._operations_left <= 0:
@@ -168,7 +171,9 @@ class Port:
             self._operations_left = OPERATIONS_AT_ONCE
 
     def take(self) -> Delivery | None:
-        """Take the next delivery that is still wanted and makes sense; None when there is none."""
+        """Return the next delivery, skipping cancelled and malformed ones; None if there
+        is none.
+        """
         while self._held_in is None:
             delivery = self.mailbox.take()
             if delivery is None:
@@ -192,14 +197,14 @@ class Port:
             await anyio.lowlevel.checkpoint()
 
     def stream_opened(self) -> None:
-        """See to it that the ends of a stream that is answered here hear of each other."""
+        """Make sure that keepalives run for a stream served by this port."""
         self._host.stream_opened()
 
     def forget(self, delivery: Delivery) -> None:
-        """End a conversation that was begun by the other side."""
+        """Stop tracking an incoming call or stream."""
         self._requests.forget(delivery)
 
-    # What the network does.
+    # Called by the network.
 
     def deliver(self, envelope: Envelope) -> None:
         """Take an envelope addressed to this port."""
@@ -255,22 +260,22 @@ class Port:
             reader.accept_keepalive(int(envelope.amount))
 
     def expire(self, call: Call) -> None:
-        """A call's deadline has passed."""
+        """Fail a call whose deadline has passed, and send CANCEL to its receiver."""
         if self._calls.pop(call.number, None) is not None:
             if not call.slot.done():
                 text = f"{call.target} did not answer within {call.timeout_s:g} s"
                 call.slot.set_result(DeadlineExceeded(text))
             self.send(Envelope(CANCEL, self.address, call.target, call.number))
 
-    # What the supervisor and the system do.
+    # Called by the supervisor and the system.
 
     def pause(self) -> None:
-        """Hold everything that comes and goes."""
+        """Start buffering all incoming and outgoing envelopes."""
         if self._held_in is None and not self.closed:
             self._held_in, self.paused = [], True
 
     def resume(self) -> None:
-        """Let what was held come and go, in its order."""
+        """Stop buffering, and deliver the buffered envelopes in order."""
         if self._held_in is None:
             return
         arrived, self._held_in, self.paused = self._held_in, None, False
@@ -278,7 +283,7 @@ class Port:
         for reader in self.readers.values():
             reader.wake()
         for envelope in arrived:
-            # To disown a call would overtake its answer, which is still held.
+            # Reporting the call as unknown would overtake its reply, which is still buffered.
             if (envelope.kind, envelope.amount) != (DOUBT, LONG_AGO_S):
                 self.deliver(envelope)
         for envelope in leaving:
@@ -287,10 +292,11 @@ class Port:
             (self.on_arrival or self.parking.wake_all)()
 
     def keep_alive(self, silent_since_s: float) -> bool:
-        """Let the other ends of streams know that this one lives; give up the silent ones.
+        """Send stream keepalives and abort streams whose peer is silent; return if any were open.
 
-        A call that was open the last time too is doubted: who does not hold it fails it, for it
-        was lost or its answer was. None is ever sent again. Says whether there are streams left.
+        Calls that were already open at the previous keepalive are probed with DOUBT. A receiver
+        that does not know the call fails it, since the request or its reply was lost. Calls are
+        never resent.
         """
         if self.paused:
             return True
@@ -306,7 +312,7 @@ class Port:
         return self._requests.keep_alive(silent_since_s) or streams
 
     def close(self) -> None:
-        """End this incarnation: nothing comes or goes any more, and everybody concerned knows."""
+        """Close the port: stop all traffic and notify the peers of open calls and streams."""
         if self.closed:
             return
         arrived, self._held_in, self.paused = self._held_in or [], None, False
@@ -325,15 +331,15 @@ class Port:
 
     @property
     def has_streams(self) -> bool:
-        """Whether a stream is open in either direction."""
+        """True if a stream is open in either direction."""
         return bool(self.readers) or any(one.writer for one in self._requests.open.values())
 
     @property
     def open_calls(self) -> int:
-        """How many calls of this actor wait for their answers."""
+        """The number of outgoing calls that are waiting for a reply."""
         return len(self._calls)
 
     @property
     def open_requests(self) -> int:
-        """How many calls and streams of others wait here for theirs, received or not."""
+        """The number of unfinished incoming calls and streams, including those in the mailbox."""
         return len(self._requests.open)

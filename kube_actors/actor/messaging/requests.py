@@ -1,7 +1,8 @@
-"""The conversations that others have begun with one port, and what they say about them later.
+"""Tracking and deduplication of a port's incoming calls and streams.
 
-A lossy network may repeat the start of one that is over, and lose the start or the end of a stream:
-so the last ones are remembered, and a stream's writer stays until its reader has heard its end.
+A lossy network may duplicate a request that has finished, or lose the start or end of a stream. So
+recently finished requests are remembered, and a stream's writer is kept until the reader has
+acknowledged the end.
 """
 
 from kube_actors.actor.address import Address
@@ -19,13 +20,15 @@ from kube_actors.actor.messaging.sender import Sender
 from kube_actors.actor.messaging.undeliverable import failure
 
 DONE_MAX = 4096
-"""Conversations that have ended and are remembered; and as many ends that wait to be heard."""
+"""Maximum number of remembered finished requests, and of unacknowledged stream ends."""
 
 _Key = tuple[Address, int]
 
 
 class Requests:
-    """``open`` are the calls and streams that are not answered in full, received or not."""
+    """A port's incoming requests; ``open`` has the unfinished ones, even if still in the
+    mailbox.
+    """
 
     __slots__ = ("_born_s", "_done", "_ending", "_port", "open")
 
@@ -36,7 +39,7 @@ class Requests:
         self._done: dict[_Key, None] = {}
 
     def admit(self, delivery: Delivery) -> bool:
-        """Take a call or stream on, unless it has come before."""
+        """Register a call or stream; return False if it is a duplicate."""
         key = delivery.key
         if key in self.open or key in self._done:
             return False
@@ -44,7 +47,7 @@ class Requests:
         return True
 
     def forget(self, delivery: Delivery) -> None:
-        """End a conversation."""
+        """Mark a call or stream as finished."""
         key = delivery.key
         if self.open.get(key) is delivery:
             del self.open[key]
@@ -58,7 +61,7 @@ class Requests:
                         self._drop(next(iter(self._ending)))
 
     def hear(self, envelope: Envelope) -> None:
-        """Take what a caller or reader says after the start: CANCEL, CREDIT, ACK or DOUBT."""
+        """Handle a CANCEL, CREDIT, ACK or DOUBT from a caller or reader."""
         kind, key = envelope.kind, (envelope.source, envelope.number)
         delivery = self.open.get(key)
         writer = self._ending.get(key) if delivery is None else delivery.writer
@@ -92,7 +95,7 @@ class Requests:
             writer.gone()
 
     def keep_alive(self, silent_since_s: float) -> bool:
-        """Let readers know that their writers live, give up the silent; say if there were any."""
+        """Send keepalives to readers and drop silent ones; return whether there were any."""
         writers = list(self._ending.items())
         for key, delivery in list(self.open.items()):
             if delivery.writer is not None:

@@ -1,6 +1,7 @@
-"""What either end of a conversation needs of the port that it speaks through.
+"""The port interface shared by both ends of a call or stream.
 
-``Port`` keeps these promises; deliveries and streams know it by them alone, as it makes them.
+``Port`` implements it. Deliveries and streams depend only on this protocol, because ``Port``
+creates them.
 """
 
 from typing import Protocol
@@ -12,7 +13,7 @@ from kube_actors.actor.messaging.network import Network
 
 
 class Sender(Protocol):
-    """One incarnation's voice; it outlives the conversations that it holds."""
+    """The sending side of a ``Port``; it outlives its calls and streams."""
 
     address: Address
     library: Library
@@ -20,16 +21,16 @@ class Sender(Protocol):
     timers: Timers
     closed: bool
     paused: bool
-    """Whether what comes and goes is held: a paused reader reads not even what it has."""
+    """True while traffic is buffered; a paused reader does not even return received items."""
 
     def time(self) -> float:
         """Read the event loop's clock, in seconds."""
 
     def send(self, envelope: Envelope) -> None:
-        """Carry an envelope in this address's name; lost in silence once the port is closed."""
+        """Send an envelope from this address; it is silently dropped once the port is closed."""
 
     async def let_others_run(self, *, always: bool = False) -> None:
-        """Let other tasks run once in a while, or now: for what succeeds without waiting."""
+        """Yield to other tasks periodically, or now; for operations that did not block."""
 
     def stream_opened(self) -> None:
-        """See to it that both ends of a stream hear of each other from now on."""
+        """Make sure that stream keepalives are running."""

@@ -1,9 +1,9 @@
-"""The reading end of a stream: items in order, each once, with credit given as they are read.
+"""Reading end of a stream: ordered, exactly-once items with credit-based flow control.
 
-The writer may be ahead by ``credit`` items, so a slow reader holds at most that many and slows
-only its own stream. Items carry their place: what a network repeats or swaps is put right, and
-what it lost is sent again (``window``). Only when nothing has come of the writer for some
-keepalives does the stream break, with ``ActorCrashed``; nothing is ever skipped in silence.
+The writer may be ahead by ``credit`` items, so a slow reader buffers at most that many and slows
+only its own stream. Sequence numbers correct duplication and reordering, and lost items are resent
+(``window``). After several missed keepalives the stream fails with ``ActorCrashed``. Items are
+never skipped silently.
 """
 
 from functools import partial
@@ -31,13 +31,13 @@ from kube_actors.actor.messaging.wire import decode, encode
 
 
 class Opener(Sender, Protocol):
-    """What a reader needs of the port that it reads through."""
+    """The part of ``Port`` that a ``StreamReader`` uses."""
 
     def open_stream(self, reader: "StreamReader") -> int:
-        """Hand what comes for a new conversation to ``reader``; returns its number."""
+        """Register ``reader`` for a new stream and return the stream's number."""
 
     def close_stream(self, number: int) -> None:
-        """Hand nothing to that conversation's reader any more."""
+        """Unregister a stream's reader."""
 
 
 class StreamReader:
@@ -108,14 +108,14 @@ class StreamReader:
         return self._error is not None or self._flow.is_whole
 
     def _give_credit(self) -> None:
-        """Say how many items may have been sent in all; repeating it is harmless."""
+        """Send the total number of items allowed so far; idempotent."""
         if self._flow.last is None and self._error is None:
             self._send(CREDIT, self._flow.move())
 
     def keep_alive(self) -> None:
-        """Renew the credit; give up a stream that the other side twice did not know.
+        """Renew the credit; abort the stream if the peer reports it unknown for two keepalives.
 
-        Once may be the end of the stream, still under way, or a start that was lost.
+        A single report may only mean that the end is still in flight or that the start was lost.
         """
         if self._unknown and self._unknown_before:
             self.lose()
@@ -125,7 +125,7 @@ class StreamReader:
         self._give_credit()
 
     def accept(self, place: int, frame: Frame) -> None:
-        """Take an item; ``place`` counts from 1."""
+        """Accept an item; ``place`` is its sequence number, from 1."""
         if self._error is None and self._flow.accept(place, frame):
             self._heard()
 
@@ -149,9 +149,9 @@ class StreamReader:
             self._parking.wake_all()
 
     def accept_keepalive(self, place: int) -> None:
-        """Hear how far the writer is, and say how far this end is if that may be news.
+        """Handle the writer's sequence number, and acknowledge if items may have been lost.
 
-        A writer whose items never come is as good as silent.
+        A writer whose items never arrive counts as silent.
         """
         port, flow = self._port, self._flow
         if self._error is not None:
@@ -166,9 +166,9 @@ class StreamReader:
                 self._give_credit()
 
     def begin_again(self, lived_s: float) -> None:
-        """Repeat a start that was lost, if who says so has surely lived since before it.
+        """Resend a lost opening request, if the peer's incarnation is older than the request.
 
-        Only this end can tell: a doubt that was slow on its way makes a successor seem old enough.
+        Only this end can check that: a delayed DOUBT makes a restarted peer seem old enough.
         """
         is_first = lived_s >= self._port.time() - self._opened_s
         if is_first and self._frame is not EMPTY and not self._ended:
@@ -182,7 +182,7 @@ class StreamReader:
             self._send(CANCEL)
 
     def _doubt(self, after_s: float) -> None:
-        """Ask whether the start has come, as long as nothing was heard."""
+        """Probe whether the opening request arrived, as long as there is no response."""
         port = self._port
         if self._frame is not EMPTY and not (self._ended or port.paused or port.closed):
             self._send(DOUBT, port.time() - self._opened_s)
@@ -193,15 +193,15 @@ class StreamReader:
             self._port.timers.after(after_s, partial(self._doubt, after_s))
 
     def wait_in(self, parking: WaitQueue) -> None:
-        """Have the one who reads wait there from now on."""
+        """Make the reading task wait in ``parking`` from now on."""
         self._parking = parking
 
     def wake(self) -> None:
-        """Let the reading task look again."""
+        """Wake the reading task."""
         self._parking.wake_all()
 
     def lose(self) -> None:
-        """Give the stream up: its link broke."""
+        """Abort the stream because its link broke."""
         if not self._ended:
             self._send(CANCEL)
             self.break_off(ActorCrashed(str(self.target)))

@@ -1,8 +1,8 @@
-"""What a sender is told whose envelope reaches nobody.
+"""Error responses for undeliverable envelopes.
 
-Every network says the same for an address that nobody has: a call or stream fails with
-``Unreachable``, credit for a stream that is gone is answered with its unknown end, an item or
-keepalive makes its writer stop. What a paused port held when it ended fails with its crash.
+All networks handle an unbound address the same way: a call or stream fails with ``Unreachable``,
+credit gets an END for an unknown stream, and an item or keepalive gets a CANCEL. Requests buffered
+by a paused port fail with ``ActorCrashed`` when that port closes.
 """
 
 from collections.abc import Iterable, Iterator
@@ -27,7 +27,7 @@ from kube_actors.actor.messaging.wire import encode
 
 
 def undeliverable(envelope: Envelope) -> Envelope | None:
-    """Return the answer in the absent one's name; None when nobody waits for one."""
+    """Return the response on behalf of a missing receiver, or None if none is needed."""
     kind, source, target, number = envelope[:4]
     if kind in (CALL, STREAM):
         return failure(envelope, Unreachable(str(target)))
@@ -41,14 +41,14 @@ def undeliverable(envelope: Envelope) -> Envelope | None:
 
 
 def failure(envelope: Envelope, error: ActorError) -> Envelope:
-    """Return the failure of a call or stream."""
+    """Return the envelope that fails a call or stream with ``error``."""
     return Envelope(FAIL, envelope.target, envelope.source, envelope.number, encode(error))
 
 
 def lost_in_pause(arrived: Iterable[Envelope], leaving: Iterable[Envelope]) -> Iterator[Envelope]:
-    """Yield what those are told who wait for something that a pause held, and now never comes.
+    """Yield ``ActorCrashed`` failures for the envelopes buffered by a port closed while paused.
 
-    ``arrived`` was for the incarnation that has ended, ``leaving`` came from it.
+    ``arrived`` holds its incoming envelopes and ``leaving`` its outgoing ones.
     """
     for envelope in arrived:
         if envelope.kind in (CALL, STREAM):

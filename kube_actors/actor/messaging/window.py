@@ -1,8 +1,8 @@
-"""What the two ends of a stream know of its items, and what must be said again. Pure.
+"""Sliding window for stream flow control and retransmission. Pure.
 
-Items have places, from 1. The reader allows places up to a limit and says up to which it has all;
-the writer keeps what may be lost until then, so never more than one window. Source: go-back-N with
-a receiver that keeps what comes early, as in RFC 9293, section 3.8.
+Items have sequence numbers (``place``), from 1. The reader grants credit up to a limit and
+acknowledges cumulatively. The writer keeps unacknowledged items, so never more than one window.
+Source: go-back-N with a receiver that buffers out-of-order items, as in RFC 9293, section 3.8.
 """
 
 from itertools import islice
@@ -12,19 +12,19 @@ T = TypeVar("T")
 
 AGAIN_S = 0.05
 AGAIN_S_MAX = 0.5
-"""After how long an end asks again over a link that loses; twice as long each time, up to this."""
+"""Retransmission timeout on a lossy link: it doubles from ``AGAIN_S`` up to this."""
 KEPT_MAX = 1024
 KEPT_BYTES_MAX = 32 << 20
-"""What a writer keeps, whatever its reader allows: a loss further back breaks the stream.
+"""Limits of the retransmission buffer, whatever the credit; an older loss breaks the stream.
 
 The last item is kept however large it is.
 """
 AGAIN_FREE = 8
-"""Items that are sent again to a reader who asks although nothing has moved since it last did."""
+"""Items resent for an acknowledgement that shows no progress since the previous one."""
 
 
 class Outflow(Generic[T]):
-    """The writer's end; the reader's first ``credit`` is the window for good."""
+    """Send window; the reader's initial ``credit`` fixes its size."""
 
     __slots__ = ("_kept_bytes", "_kept_max", "_moved", "_window", "kept", "limit", "sent")
 
@@ -35,22 +35,23 @@ class Outflow(Generic[T]):
         self.kept: dict[int, tuple[T, int]] = {}
 
     def add(self, item: T, size_bytes: int) -> int:
-        """Return the place of one more; the caller has seen that it is within ``limit``.
+        """Add an item and return its sequence number; the caller has checked ``limit``.
 
-        One that cannot be lost is given no size, and is not kept.
+        An item that cannot be lost is passed with size 0 and is not kept.
         """
         self.sent += 1
         if size_bytes:
             kept = self.kept
             self._kept_bytes += size_bytes
-            # An honest reader has what lies a window back; another may allow all and confirm none.
+            # A correct reader has everything older than one window, but a faulty one may grant
+            # credit without ever acknowledging.
             while kept and (len(kept) >= self._kept_max or self._kept_bytes > KEPT_BYTES_MAX):
                 self._kept_bytes -= kept.pop(next(iter(kept)))[1]
             kept[self.sent] = item, size_bytes
         return self.sent
 
     def allow(self, limit: int) -> bool:
-        """Hear a limit, which is one window beyond what was read; say whether it is news."""
+        """Apply a new limit (items read plus one window); return whether it increased."""
         if limit <= self.limit:
             return False
         self.limit = limit
@@ -59,10 +60,10 @@ class Outflow(Generic[T]):
         return True
 
     def confirm(self, received: int) -> list[tuple[int, T]]:
-        """Forget all up to a place; return the first of the others, with their places.
+        """Drop acknowledged items; return the next ones to resend, with their sequence numbers.
 
-        To ask costs a reader nothing. So beyond ``AGAIN_FREE`` it gets two for each item that was
-        sent, and for each that was forgotten, since it last asked (slow start, RFC 5681).
+        Acknowledgements are cheap to send. So beyond ``AGAIN_FREE``, only two items are resent for
+        each item sent or dropped since the previous acknowledgement (slow start, RFC 5681).
         """
         self._forget(received)
         before, self._moved = self._moved, 2 * self.sent - len(self.kept)
@@ -75,7 +76,7 @@ class Outflow(Generic[T]):
 
 
 class Inflow(Generic[T]):
-    """The reader's end: ``items`` are in order and unread, ``last`` is known at the end."""
+    """Receive window: ``items`` are in order and unread; ``last`` is set when the stream ends."""
 
     __slots__ = ("_early", "_read", "_window", "is_due", "items", "last", "limit", "received")
 
@@ -89,11 +90,11 @@ class Inflow(Generic[T]):
 
     @property
     def is_whole(self) -> bool:
-        """Whether all has come, or more than the writer says that it has sent."""
+        """True once the stream has ended and all its items have arrived."""
         return self.last is not None and self.last <= self.received
 
     def accept(self, place: int, item: T) -> bool:
-        """Put an item where it belongs, unless it is beyond the limit; say if more can be read."""
+        """Store an item if it is within the window; return whether more items became readable."""
         if not self.received < place <= self.limit:
             return False
         if place > self.received + 1:
@@ -107,12 +108,12 @@ class Inflow(Generic[T]):
         return True
 
     def take(self) -> T:
-        """Read the next; when half a window has been read since ``move``, that ``is_due``."""
+        """Return the next item; set ``is_due`` once half a window has been read since ``move``."""
         self._read += 1
         self.is_due = (self.limit - self._read) * 2 <= self._window
         return self.items.pop(0)
 
     def move(self) -> int:
-        """Return the limit that is one window beyond what was read."""
+        """Advance the limit to one window beyond the items read, and return it."""
         self.limit, self.is_due = self._read + self._window, False
         return self.limit

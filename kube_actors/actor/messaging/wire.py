@@ -1,8 +1,8 @@
-"""Messages to frames and back: msgpack headers, blobs by reference.
+"""Message serialization to and from frames: msgpack headers, blobs by reference.
 
-The only module that knows msgpack. Whatever is wrong with a message or with bytes (unknown tag,
-missing, extra or ill-typed field, trailing bytes, too deep nesting) is one ``MalformedMessage``:
-at the sender when it tries to say it, at the receiver when somebody else did.
+This is the only module that uses msgpack. Every defect (unknown tag, missing, extra or ill-typed
+field, trailing bytes, excessive nesting) raises ``MalformedMessage``, at the sender when encoding
+or at the receiver when decoding.
 """
 
 from typing import Any
@@ -21,7 +21,7 @@ _pack = msgpack.Packer(use_bin_type=True, autoreset=True).pack
 
 
 def encode(message: Any) -> Frame:
-    """Turn a message into its frame; MalformedMessage when it breaks its own annotations."""
+    """Serialize a message; raises MalformedMessage if it does not match its annotations."""
     cls = type(message)
     encoder = _encoders.get(cls)
     if encoder is None:
@@ -36,7 +36,7 @@ def encode(message: Any) -> Frame:
 
 
 def decode(frame: Frame) -> Any:
-    """Turn a frame into its message; MalformedMessage when it is not exactly one."""
+    """Deserialize a frame; raises MalformedMessage unless it is exactly one valid message."""
     header, blobs = frame
     try:
         value = _unpack(header, use_list=False)

@@ -1,8 +1,8 @@
-"""How actors begin, fail and end: a system, its supervisors, and what an actor is given.
+"""Actor lifecycle: the actor system, supervisors and the ``Actor`` handle.
 
-A ``Supervisor`` runs actors and starts again what crashes, as in Erlang/OTP: one for one, one
-for all, rest for one, with backoff and a bound. ``ActorSystem`` holds what they share: a
-network, a clock, a seed and the timers. It decides nothing about messages.
+A ``Supervisor`` runs actors and restarts those that crash, as in Erlang/OTP: one for one, one for
+all or rest for one, with backoff and a restart limit. ``ActorSystem`` holds what actors share: a
+network, a clock, a seed and the timers. Message handling is not part of this package.
 """
 
 from kube_actors.actor.supervision.actor import Actor

@@ -1,8 +1,8 @@
-"""What an actor function is given: its address, its mailbox and its ways to talk.
+"""The ``Actor`` handle passed to an actor function: its address, mailbox and send methods.
 
-An actor is one async function ``async def run_x(actor: Actor, …) -> None`` that owns its state;
-everything it knows of others came as a message. Answers to its own calls do not pass through the
-mailbox, but a receive loop that awaits them stops receiving meanwhile: spawn a task instead.
+An actor is one async function ``async def run_x(actor: Actor, …) -> None`` that owns its state and
+learns about others only through messages. Replies to its own calls bypass the mailbox, but a
+receive loop that awaits a reply stops receiving meanwhile: spawn a task instead.
 """
 
 import random
@@ -27,20 +27,20 @@ from kube_actors.actor.supervision.passivation import Tasks
 
 
 class Runtime(Protocol):
-    """Where actors run: what a supervisor needs of its system, and all that an actor has of it."""
+    """The part of ``ActorSystem`` that supervisors and actors use."""
 
     timers: Timers
     open_supervisors: dict[object, None]
     """An ordered set."""
 
     def open_port(self, address: str, mailbox_max: int, overflow: Overflow) -> Port:
-        """Give a new incarnation its address; ValueError when it is taken."""
+        """Bind an address for a new incarnation; raises ValueError if it is taken."""
 
     def close_port(self, port: Port) -> None:
-        """End an incarnation's connection at once, and free its address."""
+        """Disconnect an incarnation immediately and free its address."""
 
     def incarnate(self, port: Port, tasks: Tasks) -> "Actor":
-        """Make the next incarnation of an address; no two draw the same numbers."""
+        """Create the next incarnation of an address, with its own random seed."""
 
     async def run_incarnation(
         self,
@@ -48,11 +48,14 @@ class Runtime(Protocol):
         run: Callable[["Actor"], Awaitable[None]],
         entered: Callable[[anyio.CancelScope], None],
     ) -> None:
-        """Run one incarnation to its end; ``entered`` is given the scope that ends it."""
+        """Run one incarnation until it exits; ``entered`` receives its cancel scope."""
 
 
 class Actor:
-    """One incarnation of an actor; ``runtime`` is for the supervisors that it opens."""
+    """Handle of one incarnation (one run, from start to exit) of an actor.
+
+    Pass ``runtime`` to any ``Supervisor`` that the actor opens.
+    """
 
     __slots__ = ("_port", "_random", "_seed", "address", "clock", "runtime", "tasks")
 
@@ -71,36 +74,55 @@ class Actor:
 
     @property
     def random(self) -> random.Random:
-        """This incarnation's own randomness; made when it is first needed, as it is large."""
+        """This incarnation's seeded random generator, created lazily because it is large."""
         if self._random is None:
             self._random = random.Random(self._seed)
         return self._random
 
     def uid(self) -> str:
-        """Make a name in the shape of a version 4 UUID, from this actor's own randomness."""
+        """Return a version 4 UUID string drawn from this actor's random generator."""
         text = f"{self.random.getrandbits(128):032x}"
         variant = "89ab"[int(text[16], 16) & 3]
         return f"{text[:8]}-{text[8:12]}-4{text[13:16]}-{variant}{text[17:20]}-{text[20:]}"
 
     def tell(self, to: str, message: Any) -> None:
-        """Send and forget; raises MalformedMessage when the message breaks its annotations."""
+        """Send a message without waiting for a reply.
+
+        Raises:
+            MalformedMessage: The message does not match its type annotations.
+        """
         frame = encode(message)
         self._port.send(Envelope(TELL, self.address, Address(to), 0, frame))
 
     async def call(self, to: str, message: Any, *, timeout_s: float = 30) -> Any:
-        """Send and wait for the reply.
+        """Send a message and return the reply.
 
-        Raises what the other side failed with, Unreachable when nobody has the address,
-        Overloaded when its mailbox is full, ActorCrashed when it ended before it answered and
-        DeadlineExceeded after ``timeout_s``. Leaving early tells the other side.
+        If the caller is cancelled or times out, the receiver is notified.
+
+        Args:
+            to: Address of the receiver.
+            message: Instance of a ``message`` class.
+            timeout_s: Seconds to wait for the reply.
+
+        Raises:
+            ActorError: The receiver failed the call with this error.
+            Unreachable: No actor has the address.
+            Overloaded: The receiver's mailbox is full.
+            ActorCrashed: The receiver exited before it replied.
+            DeadlineExceeded: No reply arrived within ``timeout_s``.
         """
         return await self._port.call(Address(to), message, timeout_s)
 
     def stream(self, to: str, message: Any, *, credit: int = 64) -> StreamReader:
-        """Open a stream of replies of which at most ``credit`` wait here.
+        """Send a message and open a stream of replies.
 
-        ``async with actor.stream(…) as items: async for item in items: …``. Entry or iteration
-        raises what the other side failed with, Unreachable, Overloaded or ActorCrashed.
+        Use as ``async with actor.stream(…) as items: async for item in items: …``. Entering or
+        iterating raises the receiver's error, Unreachable, Overloaded or ActorCrashed.
+
+        Args:
+            to: Address of the receiver.
+            message: Instance of a ``message`` class.
+            credit: Flow-control window: the maximum number of unread replies buffered here.
         """
         return StreamReader(self._port, Address(to), message, credit)
 
@@ -116,9 +138,10 @@ class Actor:
         return delivery
 
     def on_arrival(self, tell: Callable[[], None] | None) -> None:
-        """Have ``tell`` called when messages wait, now and in the midst of their sending.
+        """Register ``tell`` as a callback for when the mailbox has messages; None removes it.
 
-        It must be quick and raise nothing; None takes it back. See ``OnDemandHandler``.
+        It is called now if messages are waiting, and synchronously on each later delivery, so it
+        must be fast and must not raise. See ``OnDemandHandler``.
         """
         self._port.on_arrival = tell
         if tell is not None and len(self._port.mailbox):
@@ -126,23 +149,24 @@ class Actor:
 
     @property
     def resting(self) -> WaitQueue:
-        """Where the actor's own function, and no task of it, waits: for messages too.
+        """The wait queue of the actor's main function (not its tasks); messages also wake it.
 
-        It takes no task if the ``Child`` ``passivates``. Who is woken looks whether it was for him.
+        If ``Child.rests`` is set, waiting here uses no task. Wake-ups may be spurious, so recheck
+        the condition.
         """
         return self._port.parking
 
     @property
     def sleep(self) -> Callable[[float], Awaitable[None]]:
-        """Waits for a number of seconds above 0: cheaper than ``anyio.sleep``, for tickers."""
+        """A sleep function for durations above 0, cheaper than ``anyio.sleep``; for tickers."""
         return self._port.library.sleep
 
     def flush(self) -> None:
-        """Let what was sent leave now: before keeping the loop busy while others wait for it."""
+        """Flush buffered outgoing messages; call this before blocking the event loop."""
         self._port.flush()
 
     def spawn(
         self, fn: Callable[..., Coroutine[Any, Any, None]], *args: Any, name: str = ""
     ) -> None:
-        """Run a task that belongs to this actor: it dies with it, and its crash is the actor's."""
+        """Start a task that is cancelled with this actor; if it raises, the actor crashes."""
         self.tasks.start_soon(fn, *args, name=f"{self.address} {name}".strip())

@@ -1,4 +1,4 @@
-"""What a supervisor is told about one actor, and what it knows of it afterwards."""
+"""Child specifications for supervisors, and the statistics that supervisors report."""
 
 from collections.abc import Awaitable, Callable
 from enum import Enum
@@ -11,9 +11,9 @@ from kube_actors.actor.supervision.actor import Actor
 
 
 class Restart(Enum):
-    """When an ended child is started again.
+    """Restart policy of a child that has exited.
 
-    PERMANENT: always. TRANSIENT: when it crashed. TEMPORARY: never.
+    PERMANENT: always restart. TRANSIENT: restart only after a crash. TEMPORARY: never restart.
     """
 
     PERMANENT = "permanent"
@@ -24,10 +24,17 @@ class Restart(Enum):
 @accepts_old_fields
 @attrs.frozen
 class Child:
-    """One actor to run; ``mailbox_max`` counts messages.
+    """Specification of one supervised actor.
 
-    With ``passivates``, the actor has no task while it waits in ``receive`` or ``actor.resting``.
-    It must wait there with no cancel scope or task group open; see ``passivation.py``.
+    Args:
+        address: The actor's address.
+        run: The actor function.
+        restart: When to restart it after it exits.
+        mailbox_max: Mailbox capacity, in messages.
+        overflow: Policy for a full mailbox.
+        rests: Hibernate the actor: it has no task while its function waits in ``receive`` or in
+            ``actor.resting``. No cancel scope or task group may be open at those points. See
+            ``PassivatedActor``.
     """
 
     address: str
@@ -41,19 +48,19 @@ class Child:
 
 
 class State(Enum):
-    """Where a child is in its life."""
+    """Lifecycle state of a child."""
 
     RUNNING = "running"
     PAUSED = "paused"
     WAITING = "waiting"
-    """Ended, and to be started again after its backoff."""
+    """Exited; will be restarted after its backoff."""
     KILLED = "killed"
     ENDED = "ended"
 
 
 @attrs.frozen
 class ChildStatistics:
-    """What a supervisor knows of one child; ``crash`` is the text of the last one."""
+    """Statistics of one child; ``crash`` is the error message of its last crash."""
 
     address: str
     state: State
@@ -71,7 +78,7 @@ class ChildStatistics:
 
 @attrs.frozen
 class SupervisorStatistics:
-    """``restarts`` counts all since the supervisor began."""
+    """Statistics of a supervisor; ``restarts`` is the total since it started."""
 
     name: str
     restarts: int

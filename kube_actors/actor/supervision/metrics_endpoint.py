@@ -1,4 +1,4 @@
-"""The mailbox of a component that is asked for nothing but its numbers."""
+"""Receive loop for components whose only request is ``ReadMetrics``."""
 
 from kube_actors.actor.errors import MalformedMessage
 from kube_actors.actor.metrics import Metrics, ReadMetrics
@@ -6,7 +6,7 @@ from kube_actors.actor.supervision.actor import Actor
 
 
 async def serve_metrics(actor: Actor, metrics: Metrics) -> None:
-    """Answer ``ReadMetrics`` for ever."""
+    """Reply to ``ReadMetrics`` calls forever, and reject all other messages."""
     while True:
         delivery = await actor.receive()
         if isinstance(delivery.message, ReadMetrics):

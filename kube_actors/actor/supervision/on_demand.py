@@ -1,6 +1,7 @@
-"""A mailbox that no task waits for: one is called when a message has come, and leaves again.
+"""Callback-driven mailbox handling: a task runs only while there are messages.
 
-It is for actors of which there are thousands, seldom spoken to, whose own task has other work.
+Meant for actors that exist by the thousands, rarely receive messages, and use their main task for
+other work.
 """
 
 from collections.abc import Callable
@@ -12,13 +13,14 @@ from kube_actors.actor.supervision.actor import Actor
 from kube_actors.actor.supervision.workers import Workers
 
 _AT_ONCE = 64
-"""So many are answered before others have a turn."""
+"""Messages handled before yielding to the event loop."""
 
 
 class OnDemandHandler:
-    """``with Answering(actor, answer):`` stands for a task that receives while the block lasts.
+    """Context manager that passes an actor's messages to a handler, in place of a receive loop.
 
-    ``answer`` is given each delivery in its order; what it raises is the actor's crash.
+    Within ``with OnDemandHandler(actor, answer):``, ``answer`` is called with each delivery in order. If
+    it raises, the actor crashes.
     """
 
     __slots__ = ("_actor", "_answer", "_called", "_open", "_workers")

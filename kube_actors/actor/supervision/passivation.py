@@ -1,10 +1,10 @@
-"""An incarnation that has no task while it waits: for actors of which there are thousands.
+"""Actor hibernation: an idle actor holds no task. For actors that exist by the thousands.
 
-A task that waits in a task group costs 7 kB, a function that is suspended a few hundred bytes. So
-the function is put aside when it waits here, its task ends, and a new one goes on with it when it
-is woken or cancelled. A cancel scope belongs to its task: none may be open at that moment, and no
-task group, or the task's end raises RuntimeError past every supervisor. What the actor starts runs
-in a group above, and ends with it all the same.
+A task waiting in a task group costs 7 kB, a suspended coroutine a few hundred bytes. So when the
+actor function waits here, its coroutine is set aside and its task exits; a new task resumes it when
+it is woken or cancelled. Cancel scopes belong to their task, so no cancel scope or task group may
+be open at that moment, or the task's exit raises RuntimeError past every supervisor. Tasks that the
+actor spawns run in an ancestor's task group but still end with the actor.
 """
 
 import types
@@ -17,21 +17,21 @@ from anyio.abc import TaskGroup
 
 Body = Coroutine[Any, Any, None]
 _REST = object()
-"""Passes up to ``_until_rest`` the way of all that the event loop is asked for."""
+"""Sentinel yielded up to ``_until_rest``, like any request to the event loop."""
 
 
 class Tasks(Protocol):
-    """Where an actor's tasks are started: they die with it, and their crash is its own."""
+    """Starts an actor's tasks; they are cancelled with the actor, and their errors crash it."""
 
     def start_soon(self, fn: Callable[..., Body], /, *args: Any, name: object = None) -> object:
-        """Have ``fn(*args)`` begun in the loop's next turn."""
+        """Schedule ``fn(*args)`` for the next event loop iteration."""
 
 
 class PassivatedActor:
-    """The ``Tasks`` of one incarnation, and the ``Parking`` of its function and of nobody else.
+    """A hibernating incarnation: its ``Tasks``, and the ``WaitQueue`` of its main function only.
 
-    ``ended`` is called once, when the function and all tasks have: with what they raised, and
-    with whether it was cancelled from above, together with all of ``home``.
+    ``ended`` is called once, after the function and all tasks have finished. It receives their
+    exceptions, and whether the incarnation was cancelled from outside, along with all of ``home``.
     """
 
     __slots__ = (
@@ -61,7 +61,7 @@ class PassivatedActor:
         self.wake()
 
     def start_soon(self, fn: Callable[..., Body], /, *args: Any, name: object = None) -> None:
-        """Start a task; one that has not begun when the actor ends never does."""
+        """Start a task; it never runs if the actor exits first."""
         if not self._cancelled:
             self._start(fn, args, name or "resting")
 
@@ -76,14 +76,14 @@ class PassivatedActor:
 
     @types.coroutine
     def wait(self) -> Generator[Any, Any, None]:
-        """Let the task end, and go on in another when woken."""
+        """Suspend the function and end its task; a new task resumes it when woken."""
         if not self._cancelled:
             yield _REST
         if self._cancelled:
             yield from anyio.sleep_forever().__await__()
 
     def wake(self) -> None:
-        """Have the function go on, if it waits here."""
+        """Resume the function if it is suspended here."""
         if self._body is not None and not self._woken:
             self._woken = True
             self._start(None, (), "resting")
@@ -100,7 +100,7 @@ class PassivatedActor:
         fn: Callable[..., Body] | None,
         args: tuple[Any, ...],
     ) -> None:
-        """Be a task of the actor: ``fn``, or else its function up to the next rest."""
+        """Run ``fn`` as a task of the actor, or else the main function until it next hibernates."""
         if self._cancelled if fn else self._body is None:
             return
         self._running.append(task := own.pop())
@@ -134,7 +134,7 @@ class PassivatedActor:
 
 @types.coroutine
 def _until_rest(body: Body) -> Generator[Any, Any, bool]:
-    """Do what ``await body`` does (PEP 380), but leave it when it rests; say whether it does."""
+    """Drive ``body`` like ``await`` (PEP 380); return True if it hibernates, False if it ends."""
     try:
         asked = body.send(None)
         while asked is not _REST:

@@ -1,7 +1,7 @@
-"""One child of a supervisor over all its lives: where it is, how it ended, how often it crashed.
+"""A supervisor's record of one child across restarts: state, last error and crash counts.
 
-The record knows how one incarnation begins and ends. Whether another one follows, and when, is its
-supervisor's decision. This is the one place that catches whatever an actor raises.
+The record starts and stops single incarnations; the supervisor decides whether and when to restart.
+This is the only place that catches whatever an actor raises.
 """
 
 import logging
@@ -24,12 +24,14 @@ logger = logging.getLogger(__name__)
 
 
 class InjectedCrash(Exception):
-    """Somebody asked for this crash."""
+    """A crash caused by fault injection (``Supervisor.crash``)."""
 
 
 @attrs.define(eq=False)
 class ChildRecord:
-    """A child and its present incarnation, whose task and port it has while it is ``alive``."""
+    """A child and its current incarnation, with that incarnation's task and port while
+    ``alive``.
+    """
 
     child: Child
     runtime: Runtime
@@ -37,12 +39,12 @@ class ChildRecord:
     port: Port | None = None
     scope: anyio.CancelScope | PassivatedActor | None = None
     timer: Timer | None = None
-    """Starts it again after its backoff."""
+    """Restarts the child after its backoff."""
     alive: bool = False
     ended: anyio.Event | None = None
-    """Set when it has ended; made by who waits for that."""
+    """Set when the incarnation exits; created by the first waiter."""
     exited: Callable[["ChildRecord"], None] | None = None
-    """Who hears of the end of one that rests."""
+    """Exit callback of a hibernating child."""
     injected: bool = False
     stopping: bool = False
     revive: bool = False
@@ -51,7 +53,7 @@ class ChildRecord:
     crashes_in_a_row: int = 0
     crashes: int = 0
     own_crashes: int = 0
-    """Those that were neither injected nor caused by a shortage or trouble from outside."""
+    """Crashes not caused by injection, resource exhaustion or ``ExternalError``."""
     restarts: int = 0
     crash: str = ""
     error: BaseException | None = None
@@ -69,7 +71,7 @@ class ChildRecord:
         self.started_s = self.runtime.timers.now()
 
     async def live(self) -> None:
-        """Run the incarnation and put down how it ended; raises only what is no Exception."""
+        """Run the incarnation and record its error; only non-``Exception`` errors propagate."""
         assert self.port is not None
         try:
             # Closed already when it was ended before its task began.
@@ -86,7 +88,7 @@ class ChildRecord:
             self._gone()
 
     def live_resting(self, home: TaskGroup, exited: Callable[["ChildRecord"], None]) -> None:
-        """Begin an incarnation that rests; ``exited`` is told unless ``home`` is cancelled."""
+        """Start a hibernating incarnation; call ``exited`` on exit unless ``home`` is cancelled."""
         assert self.port is not None
         self.exited = exited
         self.scope = self.port.parking = resting = PassivatedActor(home, self._rested)
@@ -115,14 +117,14 @@ class ChildRecord:
         self.scope = scope
 
     async def wait_gone(self) -> None:
-        """Wait until no task of it is left."""
+        """Wait until all of the child's tasks have finished."""
         if self.alive:
             if self.ended is None:
                 self.ended = anyio.Event()
             await self.ended.wait()
 
     def end(self, state: State) -> None:
-        """Cut it off and let its task end; ``state`` says what follows."""
+        """Disconnect and cancel the child, and move it to ``state``."""
         self.state = state
         try:
             self.cut_off()
@@ -130,27 +132,27 @@ class ChildRecord:
             self.cancel()
 
     def cancel(self) -> None:
-        """Let its tasks end, if it has begun."""
+        """Cancel the child's tasks, if it has started."""
         if self.scope is not None:
             self.scope.cancel()
 
     def cut_off(self) -> None:
-        """Close its port and forget its restart; its task goes on until it is cancelled."""
+        """Close the port and cancel any pending restart; the task runs until it is cancelled."""
         self.forget_restart()
         if self.port is not None:
             self.runtime.close_port(self.port)
 
     def forget_restart(self) -> None:
-        """Stop the timer that would start it again, if there is one."""
+        """Cancel the pending restart timer, if any."""
         if self.timer is not None:
             self.timer.cancel()
             self.timer = None
 
     def report(self, window_s: float) -> None:
-        """Count the crash it ended with and log it.
+        """Count and log the child's crash.
 
-        Trouble from outside, and what the process is out of, is logged in one line, and again only
-        when it is another one or comes after a life of at least ``window_s``.
+        ``ExternalError`` and resource exhaustion are logged in one line, and repeated only if the
+        error changes or the child ran for at least ``window_s``.
         """
         self.crashes += 1
         self.reported = True
@@ -162,7 +164,7 @@ class ChildRecord:
         address = self.child.address
         missing = shortage(error)
         if missing:
-            # Not its text: what could not be allocated says nothing, or each time something else.
+            # The message of an allocation failure is empty or differs each time, so omit it.
             self.crash = f"this process has no more {missing}"
         if missing or isinstance(error, ExternalError):
             lived_s = self.runtime.timers.now() - self.started_s
@@ -179,7 +181,7 @@ class ChildRecord:
             logger.error("%s crashed: %s", address, self.crash, exc_info=error, extra=crash)
 
     def statistics(self) -> ChildStatistics:
-        """Say how it is; what its mailbox counts begins anew with each incarnation."""
+        """Return the child's statistics; mailbox counters reset with each incarnation."""
         port = self.port
         mailbox = port.mailbox if port is not None else Mailbox(1, self.child.overflow)
         return ChildStatistics(

@@ -1,8 +1,8 @@
-"""Decides whether and when a crashed child starts again: Erlang's intensity, with backoff.
+"""Restart strategy, restart intensity (as in Erlang) and exponential backoff.
 
 Pure: times are arguments. More than ``intensity`` restarts within ``window_s`` are a crash loop
-(https://www.erlang.org/doc/system/sup_princ.html#maximum-restart-intensity) and escalate; within
-that, every next restart of the same child waits twice as long, until it has lived a window.
+(https://www.erlang.org/doc/system/sup_princ.html#maximum-restart-intensity) and escalate. Below
+that limit, a child's restart delay doubles each time, until it stays up for a whole window.
 """
 
 from enum import Enum
@@ -11,14 +11,14 @@ import attrs
 
 
 class Strategy(Enum):
-    """Who is restarted with a crashed child: nobody, everybody, or those started after it."""
+    """Restart strategy: restart only the crashed child, all children, or it and all later ones."""
 
     ONE_FOR_ONE = "one_for_one"
     ONE_FOR_ALL = "one_for_all"
     REST_FOR_ONE = "rest_for_one"
 
     def affected(self, crashed: int, count: int) -> range:
-        """Places, in order of start, of the children that restart when ``crashed`` does."""
+        """Return the indexes, in start order, of the children to restart when ``crashed`` does."""
         if self is Strategy.ONE_FOR_ONE:
             return range(crashed, crashed + 1)
         return range(0 if self is Strategy.ONE_FOR_ALL else crashed, count)
@@ -26,19 +26,19 @@ class Strategy(Enum):
 
 @attrs.frozen
 class Backoff:
-    """Seconds before a restart: the first waits ``min_s``, each next one twice as long."""
+    """Exponential restart delay in seconds, doubling from ``min_s`` up to ``max_s``."""
 
     min_s: float = attrs.field(validator=attrs.validators.ge(0))
     max_s: float = attrs.field(validator=attrs.validators.ge(0))
 
     def delay_s(self, crashes_in_a_row: int) -> float:
-        """Wait after the n-th crash in a row, n from 1."""
+        """Return the delay after the n-th consecutive crash, counting from 1."""
         doublings = min(crashes_in_a_row - 1, 60)
         return float(min(self.min_s * 2**doublings, self.max_s))
 
 
 class Intensity:
-    """Remembers the latest restarts of one supervisor."""
+    """Tracks a supervisor's recent restarts to detect a crash loop."""
 
     def __init__(self, restarts_max: int, window_s: float) -> None:
         if restarts_max < 0 or window_s <= 0:
@@ -48,7 +48,7 @@ class Intensity:
         self._times: list[float] = []
 
     def exceeded(self, now_s: float) -> bool:
-        """Count a restart; say whether it is one too many."""
+        """Record a restart and return whether it exceeds the limit."""
         self._times = (
             [*self._times[-self._restarts_max :], now_s] if self._restarts_max else [now_s]
         )

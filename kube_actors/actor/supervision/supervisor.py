@@ -1,11 +1,11 @@
-"""Runs actors, and starts them again when they end: supervision as in Erlang/OTP.
+"""Supervisor that runs actors and restarts them, as in Erlang/OTP.
 
-A crash loses the child's state, fails whoever waits for it at once, is reported to the log and
-restarts what the strategy names, with backoff; a crash loop raises ``Escalated`` out of the
-block, into the actor that opened it, whose own supervisor then decides. One for want of memory is
-soon given up, however many restarts are allowed: who gives up gives back what all its children
-held, and at last the process ends. Leaving the block, or cancelling it, leaves no task. The fault
-verbs act on one child by its address.
+A crash loses the child's state, immediately fails its pending calls and streams, is logged, and
+restarts the children that the strategy selects, with backoff. A crash loop raises ``Escalated`` out
+of the ``async with`` block into the actor that opened it, whose own supervisor then decides.
+Repeated out-of-memory crashes escalate early, whatever the restart limit: escalating frees the
+memory of all children, and ultimately ends the process. Leaving or cancelling the block leaves no
+task behind. The fault injection methods act on one child, by address.
 """
 
 import logging
@@ -25,11 +25,11 @@ from kube_actors.actor.supervision.restarts import Backoff, Intensity, Strategy
 
 _log = logging.getLogger(__name__)
 OUT_OF_MEMORY_MAX = 6
-"""Crashes in a row for want of memory after which no further attempt will do better."""
+"""Consecutive crashes after which an out-of-memory crash escalates."""
 
 
 class Escalated(Exception):
-    """A supervisor gave up: its children crashed too often, ``missing`` something or not."""
+    """A supervisor gave up on a crash loop; ``missing`` names the exhausted resource, if any."""
 
     def __init__(
         self, supervisor: str, address: str, restarts: int, window_s: float, missing: str = ""
@@ -51,14 +51,20 @@ class Escalated(Exception):
 
 
 class Supervisor:
-    """``async with Supervisor(system, name="master/1") as supervisor: supervisor.start(…)``.
+    """Runs child actors and restarts them when they exit.
 
-    An actor that opens one gives its ``actor.runtime`` instead of the system. One that rests
-    can have no task group open: it gives itself as ``within``, all its children must rest, and
-    ``Escalated`` is the crash of one of its tasks.
+    ``async with Supervisor(system, name="master/1") as supervisor: supervisor.start(…)``.
 
-    More than ``intensity`` restarts within ``window_s`` seconds escalate; ``backoff_s`` is the
-    first and the longest pause before a restart.
+    Args:
+        runtime: The ``ActorSystem``, or ``actor.runtime`` inside an actor.
+        name: Name used in logs and errors.
+        strategy: Which children restart together with a crashed one.
+        intensity: More restarts than this within ``window_s`` raise ``Escalated``.
+        window_s: Length of that window, in seconds.
+        backoff_s: Initial and maximum delay before a restart, in seconds.
+        within: The calling actor, if it hibernates (``Child.rests``) and so cannot keep a task
+            group open. All children must then hibernate too, and ``Escalated`` is raised in one of
+            that actor's tasks.
     """
 
     system = OldAttribute()
@@ -136,12 +142,14 @@ class Supervisor:
             failure = only(group)
         raise failure
 
-    # What can be asked of it.
+    # Public interface.
 
     def start(self, child: Child) -> None:
-        """Start a child, last in order; its address can be called when this returns.
+        """Start a child, last in start order. Its address is reachable when this returns.
 
-        Raises ValueError when the address is taken.
+        Raises:
+            ValueError: The address is taken.
+            RuntimeError: The supervisor is not running.
         """
         if self._closing or self._tasks is None:
             raise RuntimeError(f"supervisor {self.name} is not running")
@@ -153,7 +161,7 @@ class Supervisor:
         self._records[child.address] = record
 
     async def stop(self, address: str) -> None:
-        """End a child and forget it; returns when no task of it is left."""
+        """Stop and remove a child, and wait until all its tasks have finished."""
         record = self._find(address)
         record.stopping = True
         record.end(State.ENDED)
@@ -169,13 +177,13 @@ class Supervisor:
             record.end(record.state)
 
     def kill(self, address: str) -> None:
-        """End a child at once, as a killed process; it stays down until ``revive``."""
+        """Kill a child immediately, like SIGKILL; it stays down until ``revive``."""
         record = self._find(address)
         record.revive = False
         record.end(State.KILLED)
 
     def revive(self, address: str) -> None:
-        """Start a killed child again, with nothing but what it had stored."""
+        """Restart a killed child; its in-memory state is lost."""
         record = self._find(address)
         if record.state is State.KILLED and not self._closing:
             if record.alive:
@@ -184,7 +192,7 @@ class Supervisor:
                 self._launch(record)
 
     def restart(self, address: str) -> None:
-        """Replace a running child by a new incarnation, which counts as no crash."""
+        """Replace a running child with a new incarnation, without counting a crash."""
         if address in self._records and self._records[address].state is State.RUNNING:
             self.kill(address)
             self.revive(address)
@@ -192,20 +200,21 @@ class Supervisor:
     def crash_loops(self, count: int) -> dict[str, str]:
         """Return the last error of each child that has crashed ``count`` times or more.
 
-        Injected crashes, shortages and trouble from outside are left out: they may pass.
+        Injected crashes, resource exhaustion and ``ExternalError`` do not count: they may be
+        transient.
         """
         records = self._records.values() if self._crashes else ()
         return {each.child.address: each.crash for each in records if each.own_crashes >= count}
 
     def pause(self, address: str) -> None:
-        """Hold what a child receives and sends, as a stopped process."""
+        """Hold back a child's incoming and outgoing messages, simulating a stopped process."""
         record = self._find(address)
         if record.state is State.RUNNING and record.port is not None:
             record.state = State.PAUSED
             record.port.pause()
 
     def resume(self, address: str) -> None:
-        """Let a paused child go on with what was held."""
+        """Resume a paused child and deliver the messages that were held back."""
         record = self._find(address)
         if record.state is State.PAUSED and record.port is not None:
             record.state = State.RUNNING
@@ -215,7 +224,7 @@ class Supervisor:
         return address in self._records
 
     def statistics(self) -> SupervisorStatistics:
-        """Say how the children are."""
+        """Return restart and crash counts and the state of each child."""
         return SupervisorStatistics(
             name=self.name,
             restarts=self._restarts,
@@ -223,7 +232,7 @@ class Supervisor:
             children=tuple(record.statistics() for record in self._records.values()),
         )
 
-    # How it does it.
+    # Internals.
 
     def _find(self, address: str) -> ChildRecord:
         if address not in self._records:
@@ -231,7 +240,7 @@ class Supervisor:
         return self._records[address]
 
     def _has(self, record: ChildRecord) -> bool:
-        """Whether it is a child still: another may have its address by now."""
+        """Check whether ``record`` is still a child; its address may have been reused."""
         return self._records.get(record.child.address) is record
 
     def _launch(self, record: ChildRecord) -> None:
@@ -262,10 +271,10 @@ class Supervisor:
             await record.wait_gone()
 
     async def _end_resting(self) -> BaseException | None:
-        """Cancel those who rest and wait for them, whatever comes; return what came.
+        """Cancel hibernating children and wait for them; return any exception that interrupted.
 
-        No shield holds off an asyncio loop that ends, and that drops tasks which have not begun:
-        so they are cancelled anew.
+        Shielding does not help when an asyncio loop shuts down and drops tasks that have not
+        started, so the children are cancelled again.
         """
         came = None
         while left := [r for r in self._records.values() if isinstance(r.scope, PassivatedActor)]:
@@ -282,7 +291,7 @@ class Supervisor:
         return came
 
     async def _govern(self) -> None:
-        """Take the ends of children one by one; it runs only while there are some."""
+        """Handle child exits one at a time; runs only while some are pending."""
         try:
             while self._exits:
                 await self._ended(self._exits.pop(0))

@@ -1,7 +1,7 @@
-"""A world of actors: one network, one clock, one seed, and the task that keeps their timers.
+"""The actor system: one network, one clock, one seed and the task that runs the timers.
 
-Systems share nothing: several live in one process, each with its own. A system runs no actor by
-itself; supervisors run actors, and ``client`` makes one for ordinary code.
+Systems share nothing, so several can run in one process. A system runs no actors itself:
+supervisors do, and ``client`` turns ordinary code into one.
 """
 
 import math
@@ -22,17 +22,24 @@ from kube_actors.actor.supervision.actor import Actor
 from kube_actors.actor.supervision.passivation import Tasks
 
 EPOCH_S = 1_767_225_600.0
-"""2026-01-01T00:00:00Z, where a clock nobody gave begins."""
+"""2026-01-01T00:00:00Z, the start time of the default clock."""
 
 KEEPALIVES_MISSED_MAX = 3
 """Keepalives that may be missed in a row before a stream is given up."""
 
 
 class ActorSystem:
-    """``async with ActorSystem(network, clock, seed) as system:``.
+    """Shared environment of a set of actors.
 
-    ``first_number`` is that of its first conversation. A process that others may remember from a
-    former life must begin elsewhere, or they would take its new calls for repeated old ones.
+    ``async with ActorSystem(network, clock, seed) as system:``.
+
+    Args:
+        network: Carries the messages; a new ``MemoryNetwork`` by default.
+        clock: Wall clock of the actors; by default it starts at ``EPOCH_S``.
+        seed: Seed for the actors' random generators and the default network.
+        keepalive_s: Seconds between stream keepalives.
+        first_number: ID of the first call or stream. A restarted process must use a different one,
+            or its peers would mistake new calls for duplicates of old ones.
     """
 
     library: Library
@@ -95,13 +102,13 @@ class ActorSystem:
     def open_port(
         self, address: str, mailbox_max: int = 4096, overflow: Overflow = Overflow.REJECT
     ) -> Port:
-        """Give a new incarnation its address; ValueError when it is taken."""
+        """Bind an address for a new incarnation; raises ValueError if it is taken."""
         port = Port(self, Address(address), Mailbox(mailbox_max, overflow))
         self.ports[port.address] = port
         return port
 
     def close_port(self, port: Port) -> None:
-        """End an incarnation's connection at once, and free its address."""
+        """Disconnect an incarnation immediately and free its address."""
         port.close()
         if self.ports.get(port.address) is port:
             del self.ports[port.address]
@@ -126,7 +133,7 @@ class ActorSystem:
 
     @asynccontextmanager
     async def client(self, address: str, *, mailbox_max: int = 4096) -> AsyncIterator[Actor]:
-        """Make an actor of the calling task, for tests and embedders."""
+        """Let the calling task act as an actor at ``address``; for tests and embedding."""
         port = self.open_port(address, mailbox_max)
         try:
             async with anyio.create_task_group() as tasks:
@@ -140,7 +147,7 @@ class ActorSystem:
         raise failure
 
     def incarnate(self, port: Port, tasks: Tasks) -> Actor:
-        """Make the next incarnation of an address; no two draw the same numbers."""
+        """Create the next incarnation of an address, with its own random seed."""
         address = port.address
         incarnation = self._incarnations.get(address, 0) + 1
         self._incarnations[address] = incarnation
@@ -154,7 +161,7 @@ class ActorSystem:
             self.timers.after(self.keepalive_s, self._sweep)
 
     def _sweep(self) -> None:
-        """Exchange signs of life; without a lossy network there is nothing to find out."""
+        """Exchange keepalives; they are needed only on a lossy network."""
         now_s = self.library.time()
         if self.network.lossy:
             self._lossy_since_s = min(self._lossy_since_s, now_s)

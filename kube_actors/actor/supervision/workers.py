@@ -1,6 +1,6 @@
-"""Tasks of an actor that take one job after another: a new task costs more than a small job.
+"""Worker pool that reuses an actor's tasks, because a new task costs more than a small job.
 
-One that waits costs 5 kB, so those that a burst has made end soon after it.
+An idle worker costs 5 kB, so workers created by a burst exit soon after it.
 """
 
 from collections.abc import Awaitable, Callable
@@ -13,14 +13,14 @@ T = TypeVar("T")
 
 IDLE_MAX = 64
 PATIENCE_S = 0.25
-"""Who had no job for so long, or up to twice as long, is dismissed."""
+"""Idle timeout: a worker exits after idling for between one and two times this long."""
 _DISMISSED = object()
 
 
 class Workers(Generic[T]):
-    """Like ``actor.spawn(work, job)``: no job waits for another, and a crash is the actor's.
+    """Pooled ``actor.spawn(work, job)``: jobs run concurrently, and an error crashes the actor.
 
-    ``kept`` of them stay however long they wait.
+    Up to ``kept`` idle workers never time out.
     """
 
     def __init__(self, actor: Actor, work: Callable[[T], Awaitable[None]], kept: int = 4) -> None:
@@ -30,11 +30,11 @@ class Workers(Generic[T]):
         self._new_slot = running_library().slot
         self._idle: list[Slot] = []
         self._unneeded = 0
-        """The fewest that were idle since the last review: the first ones of ``_idle``."""
+        """Minimum idle count since the last review; these workers are at the front of ``_idle``."""
         self._reviewing = False
 
     def give(self, job: T) -> None:
-        """Have it begun in the loop's next turn."""
+        """Submit a job; it starts in the next event loop iteration."""
         idle = self._idle
         # One that is done has been cancelled, with its actor.
         if not idle or idle[-1].done():
@@ -45,7 +45,7 @@ class Workers(Generic[T]):
             self._unneeded = len(idle)
 
     async def _run(self, first: list[Slot]) -> None:
-        # A task keeps its arguments, and nobody shall keep a job that is done.
+        # A task keeps its arguments alive, and a finished job must be freed.
         slot = first.pop()
         while (job := await slot) is not _DISMISSED:
             await self._work(job)

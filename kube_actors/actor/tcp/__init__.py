@@ -1,9 +1,9 @@
-"""The network between processes: mutual TLS, one connection per pair, the promises of ``Network``.
+"""TCP implementation of ``Network``: mutual TLS, one connection per pair of processes.
 
-Handshake, frames and connection are state machines without tasks; ``TcpNetwork`` dials, listens
-and knows who is connected. Bytes of strangers are trusted in nothing: lengths, checksums,
-message layouts and certificates are judged first. A lost connection loses what was on its way,
-and says so.
+Handshake, framing and connections are state machines without tasks; ``TcpNetwork`` dials, listens
+and tracks peers. Input is untrusted: lengths, checksums, message schemas and certificates are
+validated first. A lost connection loses the messages in flight and fails the affected calls and
+streams.
 """
 
 from kube_actors.actor.tcp import listening

@@ -1,6 +1,6 @@
-"""A connection as a byte stream on its socket alone, with TLS or without.
+"""Lightweight byte streams directly on a socket, with or without TLS.
 
-anyio's own has a transport below it, and for TLS a second stream above: a server pays for them with
+anyio's socket stream adds a transport, and a second stream for TLS. A server pays for those on
 every request and every idle watch (``benchmarks/apiserver/watches.py``).
 """
 
@@ -17,14 +17,14 @@ from anyio.streams.tls import TLSAttribute
 from kube_actors.actor.tcp.events import ReadWaiter, inlet_of
 
 SENDS_AT_ONCE = 8
-"""Sends that may succeed without waiting before others have a turn."""
+"""Non-blocking sends allowed before yielding to other tasks."""
 _RECORD_BYTES = 16 * 1024
 
 
 class BareStream(ByteStream):
-    """Owns ``sock``; one task may receive while another sends.
+    """Byte stream that owns ``sock``; one task may receive while another sends.
 
-    Raises OSError when it is made of a connection that has ended.
+    The constructor raises OSError if the connection has already ended.
     """
 
     def __init__(self, sock: socket.socket, inlet: ReadWaiter | None = None) -> None:
@@ -50,7 +50,7 @@ class BareStream(ByteStream):
         return data
 
     def put_off(self, receiving: Callable[[], None] | None) -> None:
-        """Have no task wait for bytes that may never come: see ``ReadWaiter.put_off``."""
+        """Register a readability callback instead of a waiting task; see ``ReadWaiter.put_off``."""
         self._inlet.put_off(receiving)
 
     async def send(self, item: bytes) -> None:
@@ -59,7 +59,7 @@ class BareStream(ByteStream):
             await self.flush()
 
     def send_nowait(self, item: bytes) -> bool:
-        """Send what the kernel takes at once; False: ``flush`` is due. Raises as ``send``."""
+        """Send without blocking; return False if ``flush`` must follow. Raises as ``send``."""
         self._unsent = bytes(self._unsent) + item
         self._push()
         self._sends += 1
@@ -87,12 +87,12 @@ class BareStream(ByteStream):
         return self._sock
 
     async def send_eof(self) -> None:
-        """End our side, below TLS: what the peer still says can be read."""
+        """Half-close the TCP connection, below TLS; the peer's data can still be read."""
         with suppress(OSError):
             self._open().shutdown(socket.SHUT_WR)
 
     async def aclose(self) -> None:
-        """Close at once; who waits for it gets ClosedResourceError."""
+        """Close immediately; waiting tasks get ClosedResourceError."""
         if self._sock.fileno() >= 0:
             self._inlet.close()
             self._sock.close()
@@ -109,10 +109,10 @@ class BareStream(ByteStream):
 
 
 class SecureStream(BareStream):
-    """A server's side of TLS, once it has done its ``handshake``; it needs no closing alert.
+    """Server-side TLS stream, usable after ``handshake``; it does not require close_notify.
 
-    OpenSSL is handed one record's worth at a time, and never the socket: it would not come back
-    from that for as long as a peer sends records without data, such as KeyUpdates.
+    OpenSSL is fed one record's worth at a time and never gets the socket. Otherwise it would not
+    return for as long as a peer sends records without data, such as KeyUpdates.
     """
 
     def __init__(self, raw: BareStream, context: ssl.SSLContext) -> None:
@@ -122,7 +122,7 @@ class SecureStream(BareStream):
         self._tls = context.wrap_bio(self._in, self._out, server_side=True)
 
     async def handshake(self) -> None:
-        """Raises ssl.SSLError, EndOfStream and BrokenResourceError."""
+        """Do the TLS handshake; raises ssl.SSLError, EndOfStream and BrokenResourceError."""
         while True:
             try:
                 with suppress(ssl.SSLWantReadError):
@@ -150,7 +150,7 @@ class SecureStream(BareStream):
         return b"".join(parts)
 
     def put_off(self, receiving: Callable[[], None] | None) -> None:
-        """See ``BareStream``; the socket knows nothing of what OpenSSL was handed already."""
+        """See ``BareStream``; input already buffered in OpenSSL also counts as readable."""
         if receiving is not None and self._holds_input():
             receiving()
         else:
@@ -185,7 +185,7 @@ class SecureStream(BareStream):
 
     @property
     def extra_attributes(self) -> Mapping[Any, Callable[[], Any]]:
-        """What the handshake has settled, besides."""
+        """The socket attributes, plus the negotiated TLS parameters."""
         return {
             **super().extra_attributes,
             TLSAttribute.peer_certificate: self._tls.getpeercert,

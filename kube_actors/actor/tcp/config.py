@@ -1,4 +1,4 @@
-"""How a TCP network behaves, where it is and who it is: sizes in bytes, times in seconds."""
+"""Configuration and TLS contexts of a TCP network; sizes are in bytes, times in seconds."""
 
 import ssl
 
@@ -11,17 +11,23 @@ Endpoint = tuple[str, int]
 
 @attrs.frozen(kw_only=True)
 class TcpConfig:
-    """Validated on construction; raises ValueError.
+    """Limits and timeouts of a ``TcpNetwork``; invalid values raise ValueError.
 
-    ``frame_bytes_max`` bounds one envelope, sent or received. ``queue_bytes_max`` and
-    ``queue_max`` bound what waits for one peer; beyond them a call or stream fails with
-    ``Overloaded`` and anything else is lost. A peer unheard of for ``silence_s`` is given up; an
-    idle one is sent a sign of life every ``ping_s``. The larger name of a pair lets the smaller one
-    dial first for ``patience_s``. ``backoff_s`` is the first and the longest
-    pause before a peer is dialled again, drawn between half and the whole; one that was reached but
-    refused is left alone for ``refused_backoff_s``. A peer is hung up on that has more than
-    ``addresses_max`` addresses, or is found with more than ``conversations_max`` calls and streams
-    that it has begun here.
+    Args:
+        frame_bytes_max: Maximum size of one envelope, sent or received.
+        queue_bytes_max: Maximum bytes queued for one peer. Beyond it, a call or stream fails with
+            ``Overloaded`` and anything else is dropped.
+        queue_max: Maximum envelopes queued for one peer, with the same effect.
+        handshake_s: Timeout of the handshake.
+        handshakes_max: Pending handshakes beyond which incoming connections are closed.
+        addresses_max: A peer that announces more addresses is disconnected.
+        conversations_max: A peer with more calls and streams open here is disconnected.
+        ping_s: Interval of pings on an idle connection.
+        silence_s: A peer that is silent for this long is disconnected.
+        connect_s: Timeout of a TCP connect.
+        patience_s: How long the process with the larger name lets the other one dial first.
+        backoff_s: Initial and maximum redial delay, jittered between half and the full value.
+        refused_backoff_s: Redial delay after a peer was reached but the handshake failed.
     """
 
     frame_bytes_max: int = attrs.field(default=256 << 20, validator=ge(1 << 10))
@@ -45,9 +51,9 @@ class TcpConfig:
 
 @attrs.frozen
 class Tls:
-    """Both directions of mutual TLS; the contexts must insist on the peer's certificate.
+    """Server and client contexts for mutual TLS; both must require the peer's certificate.
 
-    A peer is known by the name on its certificate, whatever host it runs on.
+    A peer is identified by the name in its certificate, whatever host it runs on.
     """
 
     server: ssl.SSLContext = attrs.field()
@@ -61,9 +67,15 @@ class Tls:
 
 
 def mutual_tls(authority: str, certificate: str, key: str) -> Tls:
-    """Make both contexts from PEM files; TLS 1.3 only, trusting ``authority`` alone.
+    """Create both TLS contexts from PEM files; TLS 1.3 only.
 
-    Raises OSError (ssl.SSLError is one) when a file is missing, damaged or the key does not fit.
+    Args:
+        authority: Path of the CA certificate, the only one trusted.
+        certificate: Path of this process's certificate.
+        key: Path of its private key.
+
+    Raises:
+        OSError: A file is missing or invalid, or the key does not match (``ssl.SSLError``).
     """
     server = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     client = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)

@@ -1,8 +1,8 @@
-"""One connection to another process: socket, TLS and frames as one state machine without tasks.
+"""One connection to another process: socket, TLS and framing as a state machine without tasks.
 
-Everything is a callback from the event loop. What is sent while the socket is busy is gathered and
-goes out in one write. Whatever is wrong (socket, TLS, frames) closes this connection and says why,
-once; nothing raises.
+Everything runs in event loop callbacks. Envelopes sent while the socket is busy are batched into
+one write. Any socket, TLS or framing error closes the connection and reports the reason once;
+nothing raises.
 """
 
 import contextlib
@@ -19,18 +19,18 @@ from kube_actors.actor.tcp.events import Due, Events
 from kube_actors.actor.tcp.frames import FrameReader, pack, size_of
 
 READ_BYTES: Final = 1 << 18
-"""Taken from the socket at once."""
+"""Maximum size of one socket read."""
 WRITE_BYTES: Final = 1 << 18
-"""Gathered for one write; more follows when the socket has room."""
+"""Maximum size of one batched write; the rest follows when the socket is writable."""
 HELLO_BYTES_MAX: Final = 1 << 17
-"""Size of a frame before the other end is known."""
+"""Maximum frame size before the peer is identified."""
 
 
 class Connection:
-    """``received`` gets every envelope, ``closed`` the reason, once, when it ends.
+    """A connection that calls ``received`` for each envelope, and ``closed`` once with the reason.
 
-    ``peer`` is for messages: an address at first, the name when it is known. ``dialled`` says
-    which side opened it.
+    ``peer`` labels log messages: first an address, then the peer's name once it is known.
+    ``dialled`` is the name that was dialled, or "" for an accepted connection.
     """
 
     def __init__(
@@ -95,16 +95,16 @@ class Connection:
 
     @property
     def secure(self) -> bool:
-        """Whether it speaks TLS, also before that is established."""
+        """True if the connection uses TLS, even before the handshake is complete."""
         return self._tls is not None
 
     @property
     def queued(self) -> int:
-        """How many envelopes have not begun to leave."""
+        """The number of envelopes whose transmission has not started."""
         return len(self._queue)
 
     def opened(self, name: str, incarnation: int) -> None:
-        """The other end is known: frames may be as large as configured from now on."""
+        """Record the peer's identity and raise the frame size limit to the configured one."""
         self.open = True
         self.peer = self.name = name
         self.incarnation = incarnation
@@ -121,13 +121,13 @@ class Connection:
             self._due.add(self.flush, first=envelope.kind == REPLY)
 
     def unsent(self) -> list[Envelope]:
-        """Take what never left the queue; for who must say so."""
+        """Remove and return the envelopes still queued, so that their senders can be notified."""
         left = list(self._queue)
         self._queue.clear()
         return left
 
     def close(self, reason: str) -> None:
-        """End it now."""
+        """Close the connection immediately."""
         if self.is_closed:
             return
         self.is_closed = True
@@ -138,7 +138,7 @@ class Connection:
         self.closed(self, reason)
 
     def close_after_sending(self, reason: str) -> None:
-        """End it when what is queued has left, or could not at once."""
+        """Send as much of the queue as possible without blocking, then close."""
         self._closing = reason
         self.flush()
         self.close(reason)
@@ -269,7 +269,7 @@ class Connection:
             self._parts.extend(parts)
 
     def _put_out(self) -> None:
-        """Send what TLS itself has to say."""
+        """Send pending TLS protocol data."""
         data = self._outgoing.read()
         if data and not self.is_closed:
             self._write(b"".join((self._unsent, data)) if self._unsent else data)
@@ -301,7 +301,7 @@ class Connection:
 
 
 def _plainly(error: BaseException) -> str:
-    """Say what OpenSSL means, without its file and line."""
+    """Describe an OpenSSL error, without its source file and line."""
     if isinstance(error, ssl.SSLCertVerificationError):
         return f"its certificate is refused: {error.verify_message.rstrip('.')}"
     if isinstance(error, ssl.SSLError) and error.reason:

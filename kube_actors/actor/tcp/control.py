@@ -1,4 +1,4 @@
-"""The network's own words to another process: addresses, and why a connection ends."""
+"""Control frames between processes: address announcements and close reasons."""
 
 import contextlib
 from typing import Final
@@ -14,20 +14,20 @@ DUPLICATE: Final = b"another connection stays"
 
 
 def leave(connection: Connection) -> None:
-    """Close one of two connections to the same process; nobody need hear of it."""
+    """Close a duplicate connection to the same process, without logging it."""
     connection.send(control(REFUSED, DUPLICATE))
     connection.close_after_sending("")
 
 
 def told(connection: Connection, envelope: Envelope, what: str) -> None:
-    """Close a connection that the other side says it is about to close."""
+    """Close a connection after the peer has sent ``REFUSED``."""
     said = envelope.frame.header
     connection.refused = said != DUPLICATE
     connection.close("" if said == DUPLICATE else f"{what}: {text_of(envelope)}")
 
 
 def control(kind: int, said: bytes) -> Envelope:
-    """Wrap the network's own word; ``kind`` is one of those from ``HELLO`` on."""
+    """Build a control envelope; ``kind`` is ``HELLO`` or a later kind."""
     return Envelope(kind, NOBODY, NOBODY, 0, Frame(said) if said else EMPTY)
 
 

@@ -1,4 +1,4 @@
-"""Dialling the processes known by address until each is connected, and again when lost."""
+"""Dialer: connects to the configured peers, and reconnects with backoff."""
 
 import errno
 import os
@@ -17,7 +17,7 @@ from kube_actors.host import close_on_fork
 
 
 class Dialer:
-    """One task per peer; ``connected`` has the names of those that need no dialling."""
+    """Runs one dial loop per peer; peers named in ``connected`` are not dialled."""
 
     def __init__(
         self,

@@ -1,9 +1,9 @@
-"""Envelopes as bytes on a connection: lengths, a CRC-32, and a reader that trusts neither.
+"""TCP wire format: length-prefixed frames with a CRC-32, and a validating parser.
 
-One frame, little endian: size of what follows the checksum (u32), CRC-32 of it (u32), kind (u8),
-a zero (u8), lengths of source and target (u16 each), two zeros, count of blobs (u32), length of
-the header (u32), number (u64), amount (f64), the blobs' lengths (u32 each), source, target, header,
-blobs. Kinds from ``HELLO`` on are the network's own and never reach an actor.
+One frame, little endian: size of what follows the checksum (u32), CRC-32 of it (u32), kind (u8), a
+zero (u8), lengths of source and target (u16 each), two zeros, count of blobs (u32), length of the
+header (u32), number (u64), amount (f64), the blobs' lengths (u32 each), source, target, header,
+blobs. Kinds from ``HELLO`` on are control frames and never reach an actor.
 """
 
 import math
@@ -17,13 +17,13 @@ from kube_actors.actor.errors import MalformedMessage
 from kube_actors.actor.messaging import CALL, KINDS, Envelope, Frame
 
 HELLO: Final = 64
-"""Who speaks: JSON, see ``handshake``."""
+"""The sender's identity, as JSON; see ``handshake``."""
 HELD: Final = 65
-"""Addresses that the sender has: JSON list of texts."""
+"""Addresses that the sender has, as a JSON list of strings."""
 GONE: Final = 66
 """Addresses that the sender no longer has."""
 PING: Final = 67
-"""A sign of life."""
+"""A keepalive."""
 REFUSED: Final = 68
 """Why the sender closes the connection, in UTF-8."""
 
@@ -38,7 +38,7 @@ AMOUNT_MAX = 2.0**53
 """The largest count that a float carries exactly."""
 
 NAMES_MAX = 65_536
-"""Addresses a reader remembers as text."""
+"""Size of a reader's cache of decoded addresses."""
 
 
 def size_of(envelope: Envelope) -> int:
@@ -77,14 +77,14 @@ def pack(envelope: Envelope, parts: list[bytes]) -> int:
 
 
 def to_bytes(envelope: Envelope) -> bytes:
-    """Lay out one envelope."""
+    """Serialize one envelope."""
     parts: list[bytes] = []
     pack(envelope, parts)
     return b"".join(parts)
 
 
 class FrameReader:
-    """Cuts what a connection receives into envelopes; at most one frame is held unfinished."""
+    """Incremental parser from bytes to envelopes; buffers at most one incomplete frame."""
 
     def __init__(self, frame_bytes_max: int) -> None:
         self.frame_bytes_max = frame_bytes_max
@@ -93,10 +93,10 @@ class FrameReader:
         self._names: dict[bytes, Address] = {}
 
     def feed(self, data: bytes) -> Iterator[Envelope]:
-        """Take bytes, give the envelopes they complete; MalformedMessage when they are none.
+        """Yield the envelopes that ``data`` completes; raises MalformedMessage on invalid input.
 
-        Each is given before the next is looked at, so a hello can raise ``frame_bytes_max``. After
-        an error the reader must not be fed again: where the next frame begins is unknown.
+        Each is yielded before the next is parsed, so a hello can raise ``frame_bytes_max``. After
+        an error the reader is unusable, because the next frame boundary is unknown.
         """
         if self._rest:
             self._rest += data
@@ -125,7 +125,7 @@ class FrameReader:
 
     @property
     def held_bytes(self) -> int:
-        """How much of an unfinished frame is held."""
+        """The number of buffered bytes of an incomplete frame."""
         return len(self._rest)
 
     def _envelope(self, data: bytes, begin: int, size: int) -> Envelope:

@@ -1,7 +1,7 @@
-"""Who is on the other end of a connection, and whether to talk to it. Pure.
+"""Peer handshake: identity and compatibility checks. Pure.
 
-Both ends say ``Hello`` first. The name must be one that the peer's certificate bears; protocol and
-message layouts must agree. A refusal is a sentence that both ends log.
+Both ends send ``Hello`` first. The name must match the peer's certificate, and the protocol version
+and message schemas must agree. Both ends log the reason for a rejection.
 """
 
 import json
@@ -21,14 +21,15 @@ _HELLOS: Final = StrictConverter()
 
 
 class HandshakeRejected(Exception):
-    """The other end is not whom it should be, or cannot be understood; the message says why."""
+    """The peer has the wrong identity or is incompatible; the message gives the reason."""
 
 
 @attrs.frozen
 class Hello:
-    """What both ends say first.
+    """The first message that each end sends.
 
-    ``incarnation`` tells one life of a process from the next; ``schema`` is tag to digest."""
+    ``incarnation`` distinguishes restarts of a process; ``schema`` maps message tags to digests.
+    """
 
     name: str
     incarnation: int
@@ -41,7 +42,7 @@ class Hello:
 
     @classmethod
     def from_bytes(cls, data: bytes) -> "Hello":
-        """Read what another process said; raises MalformedMessage or Refused."""
+        """Parse a peer's hello; raises MalformedMessage or Refused."""
         said = _json(data)
         if not isinstance(said, dict) or type(said.get("protocol")) is not int:
             raise MalformedMessage("a hello without a protocol version")
@@ -60,10 +61,10 @@ class Hello:
 
 
 def check_hello(ours: Hello, theirs: Hello, *, expected: str, certified: str | None) -> None:
-    """Raise Refused unless this process may talk to who said ``theirs``.
+    """Raise HandshakeRejected unless the peer that sent ``theirs`` is acceptable.
 
-    ``expected`` is whom it dialled, "" when it was dialled; ``certified`` is whom the
-    peer's certificate is for, None without TLS.
+    ``expected`` is the name that was dialled, or "" for an incoming connection. ``certified`` is
+    the name in the peer's certificate, or None without TLS.
     """
     if certified is not None and theirs.name != certified:
         borne = certified or "no process"
@@ -84,10 +85,10 @@ def check_hello(ours: Hello, theirs: Hello, *, expected: str, certified: str | N
 
 
 def certified_name(certificate: Mapping[str, Any] | None) -> str:
-    """Return whom a verified certificate (``SSLObject.getpeercert()``) is for, "" if for nobody.
+    """Return the peer name in a verified certificate (``SSLObject.getpeercert()``), or "".
 
-    That is its common name, if it is among its DNS names too: a client certificate of the same
-    authority, a person's or a workload's, has none and makes nobody a peer.
+    That is the common name, provided it is also among the DNS names. Client certificates that the
+    same CA issues to users or workloads have no DNS name, so they cannot act as peers.
     """
     if not certificate:
         return ""

@@ -1,8 +1,8 @@
-"""Taking connections in, with TLS or without: none is lost when who accepts is cancelled.
+"""Cancellation-safe accepting of connections, with or without TLS.
 
-asyncio's ``sock_accept`` and what is built on it lose a connection that comes in the turn of the
-loop in which the waiting is cancelled: it was accepted, and nobody is told. Here the waiting can be
-cancelled, and accepting is one step.
+asyncio's ``sock_accept``, and everything built on it, silently loses a connection that arrives in
+the loop iteration in which the wait is cancelled. Here only the wait is cancellable, and the accept
+itself is one synchronous step.
 """
 
 import contextlib
@@ -31,10 +31,12 @@ from kube_actors.host import close_on_fork, descriptors_max
 SHORTAGE_S = 0.1
 """Pause before accepting again when that failed."""
 SPARE = 64
-"""Descriptors, or an eighth of what a process may have if that is less, that no client gets: the
-disk needs some to go on, and so do the other members."""
+"""File descriptors kept from clients, for the disk and for connections to other members.
+
+At most an eighth of the process's limit is reserved.
+"""
 AT_ONCE = 64
-"""So many connections are taken in together, where others keep the loop busy."""
+"""Maximum number of pending connections accepted in one batch."""
 _ITS_END = (errno.EBADF, errno.EINVAL, errno.ENOTSOCK)
 
 
@@ -61,11 +63,10 @@ async def listening(endpoint: Endpoint) -> socket.socket:
 async def accept(
     listener: socket.socket, trouble: Callable[[str], None], *, spare: int = 0
 ) -> tuple[socket.socket, str]:
-    """Return the next connection and its peer's host.
+    """Return the next connection on the non-blocking ``listener``, and its peer's host.
 
-    ``trouble`` is told why one could not be accepted, which is then tried again; so it is when no
-    more than ``spare`` descriptors are left. Raises OSError when ``listener``, which does not
-    block, is no listening socket any more.
+    If accepting fails, or no more than ``spare`` file descriptors are left, the reason is passed to
+    ``trouble`` and the accept is retried. Raises OSError if ``listener`` is no longer listening.
     """
     while True:
         await anyio.wait_readable(listener)
@@ -87,7 +88,9 @@ async def accept(
 
 
 def _leave_spare(listener: socket.socket, spare: int) -> None:
-    """Raise OSError if hardly more than ``spare`` descriptors are left: the lowest is given out."""
+    """Raise OSError if about ``spare`` descriptors or fewer remain, going by the lowest
+    free one.
+    """
     if (most := descriptors_max()) is None:
         return
     lowest = os.dup(listener.fileno())
@@ -97,7 +100,7 @@ def _leave_spare(listener: socket.socket, spare: int) -> None:
 
 
 async def accept_stream(listener: socket.socket, trouble: Callable[[str], None]) -> ByteStream:
-    """Like ``accept``, for clients, who read and write a stream."""
+    """Accept a client connection like ``accept``, and return it as a byte stream."""
     while True:
         sock, _ = await accept(listener, trouble, spare=SPARE)
         stream = _streaming(sock)
@@ -115,7 +118,7 @@ def _streaming(sock: socket.socket) -> ByteStream | None:
 
 
 def _waiting(listener: socket.socket) -> list[socket.socket]:
-    """Accept who else is there; what is in the way is told by the next ``accept``."""
+    """Accept further pending connections; errors are left for the next ``accept`` to report."""
     found: list[socket.socket] = []
     with contextlib.suppress(OSError):
         while len(found) < AT_ONCE:
@@ -140,8 +143,8 @@ async def serve(
     async def take_from(one: socket.socket) -> None:
         while True:
             first, _ = await accept(one, tell, spare=SPARE)
-            # A turn of the loop is long while others are served: one by one, a newcomer would wait
-            # for all who came before.
+            # Loop iterations are slow under load. With one accept per iteration, a new client would
+            # wait one iteration for each client ahead of it.
             for stream in filter(None, map(_streaming, (first, *_waiting(one)))):
                 connections.start_soon(handle, stream)
 
@@ -161,10 +164,10 @@ async def secure(
     timeout_s: float,
     trouble: Callable[[str], None],
 ) -> ByteStream | None:
-    """Do the server's side of a TLS handshake; None when it failed or took too long.
+    """Do the server side of a TLS handshake; return None on failure or timeout.
 
-    ``raw`` is closed then, and when cancelled; ``trouble`` is told why it failed. The stream does
-    not insist on a closing alert: HTTP and gRPC say by themselves where a message ends.
+    ``raw`` is closed in that case and on cancellation; ``trouble`` receives the error. The stream
+    does not require close_notify, because HTTP and gRPC delimit their own messages.
     """
     stream: ByteStream | None = None
     try:

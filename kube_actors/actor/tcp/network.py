@@ -1,11 +1,11 @@
-"""The network between processes: mutual TLS, one connection per pair, the same promises.
+"""``TcpNetwork``: routes envelopes between processes over one mutual TLS connection per pair.
 
-Addresses of this process are reached by a function call, as in ``MemoryNetwork``; those of others
-through the connection to the process that announced them. Of two processes that know each other
-the one with the smaller name dials; the other waits a little and then tries too, and when both
-came through, the smaller one's connection stays. A lost connection fails the calls it carried with
-``ActorCrashed`` (what became of them is unknown) and ends its streams; what had not left yet fails
-with ``Unreachable``. Losses are otherwise silent: the network is ``lossy``.
+Local addresses are reached by a function call, as in ``MemoryNetwork``; remote ones through the
+connection to the process that announced them. Of two processes, the one with the smaller name
+dials. The other waits briefly and then dials too; if both succeed, the smaller one's connection is
+kept. A lost connection fails its calls with ``ActorCrashed`` (outcome unknown) and ends its
+streams; requests not yet sent fail with ``Unreachable``. Other losses are silent: the network is
+``lossy``.
 """
 
 import logging
@@ -52,15 +52,26 @@ ANNOUNCED_AT_ONCE = 1000
 
 
 class TcpNetwork:
-    """``async with TcpNetwork("m1", listen=…, peers={"m2": (host, port)}, tls=…) as network:``.
+    """``Network`` that connects the actors of several processes over TCP.
 
-    ``listen`` is where others reach this process, None if they need not. ``peers`` are the
-    processes to connect to; others may come by themselves. Without ``tls`` everything crosses in
-    the clear and anybody may connect: only with ``plain=True``, for tests on one machine.
-    ``incarnation`` must differ from this name's former lives. ``may_hold`` says whether a process
-    may have an address; a connection that announces another one is closed.
+    ``async with TcpNetwork("m1", listen=…, peers={"m2": (host, port)}, tls=…) as network:``.
 
-    Raises OSError on entry when ``listen`` cannot be bound, ValueError for an unusable argument.
+    Args:
+        name: This process's name.
+        listen: Host and port to listen on; None to accept no connections.
+        peers: Processes to dial, by name. Others may connect on their own.
+        tls: Mutual TLS contexts; required unless ``plain`` is set.
+        plain: Use no encryption or authentication; for tests on one machine only.
+        incarnation: Must differ from that of earlier runs under this name.
+        seed: Seed for the redial jitter.
+        config: Limits and timeouts.
+        schema: Message digests to compare with peers; by default, of all registered messages.
+        may_hold: Checks whether a peer may announce an address; if not, it is disconnected.
+        may_send: Checks whether a peer may send from a source to a target; likewise.
+
+    Raises:
+        ValueError: An argument is invalid.
+        OSError: On entry, if ``listen`` cannot be bound.
     """
 
     def __init__(
@@ -84,7 +95,7 @@ class TcpNetwork:
             raise ValueError(f"{name!r} cannot be both this process and a peer, nor be empty")
         self.name = name
         self.refusals: dict[str, str] = {}
-        """What others said when they last refused this process, by their names."""
+        """The reason that each peer last gave for rejecting this process, by peer name."""
         self.endpoint: Endpoint | None = None
         self._config = config or TcpConfig()
         self._incarnation = incarnation
@@ -105,29 +116,29 @@ class TcpNetwork:
         self._news = anyio.Event()
         self._troubles = RateLimitedLog(name)
 
-    # What ports ask of it.
+    # The Network interface.
 
     lossy = True
     """A connection that is lost loses what was on its way."""
 
     def loses(self, one: Address, other: Address) -> bool:
-        """No: a connection repeats by itself, and a queue that overflows is best left alone."""
+        """Return False: TCP retransmits by itself, and retries would worsen a queue overflow."""
         return False
 
     def attach(self, address: Address, deliver: Callable[[Envelope], None], timers: Timers) -> None:
-        """Give an address to a port and announce it; ValueError when it is taken here."""
+        """Bind an address to a port and announce it; raises ValueError if it is taken locally."""
         if address in self._local:
             raise ValueError(f"the address {address} is taken")
         self._local[address] = deliver
         self._announce(HELD, address)
 
     def detach(self, address: Address) -> None:
-        """Take the address back and say so to every peer; no-op when nobody has it."""
+        """Unbind an address and notify every peer; no-op if it is not bound."""
         if self._local.pop(address, None) is not None:
             self._announce(GONE, address)
 
     def send(self, envelope: Envelope) -> None:
-        """Call the receiver, or queue for the process that announced it; else say Unreachable."""
+        """Deliver locally, or queue for the peer that has the address, or report Unreachable."""
         deliver = self._local.get(envelope.target)
         if deliver is not None:
             deliver(envelope)
@@ -142,7 +153,7 @@ class TcpNetwork:
         """Write what is queued for every peer now, as far as the sockets take it."""
         self._due.run()
 
-    # What its owner asks.
+    # Inspection and control.
 
     @property
     def connected(self) -> tuple[str, ...]:
@@ -150,16 +161,16 @@ class TcpNetwork:
         return tuple(sorted(self._open))
 
     def addresses_of(self, name: str) -> tuple[Address, ...]:
-        """What a connected process has announced; empty when it is not connected."""
+        """Return the addresses that a peer has announced; empty if it is not connected."""
         peer = self._open.get(name)
         return tuple(peer.addresses) if peer is not None else ()
 
     def knows(self, address: Address) -> bool:
-        """Whether somebody has this address, here or in a connected process."""
+        """Check whether the address is bound here or in a connected process."""
         return address in self._local or address in self._routes
 
     async def wait_for(self, *addresses: Address) -> None:
-        """Wait until somebody has one of these addresses."""
+        """Wait until one of these addresses is bound here or in a connected process."""
         while not any(self.knows(address) for address in addresses):
             await self._news.wait()
 
@@ -235,7 +246,7 @@ class TcpNetwork:
         raise broken
 
     def _leave(self) -> None:
-        """Close every connection without a word to those who waited for it."""
+        """Close every connection without notifying the actors that wait on it."""
         for connection in [
             *self._greetings.waiting,
             *(peer.connection for peer in self._open.values()),
@@ -318,7 +329,7 @@ class TcpNetwork:
             connection.send(addresses_told(HELD, held[at : at + ANNOUNCED_AT_ONCE]))
 
     def _moved(self, peer: Peer, envelope: Envelope) -> None:
-        """Take note of which addresses a peer has."""
+        """Update the routes from a peer's address announcement."""
         try:
             claimed = [Address(each) for each in read_addresses(envelope.frame.header)]
         except MalformedMessage as error:
@@ -375,7 +386,7 @@ class TcpNetwork:
     # Tasks.
 
     async def _pulse(self) -> None:
-        """Give up who is silent or holds too much; tell the others that this process is there."""
+        """Periodically disconnect peers that are silent or over a limit, and ping the rest."""
         before_s = self._events.time()
         while True:
             await anyio.sleep(self._config.ping_s)
@@ -387,7 +398,7 @@ class TcpNetwork:
             for peer in list(self._open.values()):
                 connection = peer.connection
                 if stalled:
-                    # This process was stopped: what it did not read is no silence.
+                    # This process was stalled, so the silence is not the peer's fault.
                     connection.heard_s = now_s
                 elif complaint := peer.complaint(now_s):
                     connection.close(complaint)

@@ -1,7 +1,7 @@
-"""What is open between this process and one other, so that nobody waits for a lost connection.
+"""Per-peer state: open calls and streams, send queue limits and the routing table.
 
-A network that loses a connection knows which calls and streams went over it: those who wait here
-are told, and those who serve here learn that nobody waits any more.
+The network tracks which calls and streams use each connection. When it is lost, local callers get
+an error and local handlers are cancelled.
 """
 
 import logging
@@ -28,7 +28,7 @@ from kube_actors.actor.tcp.statistics import TcpStatistics
 logger = logging.getLogger(__name__)
 
 Conversation = tuple[Address, int]
-"""Who opened it, and the number it gave."""
+"""ID of a call or stream: the caller's address and the number it assigned."""
 
 
 class Conversations:
@@ -45,19 +45,19 @@ class Conversations:
 
     @property
     def served(self) -> int:
-        """How many of them the other process has begun."""
+        """The number of open calls and streams that the peer started."""
         return len(self._serving)
 
     def sent(self, envelope: Envelope) -> None:
-        """Note what leaves this process."""
+        """Track an outgoing envelope."""
         _note(envelope, self._asked, self._serving)
 
     def received(self, envelope: Envelope) -> None:
-        """Note what comes into this process."""
+        """Track an incoming envelope."""
         _note(envelope, self._serving, self._asked)
 
     def endings(self) -> list[Envelope]:
-        """Return what the actors here must be told when the connection is lost."""
+        """Return the failures and cancellations for local actors after the connection is lost."""
         told = []
         for (asking, number), asked in self._asked.items():
             frame = encode(ActorCrashed(str(asked)))
@@ -94,11 +94,10 @@ class Peer:
         self._overflowing = False
 
     def send(self, envelope: Envelope) -> Envelope | None:
-        """Queue an envelope for the other process.
+        """Queue an envelope for the peer; return a failure for its sender if it does not fit.
 
-        Returns what its sender must be told when it did not fit: a call or stream fails with
-        Overloaded when the queue is full, with MalformedMessage when it is too large by itself;
-        anything else is lost in silence, and found out by those who wait for it.
+        A call or stream fails with Overloaded if the queue is full, or with MalformedMessage if the
+        envelope is too large. Anything else is dropped, and those waiting for it detect the loss.
         """
         connection, config = self.connection, self._config
         size = size_of(envelope)
@@ -116,7 +115,7 @@ class Peer:
         return None
 
     def complaint(self, now_s: float) -> str:
-        """Say why the connection must be closed; "" if it need not."""
+        """Return the reason why the connection must be closed, or "" if there is none."""
         config = self._config
         if now_s - self.connection.heard_s > config.silence_s:
             return f"silent for {config.silence_s:g} s"
@@ -150,7 +149,7 @@ class Peer:
 
 
 class Routes:
-    """Which connected process has an address. Of two that claim one, the first to come has it."""
+    """Routing table from address to peer; if two peers announce an address, the first wins."""
 
     def __init__(self) -> None:
         self._claims: dict[Address, list[Peer]] = {}
@@ -164,7 +163,7 @@ class Routes:
         return claims[0] if claims is not None else None
 
     def add(self, peer: Peer, address: Address) -> Peer:
-        """Note a claim; returns who has the address now."""
+        """Record a peer's claim to an address, and return the peer that now owns it."""
         peer.addresses[address] = None
         claims = self._claims.setdefault(address, [])
         if peer not in claims:
@@ -186,7 +185,7 @@ def _note(
     opened: dict[Conversation, Address],
     answered: dict[Conversation, Address],
 ) -> None:
-    """Track one direction: who asks there is in ``opened``, whom it answers in ``answered``."""
+    """Track one direction: the sender's requests are in ``opened``, its peer's in ``answered``."""
     kind = envelope.kind
     if kind in (CALL, STREAM):
         opened[envelope.source, envelope.number] = envelope.target

@@ -1,8 +1,8 @@
-"""Connections whose other end has not said who it is, or said so and was refused.
+"""Pending handshakes: connections whose peer is not yet identified and accepted.
 
-A connected socket becomes a peer when TLS is established, its hello is one that this process may
-talk to, and it is not the lesser of two connections to the same process. Whatever else it is, it
-is closed, with a sentence where one helps, and at the latest after ``handshake_s``.
+A connection becomes a peer once TLS is established, its hello is accepted, and it does not lose the
+tie-break against another connection to the same process. Otherwise it is closed, with a reason
+where that helps, at the latest after ``handshake_s``.
 """
 
 import socket
@@ -22,7 +22,11 @@ from kube_actors.actor.tcp.statistics import TcpStatistics
 
 
 class PendingHandshakes:
-    """``known`` is told who a connection is to, and may raise Refused; ``closed`` why one ends."""
+    """Runs the handshakes of new connections.
+
+    ``known`` is called with each valid hello and may raise HandshakeRejected. ``closed`` is called with the
+    reason when a connection ends.
+    """
 
     def __init__(
         self,
@@ -39,7 +43,7 @@ class PendingHandshakes:
         closed: Callable[[Connection, str], None],
     ) -> None:
         self.waiting: dict[Connection, float] = {}
-        """Until when each may take to say who it is."""
+        """The handshake deadline of each pending connection."""
         self._ours = ours
         self._tls = tls
         self._events = events
@@ -52,7 +56,7 @@ class PendingHandshakes:
         self._closed = closed
 
     async def accept(self, listener: socket.socket) -> None:
-        """Greet whoever connects, for ever; hang up on who comes when too many are waiting."""
+        """Accept connections forever; close new ones while too many handshakes are pending."""
         while True:
             sock, host = await accept(listener, self._trouble)
             if len(self.waiting) < self._config.handshakes_max:
@@ -62,7 +66,7 @@ class PendingHandshakes:
                 self._trouble("too many connections that have not said who they are")
 
     def greet(self, sock: socket.socket, *, dialled: str, peer: str) -> Connection:
-        """Begin to talk on a connected socket; it closes by itself when it comes to nothing."""
+        """Start the handshake on a connected socket; the connection closes itself on failure."""
         context = None
         if self._tls is not None:
             context = self._tls.client if dialled else self._tls.server
@@ -84,13 +88,13 @@ class PendingHandshakes:
         connection.close_after_sending(f"refused: {text}")
 
     def refused(self, connection: Connection, envelope: Envelope, what: str) -> None:
-        """Close a connection that the other side refuses, and keep what it said."""
+        """Close a connection that the peer rejected, and record the reason."""
         told(connection, envelope, what)
         if connection.refused:
             self._refusals[connection.name or connection.peer] = text_of(envelope)
 
     def close_late(self, now_s: float) -> None:
-        """Close those that should have said by now who they are."""
+        """Close the connections whose handshake has timed out."""
         for connection, until_s in list(self.waiting.items()):
             if now_s >= until_s:
                 connection.close("it did not say who it is in time")
@@ -121,10 +125,10 @@ class PendingHandshakes:
 def gives_way(
     present: Connection, coming: Connection, theirs: Hello, *, ours: str, alive: bool
 ) -> bool:
-    """Say whether the present connection to a process gives way to the one that is coming.
+    """Check whether a new connection to a process replaces the existing one.
 
-    Raises HandshakeRejected when another process of that name is connected and ``alive``. The
-    kernel closes a dead process's connections; a lost host falls silent.
+    Raises HandshakeRejected if another process with that name is connected and ``alive``. The kernel closes a
+    dead process's connections; a lost host just goes silent.
     """
     if present.incarnation != theirs.incarnation:
         if alive:

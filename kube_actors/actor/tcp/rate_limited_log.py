@@ -1,5 +1,6 @@
-"""What went wrong, said once or seldom: a peer that is down is dialled often, and a process without
-descriptors is asked for a connection all the time.
+"""Rate-limited and deduplicated warnings.
+
+Redialling a dead peer, or accepting without free file descriptors, repeats the same error often.
 """
 
 import logging
@@ -10,13 +11,13 @@ import anyio
 logger = logging.getLogger(__name__)
 
 SAID_MAX = 1000
-"""Troubles that are remembered, so that each is logged once."""
+"""Number of warnings remembered for deduplication."""
 AGAIN_S = 60.0
-"""How long the same trouble is not told again."""
+"""Minimum interval between identical warnings."""
 
 
 def seldom(tell: Callable[[str], None]) -> Callable[[str], None]:
-    """Tell each text at most once in ``AGAIN_S`` of the loop's clock; there must be few of them."""
+    """Wrap ``tell`` to pass each string at most once per ``AGAIN_S``; for few distinct strings."""
     due: dict[str, float] = {}
 
     def tell_if_due(text: str) -> None:
@@ -29,14 +30,14 @@ def seldom(tell: Callable[[str], None]) -> Callable[[str], None]:
 
 
 class RateLimitedLog:
-    """Warnings in the name of one process; the oldest are forgotten beyond ``SAID_MAX``."""
+    """Logs each of a process's warnings once, remembering the latest ``SAID_MAX``."""
 
     def __init__(self, name: str) -> None:
         self._name = name
         self._said: dict[tuple[str, str], None] = {}
 
     def say_once(self, whom: str, text: str) -> None:
-        """Log a trouble with somebody, again only after ``forget``."""
+        """Log a warning about a peer, unless it was logged since the last ``forget``."""
         if (whom, text) not in self._said:
             self._said[whom, text] = None
             if len(self._said) > SAID_MAX:
@@ -44,6 +45,6 @@ class RateLimitedLog:
             logger.warning("%s: %s: %s", self._name, whom, text)
 
     def forget(self, whom: str) -> None:
-        """Let what comes now be said: there was a connection since."""
+        """Reset the deduplication for a peer, after it has been connected."""
         for key in [key for key in self._said if key[0] == whom]:
             del self._said[key]

@@ -1,8 +1,8 @@
-"""What this process understands by each message tag, so that two processes can compare.
+"""Message schema digests, which two processes compare to check their compatibility.
 
-Messages cross as ``(tag, field, …)`` by position: a process with another idea of the fields would
-read nonsense, or refuse every message. Before two processes talk they compare the tags that both
-know; those that only one knows are its own business, as not every process loads every component.
+Messages are encoded by position as ``(tag, field, …)``, so a process with different fields would
+misread or reject every message. The handshake compares only the tags that both sides know, since
+not every process loads every component.
 """
 
 import enum
@@ -36,7 +36,7 @@ def layout_of(tag: str) -> str:
 
 
 def differences(ours: Mapping[str, str], theirs: Mapping[str, str]) -> list[str]:
-    """Return the tags that both know and take for different things, sorted."""
+    """Return the tags that both sides know but with different digests, sorted."""
     return sorted(tag for tag, digest in ours.items() if theirs.get(tag, digest) != digest)
 
 

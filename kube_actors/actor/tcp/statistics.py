@@ -1,4 +1,4 @@
-"""What a TCP network counts, whichever of its parts sees it happen."""
+"""Connection and envelope counters of a TCP network."""
 
 import attrs
 

@@ -1,8 +1,8 @@
-"""Waiting for sockets with callbacks, on asyncio and trio: no task and no hop per message.
+"""Socket readiness callbacks for asyncio and trio, avoiding a task switch per message.
 
-On asyncio a callback runs straight out of the event loop. Trio has no callbacks: there a task per
-watched socket waits for it, and one task runs what shall happen soon. ``running_events`` chooses.
-Nothing here knows what crosses a socket.
+On asyncio, the event loop runs callbacks directly. Trio has no callbacks, so one task waits for
+each watched socket and another runs deferred callbacks. ``running_events`` selects the backend.
+This package is independent of the wire protocol.
 """
 
 from kube_actors.actor.tcp.events.events import Due, Events

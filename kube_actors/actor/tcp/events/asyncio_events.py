@@ -10,7 +10,7 @@ from kube_actors.actor.tcp.events.events import Callback
 
 
 class AsyncioEvents:
-    """The loop's own callbacks; what one raises is raised in ``tasks``."""
+    """``Events`` on asyncio's own callbacks; a callback's exception is re-raised in ``tasks``."""
 
     def __init__(self, tasks: TaskGroup) -> None:
         self._loop = asyncio.get_running_loop()
@@ -18,15 +18,15 @@ class AsyncioEvents:
         self.time = self._loop.time
 
     def soon(self, callback: Callback) -> None:
-        """Run it in the loop's next turn."""
+        """Run ``callback`` in the next event loop iteration."""
         self._loop.call_soon(self._guarded, callback)
 
     def watch(self, sock: socket.socket, readable: Callback) -> None:
-        """Run ``readable`` straight out of the loop, in each turn in which there is something."""
+        """Run ``readable`` in every loop iteration in which the socket is readable."""
         self._loop.add_reader(sock.fileno(), self._guarded, readable)
 
     def when_writable(self, sock: socket.socket, writable: Callback) -> None:
-        """Run ``writable`` once; asking again for a socket replaces what was asked."""
+        """Run ``writable`` once; a second registration for the socket replaces the first."""
         descriptor = sock.fileno()
 
         def once() -> None:

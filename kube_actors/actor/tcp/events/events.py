@@ -1,6 +1,6 @@
-"""The promise of waiting for sockets with callbacks, and the order of what is due.
+"""The interface for socket readiness callbacks, and a queue of deferred callbacks.
 
-What asyncio and trio both keep: callbacks run one after another, none inside another's turn.
+On both asyncio and trio, callbacks run one after another and are never nested.
 """
 
 import socket
@@ -12,7 +12,7 @@ Callback = Callable[[], None]
 
 
 class Events(Protocol):
-    """What connections need of the event loop; what a callback raises ends its tasks."""
+    """Event loop interface for connections; an exception in a callback ends its task group."""
 
     def time(self) -> float:
         """Read the event loop's clock, in seconds; only differences mean anything."""
@@ -31,14 +31,14 @@ class Events(Protocol):
 
 
 class Due:
-    """What shall run soon, together; who waits for an answer comes before everybody else."""
+    """Batch of deferred callbacks; those that send a reply can jump the queue."""
 
     def __init__(self, events: Events) -> None:
         self._events = events
         self._callbacks: deque[Callback] = deque()
 
     def add(self, callback: Callback, *, first: bool = False) -> None:
-        """Run it soon, after what was added before; ``first`` before all of that."""
+        """Queue a callback at the back, or at the front if ``first``."""
         if not self._callbacks:
             self._events.soon(self.run)
         if first:
@@ -47,7 +47,7 @@ class Due:
             self._callbacks.append(callback)
 
     def run(self) -> None:
-        """Do it now."""
+        """Run the queued callbacks now."""
         # What is added meanwhile has its own turn.
         for _ in range(len(self._callbacks)):
             self._callbacks.popleft()()

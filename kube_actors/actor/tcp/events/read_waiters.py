@@ -1,8 +1,9 @@
-"""Waiting for the bytes of one socket, again and again.
+"""Socket readers optimized for repeated reads.
 
-anyio tells the kernel of a socket before each wait and takes that back after it: on asyncio that
-cost a twentieth of a request. There the socket stays known until something comes that nobody waits
-for, and is read at once when it is ready, or the loop would find it ready a second time.
+anyio registers a socket with the kernel before each wait and unregisters it afterwards, which on
+asyncio costs a twentieth of a request. So on asyncio the socket stays registered until data arrives
+with no reader waiting. It is read inside the callback, or the loop would report it as ready a
+second time.
 """
 
 import asyncio
@@ -15,7 +16,7 @@ import sniffio
 
 
 class ReadWaiter:
-    """One task at a time may ``receive``; ``close`` comes before the socket's."""
+    """Reader of one socket, for one task at a time; ``close`` it before closing the socket."""
 
     __slots__ = ("_sock",)
 
@@ -34,15 +35,15 @@ class ReadWaiter:
                 continue
 
     def put_off(self, receiving: Callable[[], None] | None) -> None:
-        """Call ``receiving`` once, by the time that ``receive`` would not wait: on trio now.
+        """Call ``receiving`` once, at the latest when the socket is readable; on trio, now.
 
-        It may start a task that receives. None takes it back.
+        The callback may start a task that receives. None unregisters it.
         """
         if receiving is not None:
             receiving()
 
     def close(self) -> None:
-        """Let who waits for the socket, either way, get ClosedResourceError."""
+        """Raise ClosedResourceError in tasks waiting to read or write the socket."""
         anyio.notify_closing(self._sock)
 
 
@@ -124,7 +125,7 @@ class _AsyncioInlet(ReadWaiter):
 
 
 def inlet_of(sock: socket.socket) -> ReadWaiter:
-    """Make the inlet of a socket that does not block, for the running loop."""
+    """Create the ``ReadWaiter`` for a non-blocking socket on the running loop."""
     if sniffio.current_async_library() == "trio":
         return ReadWaiter(sock)
     # Windows' default loop has no ``add_reader``.

@@ -1,4 +1,4 @@
-"""Finds which library's event loop runs: the one place of ``events`` that knows both."""
+"""Selection of the ``Events`` backend; the only module in ``events`` that knows both."""
 
 import sniffio
 from anyio.abc import TaskGroup
@@ -8,7 +8,7 @@ from kube_actors.actor.tcp.events.events import Events
 
 
 def running_events(tasks: TaskGroup) -> Events:
-    """Find the events of the running loop; trio's need tasks, which end with ``tasks``."""
+    """Return the ``Events`` for the running loop; on trio its tasks run in ``tasks``."""
     if sniffio.current_async_library() == "trio":
         # Only a process that runs on trio pays for its import.
         from kube_actors.actor.tcp.events.trio_events import TrioEvents

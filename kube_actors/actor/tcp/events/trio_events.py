@@ -1,4 +1,4 @@
-"""Waiting for sockets on trio: a task per watched socket, and one for what is due."""
+"""Socket callbacks on trio: one task per watched socket, and one for deferred callbacks."""
 
 import socket
 
@@ -10,7 +10,7 @@ from kube_actors.actor.tcp.events.events import Callback
 
 
 class TrioEvents:
-    """Tasks in ``tasks`` that wait for sockets; what a callback raises, its task raises."""
+    """``Events`` on trio tasks in ``tasks``; a callback's exception is raised by its task."""
 
     def __init__(self, tasks: TaskGroup) -> None:
         self._tasks = tasks
@@ -22,7 +22,7 @@ class TrioEvents:
         tasks.start_soon(self._run_due, name="tcp")
 
     def soon(self, callback: Callback) -> None:
-        """Run it in the one task for that, in the order of asking."""
+        """Queue ``callback`` for the task that runs deferred callbacks in order."""
         self._due.append(callback)
         if len(self._due) == 1:
             self._parking.wake()
@@ -41,7 +41,7 @@ class TrioEvents:
         self._tasks.start_soon(self._write, sock, writable, name="tcp write")
 
     def unwatch(self, sock: socket.socket) -> None:
-        """End the waiting of its tasks; no-op on a closed one."""
+        """Stop the socket's waiting tasks; no-op on a closed socket."""
         if sock.fileno() >= 0:
             self._watched.pop(sock.fileno(), None)
             trio.lowlevel.notify_closing(sock)
