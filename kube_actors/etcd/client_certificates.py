@@ -1,6 +1,6 @@
-"""Whose certificates open the etcd door: those of an authority of its own, and named ones.
+"""Client certificate authorization for the etcd listener: a dedicated CA, or listed names.
 
-A certificate of the cluster's own authority (a kubelet's, a user's) opens nothing by existing.
+A certificate from the cluster's own CA (a kubelet's, a user's) grants no access by itself.
 """
 
 import ssl

@@ -1,4 +1,4 @@
-"""What an etcd answers that is no success, as the store's errors: ``failures`` the other way."""
+"""Translation of etcd's error responses to the store's errors; the inverse of ``failures``."""
 
 import re
 from collections.abc import Callable

@@ -1,6 +1,6 @@
-"""What goes wrong, in both languages: the store's errors and etcd's codes and texts.
+"""Mapping between the store's errors and etcd's gRPC codes and messages.
 
-Clients compare the texts, so they are etcd's to the letter (its api/v3rpc/rpctypes).
+Clients compare the messages, so they match etcd's exactly (its api/v3rpc/rpctypes).
 """
 
 from kube_actors.actor import ActorCrashed, ActorError, DeadlineExceeded, Overloaded, Unreachable

@@ -1,4 +1,4 @@
-"""etcd's KV requests as the store's, and the store's answers as etcd's."""
+"""Conversion of etcd's KV requests to the store's, and of the store's responses to etcd's."""
 
 from collections.abc import Iterable
 from typing import Any

@@ -1,4 +1,4 @@
-"""The waiting half of a connection: one task reads, one writes, calls are found by their stream."""
+"""The I/O side of a gRPC connection: a reader task, a writer task, and calls by stream ID."""
 
 from collections.abc import Callable
 

@@ -1,4 +1,4 @@
-"""How a call ends: a code, a text, and how both travel in trailers."""
+"""gRPC status codes and messages, and their encoding in trailers."""
 
 from collections.abc import Iterable
 from enum import IntEnum

@@ -1,4 +1,4 @@
-"""How a value is agreed: the Raft algorithm as a synchronous machine without input or output.
+"""The Raft consensus algorithm as a synchronous state machine without I/O.
 
 A ``Raft`` is one member. It is stepped with messages, ticked by whoever owns the clock, asked to
 ``propose`` and to ``read_index``; what it wants done comes out of ``ready()``. This package opens

@@ -1,7 +1,7 @@
-"""How one member behaves: every number that the algorithm leaves open.
+"""Configuration of one Raft member: timeouts, size limits and options.
 
-Ticks are the caller's unit of time; nothing here knows how long one lasts. Sizes are in bytes of
-entry data plus a small fixed cost per entry.
+Ticks are the caller's unit of time. Sizes are in bytes of entry data plus a small fixed cost per
+entry.
 """
 
 from enum import Enum

@@ -1,9 +1,9 @@
-"""What can go wrong in a Raft group, as types.
+"""Exceptions of the Raft package.
 
-``ProposalDropped`` and ``ReadDropped`` are ordinary life: nothing happened, try again elsewhere or
-later. ``LogCompacted`` and ``LogUnavailable`` name a log position that cannot be read.
-``CorruptState`` and ``SafetyViolation`` mean that a promise was broken (a disk lost what it had
-acknowledged, two leaders share a term): the member must stop, never carry on.
+``ProposalDropped`` and ``ReadDropped`` are routine: nothing happened, so retry elsewhere or later.
+``LogCompacted`` and ``LogUnavailable`` name a log index that cannot be read. ``CorruptState`` and
+``SafetyViolation`` mean that an invariant was violated (a disk lost acknowledged data, two leaders
+share a term): the member must stop.
 """
 
 from enum import StrEnum

@@ -1,8 +1,8 @@
-"""How work leaves the algorithm and comes back done: ``Ready`` out, acknowledgement in.
+"""Building each ``Ready`` and processing its acknowledgement (``advance``).
 
-Every Ready that asks for a write or an application is remembered until it is acknowledged, in
-order. Only the acknowledgement moves what counts as durable: the leader's own copy, a candidate's
-vote for itself, and what may be applied.
+Every Ready with something to write or apply is tracked until it is acknowledged, in order. Only the
+acknowledgement advances what counts as durable: the leader's own copy, a candidate's vote for
+itself, and what may be applied.
 """
 
 from collections.abc import Sequence

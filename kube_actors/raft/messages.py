@@ -1,4 +1,4 @@
-"""What members of a group say to each other, one frozen class per message.
+"""Raft messages and persistent data types, one frozen class each.
 
 Every field is plain (integers, booleans, bytes, tuples of frozen classes), so a codec can be
 generated from the annotations. ``source`` and ``target`` are member numbers (1 and up, 0 is

@@ -1,8 +1,8 @@
-"""What a leader knows about one member: how far it got and how boldly to send to it.
+"""The leader's replication progress and flow control for one follower.
 
-PROBE: where the logs agree is unknown, one append at a time. REPLICATE: it follows, appends are
-pipelined within the in-flight limits. SNAPSHOT: it is behind the log, nothing is sent until the
-snapshot is acknowledged or given up. Thesis §10.2.1 explains why pipelining needs the three.
+PROBE: the match point is unknown, one append at a time. REPLICATE: appends are pipelined within the
+in-flight limits. SNAPSHOT: the follower needs compacted entries; nothing is sent until the snapshot
+is acknowledged or abandoned. Thesis §10.2.1 explains why pipelining needs all three.
 """
 
 from collections import deque
@@ -10,7 +10,7 @@ from enum import Enum
 
 
 class ProgressState(Enum):
-    """How boldly a leader sends to one member; the module says what each state allows."""
+    """Replication state of one follower; see the module docstring."""
 
     PROBE = "probe"
     REPLICATE = "replicate"

@@ -1,7 +1,7 @@
-"""Counting: who must agree before something is decided.
+"""Majority and joint quorums, for counting votes and computing the commit index.
 
 A ``Quorum`` is a majority of the voters and, in joint consensus, also a majority of the outgoing
-voters (paper §6). An empty half agrees to everything, as in the limit of no constraint.
+voters (paper §6). An empty half imposes no constraint.
 """
 
 from collections.abc import Collection, Iterable, Mapping

@@ -1,4 +1,4 @@
-"""What a member hands to its caller: everything to write, send, apply and answer.
+"""``Ready``: the batch of work that the caller must write, send and apply.
 
 A ``Ready`` is the only way anything leaves the algorithm. Its two message lists are the disk
 contract: ``messages`` promise nothing that is not on disk already and may leave at once, in

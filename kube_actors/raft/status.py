@@ -1,4 +1,4 @@
-"""How a member is, for people and for health checks: a frozen picture without consequences."""
+"""Read-only status of a Raft member, for inspection and health checks."""
 
 from attrs import frozen
 
@@ -23,7 +23,7 @@ class PeerStatus:
 
 @frozen
 class Status:
-    """How a member is; ``peers`` is empty unless it leads."""
+    """Status of a member; ``peers`` is empty unless it is the leader."""
 
     id: int
     role: Role

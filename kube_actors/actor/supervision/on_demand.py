@@ -19,8 +19,7 @@ _AT_ONCE = 64
 class OnDemandHandler:
     """Context manager that passes an actor's messages to a handler, in place of a receive loop.
 
-    Within ``with OnDemandHandler(actor, answer):``, ``answer`` is called with each delivery in order. If
-    it raises, the actor crashes.
+    ``answer`` is called with each delivery in order. If it raises, the actor crashes.
     """
 
     __slots__ = ("_actor", "_answer", "_called", "_open", "_workers")

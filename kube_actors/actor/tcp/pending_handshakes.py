@@ -24,8 +24,8 @@ from kube_actors.actor.tcp.statistics import TcpStatistics
 class PendingHandshakes:
     """Runs the handshakes of new connections.
 
-    ``known`` is called with each valid hello and may raise HandshakeRejected. ``closed`` is called with the
-    reason when a connection ends.
+    ``known`` is called with each valid hello and may raise HandshakeRejected. ``closed`` is called
+    with the reason when a connection ends.
     """
 
     def __init__(
@@ -127,8 +127,8 @@ def gives_way(
 ) -> bool:
     """Check whether a new connection to a process replaces the existing one.
 
-    Raises HandshakeRejected if another process with that name is connected and ``alive``. The kernel closes a
-    dead process's connections; a lost host just goes silent.
+    Raises HandshakeRejected if another process with that name is connected and ``alive``. The
+    kernel closes a dead process's connections; a lost host just goes silent.
     """
     if present.incarnation != theirs.incarnation:
         if alive:

@@ -1,7 +1,7 @@
-"""What clients mean by ``hasleader: true``: rather no answer than one of a member without a leader.
+"""etcd's require-leader option (``hasleader: true``): fail calls at a member with no leader.
 
-`etcdctl watch` and Kubernetes' apiserver say so of their watches: they would otherwise wait for
-ever at a member that is cut off, while the others go on.
+`etcdctl watch` and Kubernetes' apiserver set it on their watches, which would otherwise hang
+forever at a partitioned member.
 """
 
 from collections.abc import Awaitable, Callable

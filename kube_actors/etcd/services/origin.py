@@ -1,4 +1,4 @@
-"""Who answers: the header of every response."""
+"""The ``ResponseHeader`` of every response, which identifies the responding member."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""Hashes passwords beside the loop, one at a time: strangers may ask for it."""
+"""Password hashing off the event loop, one at a time, as untrusted clients can trigger it."""
 
 from collections.abc import Callable
 from functools import partial

@@ -1,6 +1,6 @@
-"""What etcd refuses before it looks at any data, in the order in which it looks.
+"""Request validation that etcd does before it reads any data, in etcd's order.
 
-The store refuses the same; which of several faults is named first is etcd's habit alone.
+The store rejects the same requests; only the choice among several errors is specific to etcd.
 """
 
 from typing import Any

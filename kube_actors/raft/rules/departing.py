@@ -1,11 +1,10 @@
-"""How a member that was removed learns of it, so that it goes quiet (thesis 4.2.2, 4.2.3).
+"""Notifying removed members so that they stop campaigning (thesis 4.2.2, 4.2.3).
 
-Once a configuration without it is decided nobody needs it, and nobody would tell it: it would
-campaign for ever, and without pre-vote and check-quorum depose every leader. So a leader goes on
-replicating to those that its newest configuration drops until an election timeout after that is
-committed; and, where no lease on votes restrains it, to any other that asks for votes without
-belonging, for as long. They count for nothing. A member that has heard everything is no voter of a
-committed configuration and asks no more.
+A removed member that never learns of it would campaign forever and, without pre-vote and
+check-quorum, depose every leader. So the leader keeps replicating to removed members until an
+election timeout after the removal commits. It does the same for any non-member that requests votes,
+unless the leader lease already blocks it. These members count toward no quorum, and stop
+campaigning once they see the committed configuration.
 """
 
 from kube_actors.raft.messages import Message, PreVote, Vote

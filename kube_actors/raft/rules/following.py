@@ -1,8 +1,7 @@
-"""What a follower does with what its leader sends (paper §5.3, §7).
+"""Follower handling of AppendEntries, heartbeats and snapshots (paper §5.3, §7).
 
-Invariant kept here: entries are replaced only where they conflict, never because an old append
-arrived late, and nothing committed is ever replaced. What was stored is told to the leader only
-after it is durable.
+Invariant: entries are replaced only where they conflict, never because an old append arrived late,
+and committed entries are never replaced. Entries are acknowledged only once durable.
 """
 
 from typing import Final

@@ -1,4 +1,4 @@
-"""Who is in the group and how that changes (paper §6, thesis chapter 4).
+"""Membership changes, joint consensus and learners (paper §6, thesis chapter 4).
 
 A change of one voter at a time is simple: any two majorities around it overlap. Anything else
 goes through joint consensus, in which both the old and the new voters must agree, and which is

@@ -1,4 +1,4 @@
-"""How data enters the log: only at the leader, within a limit on what is not committed yet."""
+"""Proposals: appended at the leader or forwarded to it, within a limit on uncommitted bytes."""
 
 from collections.abc import Sequence
 

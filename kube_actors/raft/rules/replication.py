@@ -1,4 +1,4 @@
-"""How a leader gets its log to the others (paper §5.3, §5.4.2, §7; thesis §10.2).
+"""Log replication and commitment at the leader (paper §5.3, §5.4.2, §7; thesis §10.2).
 
 Appends are made when the caller asks for a ``Ready``, not when a proposal comes, so everything
 that arrived in between shares one message. The leader's own disk is one voter among others: it

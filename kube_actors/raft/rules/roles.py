@@ -1,4 +1,4 @@
-"""The four roles and the ways between them (paper, figure 4; thesis 9.6 for pre-candidates).
+"""Role transitions (paper, figure 4; thesis 9.6 for pre-candidates).
 
 Entering any role but pre-candidate forgets everything that belonged to the one before it.
 Leaving a term is the only way to get a new vote.

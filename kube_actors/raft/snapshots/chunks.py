@@ -1,4 +1,4 @@
-"""A snapshot on its way in pieces: the two messages, and where the pieces are read from.
+"""Chunked snapshot transfer: the chunk and reply messages, and snapshot sources.
 
 One ``InstallSnapshot`` with all of a state in it would hold up every heartbeat behind it and start
 from nothing after each loss. The thesis (§5.1, figure 5.3) therefore sends it in chunks by offset.
