@@ -179,7 +179,7 @@ def test_a_loop_that_ends_with_a_task_of_it_not_begun_ends_it_all_the_same(
 
     asyncio.run(main())
     for each in gc.get_objects():
-        if type(each) is CoroutineType and each.__qualname__ == "Resting._run":
+        if type(each) is CoroutineType and each.__qualname__ == "PassivatedActor._run":
             each.close()
     assert "-part/1" in machine.lives.log
     assert machine.lives.log[-1] == "off"
