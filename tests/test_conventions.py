@@ -1,4 +1,4 @@
-"""The rules of the house that no linter knows: sizes, names, and where time and chance come in."""
+"""Conventions that no linter checks: sizes, names, and the sources of time and randomness."""
 
 import ast
 import functools
@@ -45,13 +45,13 @@ AMBIENT = {
     "os.getrandom",
     "random.SystemRandom",
 }
-"""Names that read the machine's clock or chance; ``secrets`` and ``random.<function>`` as well."""
+"""Sources of wall time and randomness; ``secrets`` and ``random.<function>`` count too."""
 
 ALLOWED = {
     "kube_actors/actor/loop/clock.py": {"time.time"},
     "kube_actors/actor/loop/host_clock.py": {"time.time"},
     "kube_actors/simulation/virtual_time.py": {"time.sleep"},
-    # Takes them away from everybody while a run lasts.
+    # Disables them for the whole process during a run.
     "kube_actors/simulation/determinism.py": {
         "os.urandom",
         "random.getstate",
@@ -63,22 +63,22 @@ ALLOWED = {
     # The wiring injects the machine's time and a fresh seed when its caller gives none.
     "kube_actors/cluster/cluster.py": {"os.urandom"},
     "kube_actors/client/remote/gateway.py": {"os.urandom"},
-    # What tells one real disk from another must not follow from a seed.
+    # A real disk's identity must not be derived from a seed.
     "kube_actors/store/disk/identity.py": {"os.urandom"},
     "kube_actors/cluster/processes/master.py": {"os.urandom"},
     "kube_actors/cluster/processes/node.py": {"os.urandom"},
-    # Certificates are made for this machine's time, of its own chance; so are salts and keys.
+    # Certificates, salts and keys use the host's time and randomness.
     "kube_actors/cluster/etcd/endpoints.py": {"time.time", "os.urandom"},
     "kube_actors/cluster/etcd/standalone.py": {"time.time", "os.urandom"},
     "kube_actors/etcd/serving.py": {"os.urandom"},
     "kube_actors/cli/pki.py": {"time.time", "os.urandom"},
     # The token of an exec plugin expires by the machine's clock.
     "kube_actors/cli/remote.py": {"time.time"},
-    # Tells a person how long each step of the demo took.
+    # Prints how long each step of the demo took.
     "kube_actors/cli/demo/steps.py": {"time.perf_counter"},
-    # Gives the search for a verdict the time that its caller allows it.
+    # Enforces the linearizability check's timeout.
     "kube_actors/cli/sim/check.py": {"time.monotonic"},
-    # Tells how fast a campaign runs, and when a worker hangs or has shrunk a schedule long enough.
+    # Measure a campaign's speed, detect hung workers and limit shrinking time.
     "kube_actors/cli/sim/progress.py": {"time.monotonic"},
     "kube_actors/cli/sim/run.py": {"time.monotonic"},
     "kube_actors/cli/sim/shrink.py": {"time.monotonic"},
@@ -86,7 +86,7 @@ ALLOWED = {
     # Runs as a process of its own, inside a pod.
     "kube_actors/node/images/web.py": {"time.monotonic"},
 }
-"""The only places where they may enter; everybody else gets them as arguments."""
+"""The only files that may use them; all others receive them as arguments."""
 
 
 SLEEPS = {
@@ -102,7 +102,7 @@ SLEEPS = {
 """Names that let time pass; on virtual time that is exact and costs nothing."""
 
 SLEEPING = {
-    # Whether it is the machine's clock that goes on is what one of its tests asks.
+    # One of its tests checks whether the host's clock advances.
     "tests/simulation/test_virtual_time.py": {"anyio.sleep"},
 }
 
@@ -127,7 +127,7 @@ def dotted(node: ast.expr) -> str:
 
 
 def ambient_uses(tree: ast.Module) -> Iterator[tuple[int, str]]:
-    """Find every use of the machine's clock and chance, imported by name or by module."""
+    """Find every use of the machine's clock and randomness, imported by name or by module."""
     for node in ast.walk(tree):
         if isinstance(node, ast.ImportFrom) and node.module in ("time", "uuid", "os", "random"):
             for alias in node.names:
@@ -218,22 +218,22 @@ def test_modules_are_named_after_what_they_hold() -> None:
     assert named == []
 
 
-def test_every_module_says_why_it_exists() -> None:
-    silent = [
+def test_every_module_has_a_docstring() -> None:
+    missing = [
         relative(path)
         for path in LIBRARY
         if parsed(path).body and not ast.get_docstring(parsed(path))
     ]
-    assert silent == []
+    assert missing == []
 
 
-def test_time_and_chance_enter_only_where_they_are_injected() -> None:
+def test_time_and_randomness_enter_only_where_they_are_injected() -> None:
     found = []
     for path in LIBRARY:
         tree = parsed(path)
-        chance = imports_random(tree)
+        randomness = imports_random(tree)
         for line, name in ambient_uses(tree):
-            if name.startswith("random.") and not chance:
+            if name.startswith("random.") and not randomness:
                 continue
             if name not in ALLOWED.get(relative(path), set()):
                 found.append(f"{relative(path)}:{line} {name}")
@@ -262,14 +262,14 @@ def imported(tree: ast.Module) -> set[str]:
 
 
 @pytest.mark.parametrize(
-    ("package", "places"),
+    ("package", "folders"),
     [("msgpack", {"kube_actors/actor/messaging"}), ("cattrs", {"kube_actors/serialization"})],
 )
-def test_only_the_wire_knows_msgpack_and_only_the_boundary_cattrs(
-    package: str, places: set[str]
+def test_only_messaging_imports_msgpack_and_only_serialization_cattrs(
+    package: str, folders: set[str]
 ) -> None:
-    knowing = [path for path in LIBRARY if package in imported(parsed(path))]
-    assert {relative(path.parent) for path in knowing} == places
+    importers = [path for path in LIBRARY if package in imported(parsed(path))]
+    assert {relative(path.parent) for path in importers} == folders
 
 
 def test_the_search_for_imported_packages_finds_parts_of_them() -> None:
@@ -302,7 +302,7 @@ def test_no_test_sleeps_on_the_machines_clock() -> None:
         ("class Clock:\n    def now(self): return self.time.time()", []),
     ],
 )
-def test_the_search_for_ambient_time_and_chance_finds_it(source: str, found: list[str]) -> None:
+def test_the_search_for_ambient_time_and_randomness_finds_it(source: str, found: list[str]) -> None:
     assert [name for _, name in ambient_uses(ast.parse(source))] == found
 
 
@@ -337,7 +337,7 @@ def test_the_search_for_sleeping_tests_finds_them(source: str, found: list[str])
     assert [name for _, name in real_sleeps(tree)] == found
 
 
-def test_only_what_sleeps_may() -> None:
+def test_the_sleep_exceptions_are_all_used() -> None:
     assert {
         f"{path} {name}"
         for path, names in SLEEPING.items()

@@ -1,7 +1,7 @@
-"""The structure of the house, read from the syntax trees: doors, circles, folders, docstrings.
+"""Package structure, checked on syntax trees: package APIs, import cycles, folders, docstrings.
 
-Every import statement counts, also one for annotations only and one inside a function. What these
-rules ask is said in CONTRIBUTING; the layers are import-linter's (``make layers``).
+Every import statement counts, also one for annotations only and one inside a function. The rules
+are described in CONTRIBUTING; the layers are import-linter's (``make layers``).
 """
 
 import ast
@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parent.parent
-ROOMS = sorted(
+PACKAGES = sorted(
     each.name for each in (ROOT / "kube_actors").iterdir() if (each / "__init__.py").exists()
 )
 
@@ -27,7 +27,7 @@ def module_name(path: Path) -> str:
 
 
 @functools.cache
-def house() -> Modules:
+def library() -> Modules:
     return {
         module_name(path): ast.parse(path.read_text(encoding="utf-8"), str(path))
         for path in sorted((ROOT / "kube_actors").rglob("*.py"))
@@ -35,13 +35,13 @@ def house() -> Modules:
 
 
 @functools.cache
-def knots() -> list[list[str]]:
-    return circles(house())
+def library_cycles() -> list[list[str]]:
+    return cycles(library())
 
 
 @functools.cache
-def trespasses() -> list[str]:
-    return past_the_door(house())
+def library_bypasses() -> list[str]:
+    return api_bypasses(library())
 
 
 def packages(modules: Modules) -> set[str]:
@@ -49,7 +49,7 @@ def packages(modules: Modules) -> set[str]:
 
 
 def bound(tree: ast.Module, modules: Iterable[str]) -> set[str]:
-    """Find the names that a package's ``__init__`` gives, other than its own modules."""
+    """Find the names that a package's ``__init__`` exports, other than its own modules."""
     names: set[str] = set()
     for node in tree.body:
         if isinstance(node, ast.ImportFrom):
@@ -66,7 +66,7 @@ def bound(tree: ast.Module, modules: Iterable[str]) -> set[str]:
 
 
 def imports(
-    name: str, modules: Modules, doors: Mapping[str, set[str]]
+    name: str, modules: Modules, exports: Mapping[str, set[str]]
 ) -> Iterator[tuple[str, str]]:
     """Yield what a module imports of ours: the module, and the name taken from it ("": itself)."""
     for node in ast.walk(modules[name]):
@@ -75,7 +75,7 @@ def imports(
                 if alias.name in modules:
                     yield alias.name, ""
         elif isinstance(node, ast.ImportFrom) and node.module in modules:
-            given = doors.get(node.module, set())
+            given = exports.get(node.module, set())
             for alias in node.names:
                 inner = f"{node.module}.{alias.name}"
                 if inner in modules and alias.name not in given:
@@ -85,13 +85,13 @@ def imports(
 
 
 def imported(modules: Modules) -> dict[str, list[tuple[str, str]]]:
-    """Give what every module imports of ours; what a package binds itself is its door's."""
-    doors = {name: bound(modules[name], modules) for name in packages(modules) & set(modules)}
-    return {name: sorted(set(imports(name, modules, doors))) for name in modules}
+    """Map each module to its imports of ours; a name bound by ``__init__`` is the package's."""
+    exports = {name: bound(modules[name], modules) for name in packages(modules) & set(modules)}
+    return {name: sorted(set(imports(name, modules, exports))) for name in modules}
 
 
-def circles(modules: Modules) -> list[list[str]]:
-    """Find the knots of modules that import each other, each sorted: Tarjan's algorithm."""
+def cycles(modules: Modules) -> list[list[str]]:
+    """Find the import cycles (strongly connected components, by Tarjan), each sorted."""
     graph = {
         name: sorted({to for to, _ in found} - {name}) for name, found in imported(modules).items()
     }
@@ -110,11 +110,11 @@ def circles(modules: Modules) -> list[list[str]]:
             elif to in path:
                 lows[name] = min(lows[name], numbers[to])
         if lows[name] == numbers[name]:
-            knot = [path.pop()]
-            while knot[-1] != name:
-                knot.append(path.pop())
-            if len(knot) > 1:
-                found.append(sorted(knot))
+            cycle = [path.pop()]
+            while cycle[-1] != name:
+                cycle.append(path.pop())
+            if len(cycle) > 1:
+                found.append(sorted(cycle))
 
     for name in graph:
         if name not in numbers:
@@ -122,8 +122,8 @@ def circles(modules: Modules) -> list[list[str]]:
     return sorted(found)
 
 
-def past_the_door(modules: Modules) -> list[str]:
-    """Find imports of a package's file by who is not inside the package."""
+def api_bypasses(modules: Modules) -> list[str]:
+    """Find imports of a package's file from outside the package."""
     inner = packages(modules)
     found = set()
     for name, taken_from in imported(modules).items():
@@ -159,13 +159,13 @@ def undocumented(tree: ast.Module) -> Iterator[str]:
             yield f"{node.lineno} {node.name}"
         for inner in node.body if isinstance(node, ast.ClassDef) else ():
             if isinstance(inner, ast.FunctionDef | ast.AsyncFunctionDef):
-                silent = not inner.name.startswith("_") and not ast.get_docstring(inner)
-                if silent and not _says_it_elsewhere(inner):
+                missing = not inner.name.startswith("_") and not ast.get_docstring(inner)
+                if missing and not _is_documented_elsewhere(inner):
                     yield f"{inner.lineno} {node.name}.{inner.name}"
 
 
-def _says_it_elsewhere(node: ast.FunctionDef | ast.AsyncFunctionDef) -> bool:
-    """Overloads, setters and what is marked as keeping a promise made elsewhere."""
+def _is_documented_elsewhere(node: ast.FunctionDef | ast.AsyncFunctionDef) -> bool:
+    """Overloads, setters and overrides, which are documented elsewhere."""
     names = {
         each.attr if isinstance(each, ast.Attribute) else getattr(each, "id", "")
         for each in node.decorator_list
@@ -173,48 +173,50 @@ def _says_it_elsewhere(node: ast.FunctionDef | ast.AsyncFunctionDef) -> bool:
     return bool(names & {"overload", "setter", "override"})
 
 
-@pytest.mark.parametrize("room", ROOMS)
-def test_no_file_imports_another_in_a_circle(room: str) -> None:
-    inside = f"kube_actors.{room}"
-    assert [knot for knot in knots() if any(each.startswith(inside) for each in knot)] == []
+@pytest.mark.parametrize("package", PACKAGES)
+def test_no_file_imports_another_in_a_cycle(package: str) -> None:
+    inside = f"kube_actors.{package}"
+    assert [
+        cycle for cycle in library_cycles() if any(each.startswith(inside) for each in cycle)
+    ] == []
 
 
-@pytest.mark.parametrize("room", ROOMS)
-def test_a_packages_files_are_reached_through_its_door(room: str) -> None:
-    inside = f"kube_actors.{room}."
-    assert [each for each in trespasses() if each.split(" -> ")[1].startswith(inside)] == []
+@pytest.mark.parametrize("package", PACKAGES)
+def test_a_packages_files_are_reached_through_its_init(package: str) -> None:
+    inside = f"kube_actors.{package}."
+    assert [each for each in library_bypasses() if each.split(" -> ")[1].startswith(inside)] == []
 
 
-@pytest.mark.parametrize("room", ROOMS)
-def test_a_prefix_shared_by_three_files_is_a_folder(room: str) -> None:
+@pytest.mark.parametrize("package", PACKAGES)
+def test_a_prefix_shared_by_three_files_is_a_folder(package: str) -> None:
     shared: Counter[str] = Counter()
-    for path in (ROOT / "kube_actors" / room).rglob("*.py"):
+    for path in (ROOT / "kube_actors" / package).rglob("*.py"):
         first, _, rest = path.stem.partition("_")
         if first and rest:
             shared[f"{path.parent.relative_to(ROOT).as_posix()}/{first}_…"] += 1
     assert {prefix: count for prefix, count in shared.items() if count > 2} == {}
 
 
-@pytest.mark.parametrize("room", ROOMS)
-def test_a_package_says_what_it_promises(room: str) -> None:
+@pytest.mark.parametrize("package", PACKAGES)
+def test_a_package_docstring_has_at_least_two_statements(package: str) -> None:
     short = []
-    for name in packages(house()):
-        if f"{name}.".startswith(f"kube_actors.{room}."):
-            said = (ast.get_docstring(house()[name]) or "").replace("\n", " ")
-            if said.count(". ") + said.count(": ") + said.endswith(".") < 2:
+    for name in packages(library()):
+        if f"{name}.".startswith(f"kube_actors.{package}."):
+            docstring = (ast.get_docstring(library()[name]) or "").replace("\n", " ")
+            if docstring.count(". ") + docstring.count(": ") + docstring.endswith(".") < 2:
                 short.append(name)
     assert sorted(short) == []
 
 
-@pytest.mark.parametrize("room", ROOMS)
-def test_what_is_public_has_a_docstring(room: str) -> None:
-    silent = [
+@pytest.mark.parametrize("package", PACKAGES)
+def test_what_is_public_has_a_docstring(package: str) -> None:
+    missing = [
         f"{name.removeprefix('kube_actors.')}:{each}"
-        for name, tree in house().items()
-        if f"{name}.".startswith(f"kube_actors.{room}.")
+        for name, tree in library().items()
+        if f"{name}.".startswith(f"kube_actors.{package}.")
         for each in undocumented(tree)
     ]
-    assert silent == []
+    assert missing == []
 
 
 def trees(**sources: str) -> Modules:
@@ -232,27 +234,27 @@ def trees(**sources: str) -> Modules:
         "from a import One",
     ],
 )
-def test_a_circle_is_found_however_it_is_closed(back: str) -> None:
-    planted = trees(
+def test_a_cycle_is_found_however_it_is_closed(back: str) -> None:
+    sample = trees(
         a="from a.one import One\n__all__ = ['One']", a__one="from a.two import Two", a__two=back
     )
-    assert any({"a.one", "a.two"} <= set(knot) for knot in circles(planted))
+    assert any({"a.one", "a.two"} <= set(cycle) for cycle in cycles(sample))
     straight = trees(a="from a.one import One", a__one="from a.two import Two", a__two="import os")
-    assert circles(straight) == []
+    assert cycles(straight) == []
 
 
-def test_who_goes_past_a_door_is_found() -> None:
-    planted = trees(
+def test_an_import_that_bypasses_a_package_api_is_found() -> None:
+    sample = trees(
         a="from a.inner import One",
         a__inner="from a.inner import two\nfrom a.inner.one import One\n__all__ = ['One', 'two']",
         a__inner__one="",
         a__inner__two="from a.inner.one import One",
         b="from a.inner import One, two\nfrom a.inner.one import One as Another",
     )
-    assert past_the_door(planted) == ["b -> a.inner.one"]
+    assert api_bypasses(sample) == ["b -> a.inner.one"]
 
 
-def test_who_says_nothing_is_found() -> None:
+def test_a_missing_docstring_is_found() -> None:
     source = '''
 class Silent:
     def spoken(self):
