@@ -24,7 +24,7 @@ from kube_actors.apiserver.audit import AuditConfig
 from kube_actors.apiserver.auth import kubeconfig, server_context
 from kube_actors.apiserver.http import serve
 from kube_actors.apiserver.oidc import TokenIssuer
-from kube_actors.client import Client, wait_for
+from kube_actors.client import Client, PodStreaming, wait_for
 from kube_actors.cluster.addresses import PodNetwork, dns_endpoint, open_pod_network
 from kube_actors.cluster.config import (
     QUOTA_BYTES,
@@ -55,7 +55,6 @@ from kube_actors.cluster.node import kwok_child, plan_node, run_node
 from kube_actors.cluster.readiness import master_states, node_states, start_in_batches, wait_ready
 from kube_actors.cluster.store_administration import StoreAdministration
 from kube_actors.cluster.store_status import ChaosDone, to_json_data
-from kube_actors.cluster.streaming import ClusterPodStreaming
 from kube_actors.debug import REQUESTS, ChaosVerb, ClusterStatus, Nothing
 from kube_actors.dns import Resolve
 from kube_actors.node import HEARTBEAT_SLOTS
@@ -68,7 +67,7 @@ RESTARTS_MAX = 1000
 """High enough that a crashing machine keeps being restarted and never stops the others."""
 
 
-class Cluster(Lifecycle, ClusterPodStreaming):
+class Cluster(Lifecycle, PodStreaming):
     """A Kubernetes cluster in the caller's event loop.
 
     Use it with ``async with``, or call ``start`` and ``stop``.
@@ -213,6 +212,10 @@ class Cluster(Lifecycle, ClusterPodStreaming):
         return await wait_for(
             self.client, target, condition, timeout_s=timeout_s, namespace=namespace
         )
+
+    @property
+    def _api(self) -> Client:
+        return self.client
 
     @property
     def kubeconfig(self) -> dict[str, Any]:

@@ -8,13 +8,13 @@ from kube_actors.apiserver.request import AnyAnswer
 from kube_actors.apiserver.subresources import (
     binding,
     eviction,
-    finalize,
     logs,
     proxy,
     scale,
     sessions,
     token,
 )
+from kube_actors.apiserver.verbs import update
 
 Handler = Callable[[Call], Awaitable[AnyAnswer]]
 _HANDLERS: dict[tuple[str, str], Handler] = {
@@ -24,7 +24,7 @@ _HANDLERS: dict[tuple[str, str], Handler] = {
     ("eviction", "create"): eviction.evict,
     ("exec", "create"): sessions.execute,
     ("exec", "get"): sessions.execute,
-    ("finalize", "update"): finalize.finalize,
+    ("finalize", "update"): update,
     ("log", "get"): logs.read_log,
     ("portforward", "create"): sessions.forward,
     ("portforward", "get"): sessions.forward,
