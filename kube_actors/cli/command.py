@@ -204,7 +204,7 @@ def _runtime(command: Any) -> Any:
     return click.option(
         "--images",
         type=InputPath(),
-        help="An image catalogue, YAML or JSON: the program that each image name stands for.",
+        help="An image catalogue, YAML or JSON: maps image names to programs.",
     )(command)
 
 
@@ -235,7 +235,13 @@ def _runtime(command: Any) -> Any:
     type=click.Path(file_okay=False, path_type=Path),
     help="Keep the store here; without it everything is in memory.",
 )
-@click.option("--listen", default="127.0.0.1:6443", show_default=True, metavar="HOST:PORT")
+@click.option(
+    "--listen",
+    default="127.0.0.1:6443",
+    show_default=True,
+    metavar="HOST:PORT",
+    help="Address on which to serve the Kubernetes API.",
+)
 @click.option(
     "-f",
     "--filename",
@@ -285,7 +291,11 @@ def _runtime(command: Any) -> Any:
 @_api
 @_log
 @click.option(
-    "--backend", type=click.Choice(["asyncio", "trio"]), default="asyncio", show_default=True
+    "--backend",
+    type=click.Choice(["asyncio", "trio"]),
+    default="asyncio",
+    show_default=True,
+    help="The async library to run on.",
 )
 def up(**options: Any) -> None:
     """Run a cluster until Ctrl-C."""
@@ -319,6 +329,7 @@ def _joining(command: Any) -> Any:
             type=click.Choice(["asyncio", "trio"]),
             default="asyncio",
             show_default=True,
+            help="The async library to run on.",
         ),
     ]
     for option in reversed(options):
@@ -332,7 +343,7 @@ def _joining(command: Any) -> Any:
     "--data-dir",
     required=True,
     type=click.Path(file_okay=False, path_type=Path),
-    help="This master's own directory; the store is kept there.",
+    help="Data directory for this master's store member.",
 )
 @click.option(
     "--listen",
@@ -370,7 +381,7 @@ def master(**options: Any) -> None:
 @click.option(
     "--data-dir",
     type=click.Path(file_okay=False, path_type=Path),
-    help="Where pods keep their files; without it they are gone when the node ends.",
+    help="Directory for pods' files; without it they are deleted when the node exits.",
 )
 @_runtime
 def node(**options: Any) -> None:
@@ -412,7 +423,11 @@ def node(**options: Any) -> None:
 @_quota
 @_log
 @click.option(
-    "--backend", type=click.Choice(["asyncio", "trio"]), default="asyncio", show_default=True
+    "--backend",
+    type=click.Choice(["asyncio", "trio"]),
+    default="asyncio",
+    show_default=True,
+    help="The async library to run on.",
 )
 def serve(**options: Any) -> None:
     """Run the store as an etcd cluster, without Kubernetes, until Ctrl-C."""
@@ -423,7 +438,7 @@ def serve(**options: Any) -> None:
 
 @main.group()
 def pki() -> None:
-    """Make and show the certificates of separate processes."""
+    """Create and list the certificates of a multi-process cluster."""
 
 
 @pki.command("init")
@@ -441,7 +456,13 @@ def pki_init(directory: Path) -> None:
 @click.option(
     "--host", "hosts", multiple=True, help="A host name or address to put in the certificate."
 )
-@click.option("--days", default=365, show_default=True, type=click.IntRange(1, 3650))
+@click.option(
+    "--days",
+    default=365,
+    show_default=True,
+    type=click.IntRange(1, 3650),
+    help="Days until the certificates expire.",
+)
 @click.option("--node", is_flag=True, help="Issue node certificates, which cannot serve the API.")
 @click.option(
     "--etcd", is_flag=True, help="Issue client certificates valid only for the etcd endpoints."
@@ -464,7 +485,11 @@ def pki_show(directory: Path) -> None:
 
 @main.command()
 @click.option(
-    "--backend", type=click.Choice(["asyncio", "trio"]), default="asyncio", show_default=True
+    "--backend",
+    type=click.Choice(["asyncio", "trio"]),
+    default="asyncio",
+    show_default=True,
+    help="The async library to run on.",
 )
 @click.option(
     "--manifest",
@@ -480,7 +505,9 @@ def demo(backend: str, manifest: Path | None) -> None:
 
 @main.command()
 @kubeconfig_option
-@click.option("-o", "--output", type=click.Choice(["text", "json"]), default="text")
+@click.option(
+    "-o", "--output", type=click.Choice(["text", "json"]), default="text", help="Output format."
+)
 @click.option("-w", "--watch", is_flag=True, help="Keep refreshing until Ctrl-C.")
 def status(kubeconfig: Kubeconfig, output: str, watch: bool) -> None:
     """Show masters, store members, leader, term, commit and nodes of a running `up`."""

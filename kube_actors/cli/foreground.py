@@ -2,7 +2,6 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from typing import Any
 
 import anyio
 import click
@@ -10,7 +9,7 @@ import click
 from kube_actors.actor import Escalated
 from kube_actors.actor.loop import short_collections
 from kube_actors.cli.memory_guard import end_without_memory
-from kube_actors.cli.output import echo
+from kube_actors.cli.output import echo, first_error
 from kube_actors.cli.signals import until_signal
 from kube_actors.cluster import DataDirectoryError, InvalidConfig
 from kube_actors.cluster.processes import PkiError
@@ -37,17 +36,17 @@ def run_until_signal(run: Callable[[], Awaitable[None]], *, backend: str, hint: 
             options = {"loop_factory": asyncio.SelectorEventLoop} if backend == "asyncio" else {}
             anyio.run(main, backend=backend, backend_options=options)
     except* InvalidConfig as refused:
-        raise click.UsageError(_first(refused)) from None
+        raise click.UsageError(first_error(refused)) from None
     except* click.ClickException as failed:
-        raise click.ClickException(_first(failed)) from None
+        raise click.ClickException(first_error(failed)) from None
     except* (PkiError, DataDirectoryError) as failed:
-        raise click.ClickException(_first(failed)) from None
+        raise click.ClickException(first_error(failed)) from None
     except* Escalated as failed:
-        raise click.ClickException(_first(failed)) from None
+        raise click.ClickException(first_error(failed)) from None
     except* MemoryError:
         raise click.ClickException("there is no more memory") from None
     except* OSError as failed:
-        raise click.ClickException(f"{_first(failed)} ({hint})") from None
+        raise click.ClickException(f"{first_error(failed)} ({hint})") from None
 
 
 async def patiently(ready: Callable[[], Awaitable[None]], missing: Callable[[], str]) -> None:
@@ -66,10 +65,3 @@ async def patiently(ready: Callable[[], Awaitable[None]], missing: Callable[[], 
         tasks.start_soon(notice)
         await ready()
         tasks.cancel_scope.cancel()
-
-
-def _first(group: BaseExceptionGroup[Any]) -> str:
-    error: BaseException = group
-    while isinstance(error, BaseExceptionGroup):
-        error = error.exceptions[0]
-    return str(error)

@@ -15,12 +15,12 @@ from kube_actors.serialization import Malformed
 
 READ_ONLY_EXIT = 3
 WATCH_S = 1.0
-PODS_MAX, TROUBLES_MAX = 1000, 10
+PODS_MAX, UNREADY_MAX = 1000, 10
 
 
 def show_status(kubeconfig: Kubeconfig, output: str) -> None:
     """Print the cluster's status; exit with 3 when it is read-only."""
-    answer, status = _asked(kubeconfig)
+    answer, status = _fetch_status(kubeconfig)
     if output == "json":
         echo_json(answer)
     else:
@@ -36,42 +36,42 @@ def show_status(kubeconfig: Kubeconfig, output: str) -> None:
 
 def render_pods(listed: dict[str, Any]) -> list[str]:
     """Return lines on the pods that are not ready, with reasons; empty if all are ready."""
-    # A command that only asks does not wait for the client's import unless it must.
+    # Importing the client is slow, so do it only if there are pods.
     if not listed["items"]:
         return []
     from kube_actors.client import pod_unready_reason
 
-    troubles = [
+    problems = [
         f"{pod['metadata']['namespace']}/{pod['metadata']['name']}: {why}"
         for pod in listed["items"]
         if (why := pod_unready_reason(pod))
     ]
-    if not troubles:
+    if not problems:
         return []
     among = "the first " * bool(listed["metadata"].get("continue"))
-    head = f"{len(troubles)} of {among}{len(listed['items'])} pods are not ready"
-    return [head, *troubles[:TROUBLES_MAX]]
+    head = f"{len(problems)} of {among}{len(listed['items'])} pods are not ready"
+    return [head, *problems[:UNREADY_MAX]]
 
 
 def watch_status(kubeconfig: Kubeconfig) -> None:
     """Show the status until Ctrl-C. Without a terminal, print its headline when it changes."""
-    person = is_terminal()
-    said = ""
+    interactive = is_terminal()
+    text = ""
     while True:
         try:
-            lines = render_status(_asked(kubeconfig)[1])
+            lines = render_status(_fetch_status(kubeconfig)[1])
         except CannotReach as error:
             lines = [error.message]
-        if person:
+        if interactive:
             click.clear()
             echo(*lines)
-        elif lines[0] != said:
-            said = lines[0]
-            echo(said)
+        elif lines[0] != text:
+            text = lines[0]
+            echo(text)
         Event().wait(WATCH_S)
 
 
-def _asked(kubeconfig: Kubeconfig) -> tuple[dict[str, Any], ClusterStatus]:
+def _fetch_status(kubeconfig: Kubeconfig) -> tuple[dict[str, Any], ClusterStatus]:
     answer = ask(kubeconfig, "status")
     try:
         return answer, ClusterStatus.read(answer)
@@ -83,8 +83,8 @@ def render_status(status: ClusterStatus) -> list[str]:
     """Lay the status out for a terminal, one fact a line."""
     store = status.store
     lines = [_headline(store, status.silent_parts)]
-    troubles = [master.trouble for master in status.masters.values() if master.trouble]
-    lines += [f"DEGRADED: {trouble}" for trouble in troubles]
+    problems = [master.trouble for master in status.masters.values() if master.trouble]
+    lines += [f"DEGRADED: {trouble}" for trouble in problems]
     lines += [f"partition: {' | '.join(map(','.join, sides))}" for sides in status.partitions]
     lines += ["", _row("MASTER", "UP", "STORE", "ROLE", "TERM", "COMMIT", "APPLIED", "REVISION")]
     for number, member in store.members.items():
@@ -99,11 +99,11 @@ def render_status(status: ClusterStatus) -> list[str]:
             state += " (down)"
         lines.append(_row(name, state))
     if status.dns:
-        lines += ["", f"cluster DNS is at {status.dns}{_unasked(status.dns)}"]
+        lines += ["", f"cluster DNS is at {status.dns}{_dns_port_note(status.dns)}"]
     return lines
 
 
-def _unasked(dns: str) -> str:
+def _dns_port_note(dns: str) -> str:
     """Explain that pods cannot use DNS on a port other than 53: resolv.conf has no ports."""
     if dns.endswith(":53"):
         return ""
@@ -114,44 +114,44 @@ def _headline(store: StoreState, parts: list[str]) -> str:
     members = store.members
     silent = [f"store/{number}" for number, member in members.items() if not member.answers]
     answering, majority = len(members) - len(silent), len(members) // 2 + 1
-    count = f"{answering} of {len(members)} store members answer"
+    count = f"{answering} of {len(members)} store members respond"
     if store.engine:
-        # All masters share it; how many members it has is its own affair.
+        # All masters share an external store, whose own members are not visible.
         return _engine_headline(answering, len(members), parts, read_only=store.read_only)
     if store.without_majority:
-        why = " and nobody leads" if answering >= majority else ""
+        why = " but there is no leader" if answering >= majority else ""
         return (
-            f"READ-ONLY: {count}{why}; reads may be stale, writes are refused until a majority "
+            f"READ-ONLY: {count}{why}; reads may be stale, writes are rejected until a majority "
             "is back"
         )
     leader = f"store/{store.leader}"
     known = leader.removeprefix("store/") in members and leader not in silent
-    leads = f"{leader} leads" if known else "nobody leads yet"
+    leads = f"{leader} leads" if known else "no leader yet"
     if not silent:
         return _healthy(f"{leads}, {count}", parts)
     spare = answering - majority or "no"
-    return f"DEGRADED: {leads}, {count} ({', '.join(silent)} silent); {spare} more may fail"
+    return f"DEGRADED: {leads}, {count} ({', '.join(silent)} unreachable); {spare} more may fail"
 
 
-def _healthy(said: str, parts: list[str]) -> str:
-    return f"DEGRADED: {said}, but {', '.join(parts)} silent" if parts else f"healthy: {said}"
+def _healthy(text: str, parts: list[str]) -> str:
+    return f"DEGRADED: {text}, but {', '.join(parts)} unreachable" if parts else f"healthy: {text}"
 
 
 def _engine_headline(answering: int, masters: int, parts: list[str], *, read_only: bool) -> str:
     if read_only:
-        said = "does not answer" if not answering else "has no leader"
-        return f"READ-ONLY: the store's engine {said}; reads may be stale, writes are refused"
-    said = f"{answering} of {masters} masters reach the store's engine, which has a leader"
-    return _healthy(said, parts) if answering == masters else f"DEGRADED: {said}"
+        text = "is unreachable" if not answering else "has no leader"
+        return f"READ-ONLY: the external store {text}; reads may be stale, writes are rejected"
+    text = f"{answering} of {masters} masters reach the external store, which has a leader"
+    return _healthy(text, parts) if answering == masters else f"DEGRADED: {text}"
 
 
 def _member(number: str, up: bool, member: MemberState, store: StoreState) -> str:
-    place = "engine" if store.engine else f"store/{number}"
-    cells = [f"master/{number}", "yes" if up else "no", place]
+    name = "engine" if store.engine else f"store/{number}"
+    cells = [f"master/{number}", "yes" if up else "no", name]
     if not member.answers:
-        return _row(*cells, "silent")
+        return _row(*cells, "unreachable")
     if store.engine:
-        role = "answers"
+        role = "reachable"
     elif member.read_only:
         role = "read-only"
     else:

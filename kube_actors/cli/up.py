@@ -21,7 +21,7 @@ from kube_actors.cli.image_catalogue import read_images
 from kube_actors.cli.log_lines import begin_log
 from kube_actors.cli.memory_guard import end_without_memory
 from kube_actors.cli.options import audit_of, issuers_of, quota_of, scheduler_of
-from kube_actors.cli.output import echo
+from kube_actors.cli.output import echo, first_error
 from kube_actors.cli.signals import until_signal
 from kube_actors.client import read_manifest
 from kube_actors.cluster import Cluster, InvalidConfig, NodeSpec, NotReady, Timings, sweep_scratch
@@ -34,24 +34,17 @@ def run_up(*, backend: str, **options: Any) -> None:
         with short_collections():
             anyio.run(_up, options, backend=backend)
     except* InvalidConfig as refused:
-        raise click.UsageError(_first(refused)) from None
+        raise click.UsageError(first_error(refused)) from None
     except* click.ClickException as failed:
-        raise click.ClickException(_first(failed)) from None
+        raise click.ClickException(first_error(failed)) from None
     except* (NotReady, StatusError, Escalated) as failed:
-        raise click.ClickException(_first(failed)) from None
+        raise click.ClickException(first_error(failed)) from None
     except* MemoryError:
         raise click.ClickException("there is no more memory") from None
     except* OSError as failed:
         raise click.ClickException(
-            f"{_first(failed)} (choose another --listen or --data-dir)"
+            f"{first_error(failed)} (choose another --listen or --data-dir)"
         ) from None
-
-
-def _first(group: BaseExceptionGroup[Any]) -> str:
-    error: BaseException = group
-    while isinstance(error, BaseExceptionGroup):
-        error = error.exceptions[0]
-    return str(error)
 
 
 async def _up(options: dict[str, Any]) -> None:
@@ -142,7 +135,7 @@ async def _apply(cluster: Cluster, manifest: list[Any]) -> None:
 
 def _print_banner(cluster: Cluster, path: Path, lines: list[str], store: str | None) -> None:
     config = cluster.config
-    where = f"kept in {config.data_dir}" if config.data_dir else "in memory, gone when this ends"
+    where = f"kept in {config.data_dir}" if config.data_dir else "in memory, and is lost on exit"
     if store:
         where = store.replace("=", " at ", 1)
     counts = (("master", config.masters), ("node", len(config.nodes)))

@@ -20,13 +20,13 @@ BACKOFF_FIRST_S = 0.005
 BACKOFF_MAX_S = 1000.0
 SECONDS = (1e-8, 1e-7, 1e-6, 1e-5, 1e-4, 1e-3, 1e-2, 0.1, 1.0, 10.0)
 MEANINGS = read_help_texts("""\
-workqueue_adds_total Keys that were queued.
-workqueue_depth Keys that wait.
-workqueue_longest_running_processor_seconds How long the oldest key is being worked on.
-workqueue_queue_duration_seconds How long keys waited.
-workqueue_retries_total Keys that were queued again after a failure.
-workqueue_unfinished_work_seconds How long the keys in work are being worked on, together.
-workqueue_work_duration_seconds How long keys were worked on.""")
+workqueue_adds_total Number of keys added to the queue.
+workqueue_depth Number of keys waiting in the queue.
+workqueue_longest_running_processor_seconds Age of the longest-running work item.
+workqueue_queue_duration_seconds Time that keys spent in the queue before processing.
+workqueue_retries_total Number of keys requeued after a failure.
+workqueue_unfinished_work_seconds Total time spent so far on the keys being processed.
+workqueue_work_duration_seconds Time spent processing a key.""")
 
 
 @frozen

@@ -65,7 +65,7 @@ def test_the_page_follows_explains_breaks_and_goes_back(up: Up) -> None:
         expect(page.locator("#rules")).to_contain_text("status-1")
         page.locator("#masters").get_by_text("Kill").last.click()
         expect(page.locator("#health")).to_have_text("DEGRADED")
-        page.locator("#masters").get_by_role("button", name="Cut off").last.click()
+        page.locator("#masters").get_by_role("button", name="Partition").last.click()
         expect(page.locator("#health")).to_have_text("READ-ONLY")
         page.locator("#heal").click()
         expect(page.locator("#health")).to_have_text("healthy")
@@ -90,7 +90,7 @@ def test_top_shows_and_breaks(up: Up) -> None:
     with subprocess.Popen(command, stdin=its, stdout=its, stderr=its, env=env) as top:
         try:
             press("", "Insufficient cpu")
-            press("\x1b[B\x1b[Bk", "store/3 silent")
+            press("\x1b[B\x1b[Bk", "store/3 unreachable")
             press("h", "healthy")
             press("\x1b[B", "eplicas:")
             press("b", "(the past)")

@@ -27,35 +27,37 @@ def status(
 @pytest.mark.parametrize(
     ("asked", "line"),
     [
-        (status("123"), "healthy: store/1 leads, 3 of 3 store members answer"),
+        (status("123"), "healthy: store/1 leads, 3 of 3 store members respond"),
         (
             status("12"),
-            "DEGRADED: store/1 leads, 2 of 3 store members answer (store/3 silent); "
+            "DEGRADED: store/1 leads, 2 of 3 store members respond (store/3 unreachable); "
             "no more may fail",
         ),
         (
             status("23"),
-            "DEGRADED: nobody leads yet, 2 of 3 store members answer (store/1 silent); "
+            "DEGRADED: no leader yet, 2 of 3 store members respond (store/1 unreachable); "
             "no more may fail",
         ),
         # Two were killed a moment ago and the third has not noticed yet.
         (
             status("3", leader=3),
-            "READ-ONLY: 1 of 3 store members answer; reads may be stale, writes are refused until "
+            "READ-ONLY: 1 of 3 store members respond; reads may be stale, "
+            "writes are rejected until "
             "a majority is back",
         ),
         (
             status("123", leader=0, read_only=True),
-            "READ-ONLY: 3 of 3 store members answer and nobody leads; reads may be stale, writes "
-            "are refused until a majority is back",
+            "READ-ONLY: 3 of 3 store members respond but there is no leader; "
+            "reads may be stale, writes "
+            "are rejected until a majority is back",
         ),
         (
             status("123", leader=10276657743932975437, engine=True),
-            "healthy: 3 of 3 masters reach the store's engine, which has a leader",
+            "healthy: 3 of 3 masters reach the external store, which has a leader",
         ),
         (
             status("", leader=0, read_only=True, engine=True),
-            "READ-ONLY: the store's engine does not answer; reads may be stale, writes are refused",
+            "READ-ONLY: the external store is unreachable; reads may be stale, writes are rejected",
         ),
     ],
 )
@@ -72,7 +74,8 @@ def test_a_part_that_is_silent_while_its_store_answers_is_told() -> None:
         "master/3": {"up": False, "actors": [], "trouble": ""},
     }
     assert render_status(ClusterStatus.read(asked))[0] == (
-        "DEGRADED: store/1 leads, 3 of 3 store members answer, but apiserver/1, scheduler/2 silent"
+        "DEGRADED: store/1 leads, 3 of 3 store members respond, but "
+        "apiserver/1, scheduler/2 unreachable"
     )
 
 
@@ -106,6 +109,6 @@ async def test_whoever_does_not_answer_now_is_not_called_healthy() -> None:
             cluster.chaos(verb, target)
             said = await headline()
             assert said.startswith("DEGRADED: store/1 leads")
-            assert f"{target} silent" in said
+            assert f"{target} unreachable" in said
             cluster.chaos("heal")
             await eventually(healthy)

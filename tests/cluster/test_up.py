@@ -305,7 +305,7 @@ def test_one_damaged_member_of_three_stays_down_and_is_named(ups: Any, tmp_path:
     up = ups(*arguments).ready()
     text = up.ask("status").stdout
     assert "DEGRADED: store/" in text
-    assert "2 of 3 store members answer (store/2 silent); no more may fail" in text
+    assert "2 of 3 store members respond (store/2 unreachable); no more may fail" in text
     assert f"DEGRADED: store/2: {log}: offset" in text
     assert up.status()["store"]["members"]["2"] == {"answers": False}
 

@@ -12,7 +12,7 @@ from kube_actors.actor import ActorError
 from kube_actors.api import StatusError
 from kube_actors.cli.demo.steps import NotObserved, Steps
 from kube_actors.cli.demo.traffic import Tally, get, load
-from kube_actors.cli.output import echo
+from kube_actors.cli.output import echo, first_error
 from kube_actors.cluster import Cluster, InvalidConfig, NotReady, Timings
 
 Object = dict[str, Any]
@@ -24,35 +24,28 @@ PAGE_TRIES = 300
 def run_demo(*, backend: str, manifest: Path | None) -> None:
     """Run the demo; if a step fails, print its name and exit with 1."""
     try:
-        anyio.run(_tell, manifest or APPLICATION, backend=backend)
+        anyio.run(_run, manifest or APPLICATION, backend=backend)
     except* (NotObserved, NotReady, InvalidConfig) as failed:
-        echo("", f"FAILED {_first(failed)}", err=True)
+        echo("", f"FAILED {first_error(failed)}", err=True)
         sys.exit(1)
     except* KeyboardInterrupt:
         echo("", "stopped before the end", err=True)
         sys.exit(130)
 
 
-def _first(group: BaseExceptionGroup[Any]) -> str:
-    error: BaseException = group
-    while isinstance(error, BaseExceptionGroup):
-        error = error.exceptions[0]
-    return str(error)
-
-
-async def _tell(manifest: Path) -> None:
+async def _run(manifest: Path) -> None:
     steps = Steps()
     echo("kube_actors: three masters, three nodes, one process, real traffic.")
-    echo("Failures are noticed in seconds here; Kubernetes' own, longer times are the default.")
+    echo("The demo detects failures in seconds; the default is Kubernetes' longer timeouts.")
     steps.begin("boot 3 masters and 3 nodes")
     async with Cluster(masters=3, nodes=3, timings=Timings.quick()) as cluster:
         leader = cluster.health.leader
         steps.observed(f"3 nodes Ready, store/{leader} leads, HTTPS on {cluster.url}")
-        await _Story(steps, cluster, manifest).tell()
-    echo("", f"Every step was observed, in {steps.elapsed_s:.1f} s. Next: kube-actors up --help")
+        await _Scenario(steps, cluster, manifest).run()
+    echo("", f"Every step passed, in {steps.elapsed_s:.1f} s. Next: kube-actors up --help")
 
 
-class _Story:
+class _Scenario:
     def __init__(self, steps: Steps, cluster: Cluster, manifest: Path) -> None:
         self.steps = steps
         self.cluster = cluster
@@ -61,17 +54,19 @@ class _Story:
         self.address = ""
         self.port = 0
 
-    async def tell(self) -> None:
+    async def run(self) -> None:
         step = self.steps.step
         await step(f"apply {self.manifest.stem}: pods become Ready", self.apply)
         await step("HTTP through the Service's virtual IP reaches every ready pod", self.reach)
         await step("a killed process is restarted", self.kill_process)
         await step("a deleted pod is replaced", self.delete_pod)
-        await step("a dead node's pods move", self.kill_node)
+        await step("a dead node's pods are rescheduled", self.kill_node)
         await step("a rolling update under constant load fails no request", self.roll)
         await step("rollout undo brings the old version back", self.undo)
         await step("the store's leader is killed and writes resume", self.kill_leader)
-        await step("two of three masters are cut off: the cluster is read-only", self.cut_off)
+        await step(
+            "the masters are partitioned from each other: the cluster is read-only", self.cut_off
+        )
         await step("the partition is healed: writes work, everything is Ready", self.heal)
 
     async def apply(self) -> str:
@@ -100,7 +95,7 @@ class _Story:
     async def kill_process(self) -> str:
         pod = (await self.steps.until(self.all_ready))[0]
         page = await self.steps.until(partial(get, pod["status"]["podIP"], 8080))
-        # The number is its own container's: out here it is somebody else's.
+        # The PID is only valid inside the container's PID namespace.
         await self.client.exec("default", name(pod), ["sh", "-c", f"kill -9 {int(page['pid'])}"])
 
         async def restarted() -> str | None:
@@ -209,7 +204,7 @@ class _Story:
         # Slices and proxies follow the Deployment's status, and old pods serve until they have.
         await self.steps.until(is_back)
         revision = deployment["metadata"]["annotations"][key]
-        return f"version 1 answers again, as revision {revision}"
+        return f"version 1 is served again, as revision {revision}"
 
     async def write(self) -> str | None:
         """Try one write; return None if it fails."""
@@ -269,8 +264,8 @@ class _Story:
         answer = await self.page()
         await self.steps.until(self.says_read_only)
         return (
-            f"a read answers ({kept['data']['message']!r}), pods serve ({answer['pod']}), "
-            f"a write is refused: {reason}"
+            f"a read succeeds ({kept['data']['message']!r}), pods serve ({answer['pod']}), "
+            f"a write is rejected: {reason}"
         )
 
     async def says_read_only(self) -> bool | None:
@@ -302,7 +297,7 @@ class _Story:
         try:
             await self.client.delete("pods", pod, "default")
         except StatusError as error:
-            # One that was refused with its fate unknown may have been done.
+            # An earlier attempt with an unknown outcome may have deleted it.
             if error.code != 404:
                 raise
         return True

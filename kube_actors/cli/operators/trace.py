@@ -19,7 +19,9 @@ _ASK_S = 0.2
     "--client", default="*", help="Filter by user, user agent or address, e.g. 'kubectl/*'."
 )
 @click.option("--stop", is_flag=True, help="Stop recording.")
-@click.option("-o", "--output", type=click.Choice(["text", "json"]), default="text")
+@click.option(
+    "-o", "--output", type=click.Choice(["text", "json"]), default="text", help="Output format."
+)
 def trace(kubeconfig: Kubeconfig, follow: bool, client: str, stop: bool, output: str) -> None:
     """Show requests, watch events and faults, with the versions that were seen and written.
 

@@ -24,9 +24,21 @@ from kube_actors.cli.sim.options import (
 @click.command()
 @click.argument("seed", type=SEED)
 @scenario_option
-@click.option("--schedule", type=InputPath())
-@click.option("--report", type=click.Path(dir_okay=False, path_type=Path), metavar="FILE.html")
-@click.option("--trace", type=click.Path(dir_okay=False, path_type=Path), metavar="FILE.json")
+@click.option(
+    "--schedule", type=InputPath(), help="Use this fault schedule instead of the seed's own."
+)
+@click.option(
+    "--report",
+    type=click.Path(dir_okay=False, path_type=Path),
+    metavar="FILE.html",
+    help="Write an HTML report here.",
+)
+@click.option(
+    "--trace",
+    type=click.Path(dir_okay=False, path_type=Path),
+    metavar="FILE.json",
+    help="Write a Perfetto trace here.",
+)
 @click.option(
     "--faults", is_flag=True, help="Print the fault schedule, to edit and pass to --schedule."
 )

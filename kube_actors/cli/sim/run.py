@@ -21,14 +21,26 @@ from kube_actors.cli.sim.reports import write_pages
 
 
 @click.command()
-@click.option("--seeds", default="0..99", show_default=True, metavar="FIRST..LAST")
+@click.option(
+    "--seeds",
+    default="0..99",
+    show_default=True,
+    metavar="FIRST..LAST",
+    help="The range of seeds to run.",
+)
 @click.option(
     "--scenario",
     "scenarios",
     multiple=True,
     help="Scenario to run; may be repeated. [default: all of raft-…]",
 )
-@click.option("--jobs", default=1, show_default=True, type=click.IntRange(1, 256))
+@click.option(
+    "--jobs",
+    default=1,
+    show_default=True,
+    type=click.IntRange(1, 256),
+    help="Number of parallel runs.",
+)
 @click.option(
     "--report", type=click.Path(file_okay=False, path_type=Path), help="Write HTML reports here."
 )
@@ -40,7 +52,13 @@ from kube_actors.cli.sim.reports import write_pages
     type=Limit(),
     help="Seconds after which a run counts as hung.",
 )
-@click.option("--findings-max", default=20, show_default=True, type=click.IntRange(1))
+@click.option(
+    "--findings-max",
+    default=20,
+    show_default=True,
+    type=click.IntRange(1),
+    help="Stop after this many findings.",
+)
 @click.option(
     "--shrink-time",
     "shrink_s",

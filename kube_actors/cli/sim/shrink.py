@@ -25,11 +25,20 @@ from kube_actors.cli.sim.options import (
 @click.command()
 @click.argument("seed", type=SEED)
 @scenario_option
-@click.option("--schedule", type=InputPath())
+@click.option(
+    "--schedule", type=InputPath(), help="Start from this fault schedule instead of the seed's own."
+)
 @click.option(
     "--out", type=click.Path(dir_okay=False, path_type=Path), help="Write the shrunk schedule here."
 )
-@click.option("--time", "time_s", default=60.0, show_default=True, type=Limit())
+@click.option(
+    "--time",
+    "time_s",
+    default=60.0,
+    show_default=True,
+    type=Limit(),
+    help="Seconds to spend shrinking.",
+)
 @import_option
 def shrink(
     seed: int,

@@ -31,7 +31,7 @@ class Top(App[None]):
     CSS = "DataTable { height: 2fr } VerticalScroll { height: 1fr; border-top: solid $primary }"
     BINDINGS: ClassVar[list[BindingType]] = [
         ("k", "chaos('kill')", "kill"),
-        ("p", "chaos('partition')", "cut off"),
+        ("p", "chaos('partition')", "partition"),
         ("h", "chaos('heal')", "heal all"),
         ("b", f"travel({-_STRIDE})", "back"),
         ("f", f"travel({_STRIDE})", "forward"),
@@ -159,7 +159,7 @@ def _masters(status: ClusterStatus) -> Rows:
             "name": f"master/{number}",
             "well": member.answers and not member.read_only,
             "state": ("leader" if int(number) == store.leader else "follower") * member.answers
-            or "silent",
+            or "unreachable",
             "why": f"term {member.term}, lag {commit - (member.commit or 0)}" * member.answers,
         }
         for number, member in store.members.items()

@@ -64,7 +64,7 @@ async def connect(kubeconfig: str | Path | None = None, context: str = "") -> As
             system.client("client/remote") as actor,
         ):
             root.start(Child(_ADDRESS, partial(_serve, transport)))
-            # No patience: the transport has made the retries that the server asked for.
+            # No retries here: the HTTP transport has made those that the server asked for.
             times = {"attempt_s": _REQUEST_S, "write_s": _REQUEST_S, "retry_s": 0.0}
             failover = FailoverTransport(
                 actor, (_ADDRESS,), "system:admin", ("system:masters",), metrics=None, **times

@@ -1,4 +1,4 @@
-// Asks what has changed twice a second. What the cluster says is only ever set as text.
+// Polls for changes twice a second. Data from the cluster is only ever inserted as text.
 const LOOK_MS = 500, NODES_MAX = 60, PODS_MAX = 120, LINES_MAX = 25;
 const $ = id => document.getElementById(id);
 const live = {rows: new Map(), revision: 0};
@@ -9,7 +9,7 @@ async function ask(what, body = {}) {
   const headers = {authorization: `Bearer ${location.hash.slice(1)}`};
   const response = await fetch(what, {method: "POST", headers, body: JSON.stringify(body)});
   const answer = await response.json();
-  if (response.status === 401) throw Error("The token behind # is wrong: use the address that was printed.");
+  if (response.status === 401) throw Error("The token after # in the URL is wrong: use the URL that was printed.");
   if (!response.ok) throw Error(answer.error ?? answer.message);
   return answer;
 }
@@ -53,9 +53,9 @@ function draw(id, trees) {
 const button = (text, what, body) => ["button", {"data-ask": JSON.stringify([what, body])}, text];
 const chaos = (text, verb, target) => button(text, "chaos", {verb, targets: [target]});
 const switches = (target, up) => ["div.bar", ...up
-  ? [chaos("Kill", "kill", target), chaos("Cut off", "partition", target)]
+  ? [chaos("Kill", "kill", target), chaos("Partition", "partition", target)]
   : [chaos("Revive", "revive", target)]];
-const cut = target => status?.partitions?.some(sides => sides.flat().includes(target)) && ["span.pill.bad", "cut off"];
+const cut = target => status?.partitions?.some(sides => sides.flat().includes(target)) && ["span.pill.bad", "partitioned"];
 const pill = row => [`span.pill.${row.well ? "good" : "unwell"}`, row.state];
 const more = (all, most) => all.length > most && ["span.faint", `and ${all.length - most} more`];
 
@@ -69,10 +69,10 @@ function drawMasters() {
   Object.assign($("health"), {textContent: text, className: `pill ${colour}`});
   draw("masters", members.map(([number, member]) => {
     const name = `master/${number}`, {up, trouble} = status.masters[name];
-    const role = !member.answers ? ["span.pill.bad", up ? "silent" : "down"]
+    const role = !member.answers ? ["span.pill.bad", up ? "unreachable" : "down"]
       : Number(number) === status.store.leader ? ["span.pill.leader", "leader"] : ["span.pill.faint", "follower"];
     const facts = member.answers && `term ${member.term} · commit ${member.commit} · lag ${commit - member.commit}`;
-    return ["div.card", ["div.bar", ["b", name], role, cut(name)], ["div.faint", trouble || facts || "no answer"], switches(name, up)];
+    return ["div.card", ["div.bar", ["b", name], role, cut(name)], ["div.faint", trouble || facts || "no response"], switches(name, up)];
   }));
 }
 
@@ -99,7 +99,7 @@ async function drawObjects() {
     ...nodes.slice(0, NODES_MAX).map(node => ["div.card",
       ["div.bar", ["button.name", {"data-key": node.key}, node.name], pill(node), !past && cut(`node/${node.name}`)],
       drawPods(placed.get(node.name)), !past && switches(`node/${node.name}`, status?.nodes[node.name]?.up)]),
-    placed.has("") && ["div.card", ["b", "without a node"], drawPods(placed.get(""))], more(nodes, NODES_MAX)]);
+    placed.has("") && ["div.card", ["b", "unscheduled"], drawPods(placed.get(""))], more(nodes, NODES_MAX)]);
   const events = Event.filter(each => !row || each.name === row.name).sort((a, b) => b.revision - a.revision);
   draw("events", [!events.length && ["p.faint", "None."], ...events.slice(0, LINES_MAX).map(each =>
     ["div.line", pill(each), ` ${each.name}`, ["div.faint", each.why]])]);
@@ -145,13 +145,13 @@ async function lookAtObjects() {
 
 async function lookAtMasters() {
   status = await ask("status").catch(error => {
-    Object.assign($("health"), {textContent: "no answer", className: "pill bad"});
+    Object.assign($("health"), {textContent: "no response", className: "pill bad"});
     throw error;
   });
   drawMasters();
   const [{requests}, {rules}] = await Promise.all([ask("traffic"), ask("chaos/api")]);
   draw("rules", rules.map(({rule, matched, struck}) => ["div.line.bar", ["b", rule.name],
-    [...rule.verbs, ...rule.resources, `struck ${struck} of ${matched}`].join(" · "), button("Heal", "chaos/api", {heal: [rule.name]})]));
+    [...rule.verbs, ...rule.resources, `injected into ${struck} of ${matched} matches`].join(" · "), button("Heal", "chaos/api", {heal: [rule.name]})]));
   if (live.revision && samples.push([performance.now() / 1000, requests, live.revision]) > 5) samples.shift();
   if (samples.length < 2) return;
   const [seconds, asked, written] = samples.at(-1).map((each, place) => each - samples[0][place]);
