@@ -124,11 +124,6 @@ def _tally(pod: Object) -> _Tally:
     return tally
 
 
-def pod_status(pod: Object) -> str:
-    """The word of the STATUS column."""
-    return _tally(pod).reason
-
-
 def _gates(pod: Object) -> str:
     gates = spec(pod).get("readinessGates") or ()
     if not gates:

@@ -6,7 +6,7 @@ import pytest
 
 from kube_actors.api import BUILTIN
 from kube_actors.api.tables import to_table
-from kube_actors.api.tables.pods import pod_status
+from kube_actors.api.tables.pods import _tally
 from tests.api.tables.cells import MADE, META, NOW_S, Object, cells
 
 
@@ -133,7 +133,7 @@ READY = {"type": "Ready", "status": "True"}
     ],
 )
 def test_a_pods_status_is_the_most_telling_word(pod: Object, word: str) -> None:
-    assert pod_status(pod) == word
+    assert _tally(pod).reason == word
 
 
 def test_a_pods_row_counts_ready_containers_restarts_and_gates() -> None:

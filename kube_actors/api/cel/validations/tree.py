@@ -33,11 +33,6 @@ class Part:
     items: "Part | None" = None
     also: "list[Part]" = field(factory=list)
 
-    @property
-    def leads_anywhere(self) -> bool:
-        """True if there is a rule here or below."""
-        return bool(self.rules or self.properties or self.values or self.items or self.also)
-
 
 def has_rules(schema: Any) -> bool:
     """Check whether a schema, or a list within one, contains rules at any depth."""

@@ -39,11 +39,6 @@ class GroupWatch:
         self._poller.register(self._waker, select.EPOLLIN)
         self._changed = anyio.Event()
 
-    @property
-    def keeper_pid(self) -> int | None:
-        """The process id of the keeper's shell, None while it is not needed."""
-        return self._keeper.pid
-
     def admit(
         self,
         group: ProcessGroup,
