@@ -38,6 +38,6 @@ async def test_a_cluster_runs_on_another_engine_than_its_own_raft_group() -> Non
         assert status["store"]["readOnly"] is False
         assert status["store"]["engine"] is True
         headline = render_status(ClusterStatus.read(status))[0]
-        assert headline.startswith("healthy: 3 of 3 masters reach the store's")
+        assert headline.startswith("healthy: 3 of 3 masters reach the external store")
         with pytest.raises(ValueError, match="use its own tools"):
             await cluster._debug("store/members", {})
