@@ -36,7 +36,7 @@ def converted(
     try:
         review = load_json(answer)
     except orjson.JSONDecodeError as error:
-        raise BadReview(f"failed: the answer is no JSON: {error}") from None
+        raise BadReview(f"failed: the response is not valid JSON: {error}") from None
     if not isinstance(review, dict):
         raise BadReview("failed: the response is not a ConversionReview")
     version = next(each for each in versions if each in _KNOWN)

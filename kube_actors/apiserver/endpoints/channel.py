@@ -84,7 +84,9 @@ class ChannelServer:
                 self._actor.spawn(self._talks.take, delivery)
             else:
                 # What is not answered is kept for as long as its sender likes.
-                delivery.fail(MalformedMessage(f"{type(delivery.message).__name__} is no request"))
+                delivery.fail(
+                    MalformedMessage(f"{type(delivery.message).__name__} is not a request")
+                )
         elif delivery.expects == "stream" or self._takes_call(self._node_of(delivery)):
             self._callers.give(delivery)
         else:

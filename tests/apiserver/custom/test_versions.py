@@ -173,7 +173,7 @@ _SAID = "conversion webhook for stable.example.com/v1, Kind=CronTab"
     ("answer", "said"),
     [
         (lambda request: (500, b""), "failed: an error on the server"),
-        (lambda request: (200, b"{"), "failed: the answer is no JSON"),
+        (lambda request: (200, b"{"), "failed: the response is not valid JSON"),
         (lambda request: review(None), "failed: no response provided"),
         (
             lambda request: review({"uid": "?"}),

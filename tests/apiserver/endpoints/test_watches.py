@@ -132,9 +132,9 @@ async def test_a_nodes_stream_counts_for_as_long_as_it_costs() -> None:
 
 async def test_what_is_no_request_is_refused_and_not_kept() -> None:
     async with world() as w:
-        with pytest.raises(MalformedMessage, match="ReadMetrics is no request"):
+        with pytest.raises(MalformedMessage, match="ReadMetrics is not a request"):
             await w.client.call("apiserver/1", ReadMetrics())
-        with pytest.raises(MalformedMessage, match="ReadMetrics is no request"):
+        with pytest.raises(MalformedMessage, match="ReadMetrics is not a request"):
             async with w.client.stream("apiserver/1", ReadMetrics()) as items:
                 await anext(items)
 
