@@ -76,7 +76,7 @@ def _hold_scratch(scratch: Path) -> int:
 
 
 def read_stored_number(directory: Path | None, name: str) -> int | None:
-    """Read a number stored by an earlier run; raises DirectoryRefused if the file is damaged."""
+    """Read a number stored by an earlier run; raises DataDirectoryError if the file is damaged."""
     path = (directory or Path()) / name
     if directory is None or not path.exists():
         return None
@@ -96,7 +96,7 @@ def store_number(directory: Path | None, name: str, number: int) -> None:
 
 
 def record_master_count(directory: Path | None, masters: int) -> None:
-    """Record the number of voting masters; raises DirectoryRefused if it has changed.
+    """Record the number of voting masters; raises DataDirectoryError if it has changed.
 
     Fewer masters could acknowledge writes that the others never see, and later be outvoted.
     """

@@ -24,7 +24,7 @@ def load_configuration(path: Path, made: Callable[[Any], T]) -> T:
 def read_configuration(text: bytes, made: Callable[[Any], T]) -> T:
     """Parse YAML or JSON and convert it with ``made``; raises InvalidConfiguration.
 
-    ``made`` rejects a value with a ValueError that names its path, as a ``Boundary`` does.
+    ``made`` rejects a value with a ValueError that names its path, as a ``StrictConverter`` does.
     """
     try:
         return made(parse_document(text).value)

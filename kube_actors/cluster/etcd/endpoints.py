@@ -101,7 +101,7 @@ def issue_certificates(
 ) -> "ClientCertificates":
     """Write ``ca.crt`` and the client ``etcd-root`` to ``directory``; return the server's TLS.
 
-    Raises PkiRefused.
+    Raises PkiError.
     """
     pki = PkiDirectory(directory)
     make_private_directory(directory)

@@ -101,7 +101,7 @@ class MasterProcess:
     """A master that runs in its own process.
 
     Use ``async with MasterProcess(options) as master: await master.ready()``. Raises InvalidConfig,
-    PkiRefused or DirectoryRefused for unusable options, and OSError if an address cannot be bound.
+    PkiError or DataDirectoryError for unusable options, and OSError if an address cannot be bound.
     """
 
     def __init__(self, options: MasterOptions) -> None:
@@ -314,7 +314,7 @@ class MasterProcess:
 
 
 def _keep_cluster(directory: Path, cluster: int, pki: PkiDirectory) -> None:
-    """Record the cluster id; raises DirectoryRefused if the directory is another cluster's.
+    """Record the cluster id; raises DataDirectoryError if the directory is another cluster's.
 
     Otherwise a member could mistake another cluster's log for the continuation of its own.
     """
@@ -329,7 +329,7 @@ def _keep_cluster(directory: Path, cluster: int, pki: PkiDirectory) -> None:
 
 
 def _keep_place(directory: Path, join: Join, name: str, *, promote: bool) -> None:
-    """Record the master number; raises DirectoryRefused if the directory is another master's.
+    """Record the master number; raises DataDirectoryError if the directory is another master's.
 
     A master that joins a running cluster with a new directory starts with an empty store, as the
     member that the group added.

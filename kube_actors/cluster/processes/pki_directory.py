@@ -57,7 +57,7 @@ class IssuedCertificate:
 
 @attrs.frozen
 class PkiDirectory:
-    """The PKI directory at ``path``. Its methods raise PkiRefused."""
+    """The PKI directory at ``path``. Its methods raise PkiError."""
 
     path: Path
 

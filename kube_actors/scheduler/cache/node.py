@@ -15,7 +15,7 @@ from kube_actors.scheduler.pods import NO_VOLUMES, PodInfo, amounts
 
 @attrs.frozen
 class NodeInfo:
-    """A node without its pods; ``allocatable`` has the same units as ``Needs.requests``.
+    """A node without its pods; ``allocatable`` has the same units as ``NodeRequirements.requests``.
 
     ``images`` maps every name of an image on the node to its size in bytes.
     """
