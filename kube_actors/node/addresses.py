@@ -18,7 +18,7 @@ class Addresses:
         self._given: dict[str, int] = {}
 
     async def assign(self, uid: str, namespace: str, name: str) -> str:
-        """Return the pod's address. Raises NoAddress and what calls raise."""
+        """Return the pod's IP address. Raises NoAddress, or the error of a failed proxy call."""
         if self._proxy is None:
             return self._own(uid)
         request = AssignAddress(uid, namespace, name)
@@ -27,12 +27,12 @@ class Addresses:
         return answer.ip
 
     def adopt(self, uid: str, ip: str) -> None:
-        """A pod that runs already has this address."""
+        """Record the IP address of a pod that is already running."""
         if self._proxy is None:
             self._given[uid] = int(ip_network(ip).network_address) - self._first()
 
     def release(self, uid: str) -> None:
-        """Give the pod's address back; the proxy is only told, and nothing waits for its answer."""
+        """Release the pod's IP address, without waiting for the proxy to reply."""
         if self._proxy is None:
             self._given.pop(uid, None)
         else:

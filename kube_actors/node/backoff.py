@@ -1,7 +1,8 @@
 """Exponential backoff for container restarts and image pulls.
 
-The first retry is free, then the delay doubles from a base to a ceiling; a thing that has been
-quiet for twice the ceiling starts afresh. Pure: the caller keeps the value and gives the time.
+The first retry is immediate; then the delay doubles from a base up to a maximum. It resets after
+twice the maximum has passed without an attempt. Pure: the caller stores the state and passes the
+time.
 """
 
 from attrs import frozen
@@ -9,7 +10,7 @@ from attrs import frozen
 
 @frozen
 class BackoffPolicy:
-    """The first delay and the longest, in seconds; the delay doubles in between."""
+    """The initial and maximum backoff delay, in seconds; the delay doubles in between."""
 
     base_s: float
     max_s: float
@@ -17,7 +18,7 @@ class BackoffPolicy:
 
 @frozen
 class Backoff:
-    """``delay_s`` counts from the failure it answers; ``updated_at`` is when it last grew."""
+    """Backoff state: the delay after a failure, and the time it was last updated."""
 
     delay_s: float
     updated_at: float
@@ -31,14 +32,12 @@ def grow(backoff: Backoff | None, policy: BackoffPolicy, now: float) -> Backoff:
 
 
 def is_forgotten(backoff: Backoff, policy: BackoffPolicy, now: float) -> bool:
-    """Return whether it has been quiet for more than twice the ceiling, so that it starts
-    afresh.
-    """
+    """Check whether the backoff has expired: no update for over twice the maximum delay."""
     return now - backoff.updated_at > 2 * policy.max_s
 
 
 def retry_at(backoff: Backoff | None, policy: BackoffPolicy, failed_at: float, now: float) -> float:
-    """Return when a thing that failed at ``failed_at`` may be tried again (unix seconds)."""
+    """Return the earliest retry time after a failure at ``failed_at`` (unix seconds)."""
     if backoff is None or is_forgotten(backoff, policy, now):
         return failed_at
     return failed_at + backoff.delay_s

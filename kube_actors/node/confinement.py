@@ -16,13 +16,13 @@ _NOT_FOLLOWED = frozenset((errno.ELOOP, errno.ENOTDIR))
 
 
 class Escapes(OSError):
-    """A path leaves the directory it belongs to, or would if it were followed."""
+    """A path leads outside its base directory, or would if it were followed."""
 
 
 def parts_below(path: str) -> tuple[str, ...]:
-    """Split a path that others chose; one that is absolute begins at the root it is used with.
+    """Split an untrusted path into components; an absolute path is treated as relative.
 
-    Raises Escapes for one that goes up, or that no file system can spell.
+    Raises Escapes if it contains ``..`` or a zero byte.
     """
     parts = path.split("/")
     if ".." in parts:
@@ -33,7 +33,7 @@ def parts_below(path: str) -> tuple[str, ...]:
 
 
 def segment(name: str) -> str:
-    """Return a name that is to be one component of a path; raises Escapes if it is not one."""
+    """Return ``name`` if it is a single path component; otherwise raise Escapes."""
     if parts_below(name) != (name,):
         raise Escapes(f"{name!r} cannot be the name of a file")
     return name
@@ -41,9 +41,9 @@ def segment(name: str) -> str:
 
 @contextmanager
 def opened(base: Path, parts: Sequence[str], *, make: bool = False) -> Iterator[int]:
-    """Return the descriptor of a directory below ``base``, made on the way if ``make``.
+    """Open a directory below ``base`` and yield its descriptor; ``make`` creates missing ones.
 
-    Raises Escapes when something on the way is a link or no directory, OSError.
+    Raises Escapes if a component is a symbolic link or not a directory, and OSError.
     """
     descriptor = os.open(base, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
@@ -55,7 +55,7 @@ def opened(base: Path, parts: Sequence[str], *, make: bool = False) -> Iterator[
                     made = True
             below = _step(base, part, descriptor)
             if made:
-                # Whoever may use a volume may use its parts, whatever the umask.
+                # A subdirectory inherits its parent's mode, regardless of the umask.
                 os.fchmod(below, stat.S_IMODE(os.fstat(descriptor).st_mode))
             os.close(descriptor)
             descriptor = below
@@ -65,15 +65,15 @@ def opened(base: Path, parts: Sequence[str], *, make: bool = False) -> Iterator[
 
 
 def make_directory(base: Path, parts: Sequence[str]) -> None:
-    """Make a directory below ``base`` with what is missing above it; raises as ``opened``."""
+    """Create a directory below ``base`` and any missing parents; raises like ``opened``."""
     with opened(base, parts, make=True):
         pass
 
 
 def place_link(base: Path, parts: Sequence[str], target: Path) -> None:
-    """Put a symbolic link below ``base``, in the place of another or of an empty directory.
+    """Create a symbolic link below ``base``, replacing an existing link or empty directory.
 
-    What is there and neither of them stays. Raises as ``opened``.
+    Anything else at that path is left unchanged. Raises like ``opened``.
     """
     *above, name = parts
     with opened(base, above, make=True) as directory:
@@ -91,9 +91,10 @@ def place_link(base: Path, parts: Sequence[str], target: Path) -> None:
 def write_new(
     base: Path, parts: Sequence[str], data: bytes, mode: int, owner: int | None = None
 ) -> None:
-    """Write a file that is not there yet; it gets its mode when it is whole. Raises as ``opened``.
+    """Write a new file below ``base``, and set its mode once it is complete.
 
-    Until then it is its owner's alone, whatever the umask. Only root can give it an ``owner``.
+    Until then only its owner can access it. ``owner`` takes effect only as root. Raises like
+    ``opened``.
     """
     *above, name = parts
     with opened(base, above, make=True) as directory:
@@ -108,7 +109,7 @@ def write_new(
 
 
 def replace_file(base: Path, parts: Sequence[str], data: bytes, mode: int) -> None:
-    """Write a file in the place of any other, or of a link; raises as ``opened``."""
+    """Write a file below ``base``, replacing any existing file or link; raises like ``opened``."""
     *above, name = parts
     with opened(base, above, make=True) as directory, suppress(FileNotFoundError):
         os.unlink(name, dir_fd=directory)
@@ -116,9 +117,10 @@ def replace_file(base: Path, parts: Sequence[str], data: bytes, mode: int) -> No
 
 
 def read_some(base: Path, parts: Sequence[str], most: int, *, last: bool = False) -> bytes:
-    """Read the first or ``last`` bytes of a regular file below ``base``; raises as ``opened``.
+    """Read the first (or ``last``) ``most`` bytes of a regular file below ``base``.
 
-    A pipe or a device would keep the reader waiting, or never end: it is not read.
+    Pipes and devices are rejected, because reading them could block forever. Raises like
+    ``opened``.
     """
     *above, name = parts
     with opened(base, above) as directory:
@@ -132,9 +134,9 @@ def read_some(base: Path, parts: Sequence[str], most: int, *, last: bool = False
 
 
 def inside_of(base: Path, parts: Sequence[str]) -> Path:
-    """Return the path below ``base``, with links followed as far as they stay inside; made if new.
+    """Return a path below ``base`` after checking its links; create a directory there if missing.
 
-    Raises Escapes when it leads out of ``base``, OSError.
+    Raises Escapes if the path resolves outside ``base``, and OSError.
     """
     root = Path(os.path.realpath(base))
     real = Path(os.path.realpath(root.joinpath(*parts)))

@@ -1,7 +1,7 @@
 """Eviction manager: node-pressure eviction and graceful node shutdown.
 
-Kubernetes' "Node-pressure Eviction" and "Node Shutdowns". Critical pods are never evicted, and are
-the last to be shut down.
+See Kubernetes' "Node-pressure Eviction" and "Node Shutdowns". Critical pods are never evicted, and
+are the last to be shut down.
 """
 
 import re
@@ -46,11 +46,11 @@ class Evictor:
         self._short_since: dict[Threshold, float] = {}
 
     def relieve(self) -> None:
-        """Evict one pod if all together use more memory than the node has; at most every 10 s."""
+        """Evict one pod if total memory usage exceeds the node's capacity; at most every 10 s."""
         context, now = self._context, self._context.clock.now()
         if now < self._looks_at:
             return
-        # Heartbeats of the same period come a little early as often as late.
+        # Allow for jitter: the heartbeat that calls this has the same period and may be early.
         self._looks_at = now + _LOOK_S * 0.9
         used, capacity = self._usage.memory(), context.config.capacity.get("memory")
         short = capacity and used and sum(used.values()) > parse_quantity(capacity).value()
@@ -74,13 +74,13 @@ class Evictor:
                 lack = await self._lack(root)
                 evicted = await self._hold_to_limits(root) or await self._make_up(lack, root)
             graces_s = [each.eviction.grace_s for each in evicted if each.eviction]
-            # Or the next one would go for what these are about to give back.
+            # Wait until their resources are freed, or another pod would be evicted needlessly.
             with anyio.move_on_after(_RECLAIM_S + max(graces_s, default=0.0)):
                 while any(each.busy or runtime.sandbox(each.uid) for each in evicted):  # noqa: ASYNC110
                     await anyio.sleep(_ENDED_POLL_S)
 
     async def _lack(self, root: Path) -> tuple[Threshold, str] | None:
-        """Note the pressures; return the first that has lasted long enough, with its words."""
+        """Update pressure conditions; return the first threshold due for eviction, with details."""
         thresholds, lacks = self._context.config.thresholds, []
         for each in thresholds:
             left, capacity = await _in_thread(left_of, each.resource, root)
@@ -104,7 +104,7 @@ class Evictor:
         return evicted
 
     async def _make_up(self, lack: tuple[Threshold, str] | None, root: Path) -> list[PodEntry]:
-        """Evict one pod for what the machine lacks, if it lacks anything."""
+        """Evict one pod to reclaim the resource that is below its threshold, if there is one."""
         if lack is None:
             return []
         threshold, numbers = lack
@@ -154,7 +154,7 @@ class Evictor:
         self._evict(entry, Eviction("Evicted", text, grace_s, disruption))
 
     async def shut_down(self) -> None:
-        """End every pod, and return when the API knows it or their time is over."""
+        """Terminate all pods; return once their status is reported or the grace period ends."""
         for critical, grace_s in zip(
             (False, True), self._context.config.shutdown_grace_s, strict=True
         ):

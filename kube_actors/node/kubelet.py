@@ -84,7 +84,7 @@ class Kubelet:
         self._usage = UsageMeter(config.runtime, self._pods, actor.clock)
         self._evictor = Evictor(context, self._usage)
 
-    # Of thousands of nodes many never have a pod, and most are never asked anything.
+    # Created lazily: in a large cluster many nodes never get a pod or a request.
 
     @cached_property
     def _worker(self) -> PodWorker:
@@ -102,7 +102,7 @@ class Kubelet:
         return self._metrics.message()
 
     async def run(self) -> None:
-        """Make the node's pods happen, and answer what is asked meanwhile."""
+        """Register the node, then sync its pods and serve requests."""
         self._runtime.attach(self._queue.look, self._clock.now)
         self._tasks.start_soon(self._runtime.run)
         if self._runtime.uses_files and isinstance(self._runtime, ImageLister):
@@ -123,7 +123,7 @@ class Kubelet:
         self._tasks.start_soon(self._begin)
 
     async def _begin(self) -> None:
-        """Decide on pods, now that it is known which are ours."""
+        """Start syncing pods, once the informer has listed this node's pods."""
         await self._clear_orphans()
         self._queue.open(self._step)
         if self._runtime.uses_files and (root := self._runtime.root_dir):
@@ -133,7 +133,7 @@ class Kubelet:
         return self._worker.step(entry)
 
     def close(self) -> None:
-        """Hear no more of a runtime that goes on without this kubelet."""
+        """Stop receiving events from the runtime, which outlives this kubelet."""
         self._queue.close()
 
     def _answer(self, delivery: Delivery) -> None:
@@ -144,7 +144,7 @@ class Kubelet:
 
     async def _shut_down(self, delivery: Delivery) -> None:
         self._troubles.add("Ready")
-        # First, or the pods' successors would be sent here.
+        # Report NotReady first, or replacement pods would be scheduled to this node.
         await self._reporter.report()
         await self._evictor.shut_down()
         delivery.reply(ShutDown())
@@ -165,7 +165,7 @@ class Kubelet:
         self._allocator.offer = offer_of(node)
 
     def _seen(self, old: Record | None, new: Record | None) -> None:
-        """The view of the node's pods changed."""
+        """Handle a pod add, update or delete event from the informer."""
         if new is None or (old is not None and old.uid != new.uid):
             gone = self._pods.get(old.uid) if old is not None else None
             if gone is not None:
@@ -194,7 +194,7 @@ class Kubelet:
         self._pods[record.uid] = entry
 
     def _place(self, entry: PodEntry, pod: Object) -> None:
-        """Adopt what runs already, admit what is new."""
+        """Adopt a pod that is already running, or run admission for a new one."""
         status = pod.get("status") or {}
         sandbox = self._runtime.sandbox(entry.uid)
         self._allocator.accept(entry, pod)
@@ -208,7 +208,7 @@ class Kubelet:
             entry.ip = status.get("podIP") or ""
 
     async def _clear_orphans(self) -> None:
-        """What runs for a pod that the API no longer knows ends."""
+        """Remove the sandboxes of pods that no longer exist in the API."""
         for sandbox in list(self._runtime.sandboxes()):
             if sandbox.pod_uid not in self._pods:
                 await self._runtime.remove_sandbox(sandbox.pod_uid)
@@ -216,6 +216,6 @@ class Kubelet:
 
 
 def _told(record: Record) -> tuple[object, ...]:
-    """Return what can change of all that a pod's volumes may tell it about itself."""
+    """Return the pod metadata whose change requires refreshing its downward API volumes."""
     metadata = record.object()["metadata"]
     return record.labels, metadata.get("annotations"), metadata.get("generation")

@@ -8,12 +8,12 @@ _REPLACEMENTS = dict.fromkeys(range(0xDC80, 0xDD00), 0xFFFD)
 
 
 def from_bytes(value: bytes) -> str:
-    """Decode a value without loss."""
+    """Decode an environment value losslessly."""
     return value.decode(errors="surrogateescape")
 
 
 def to_bytes(value: str) -> bytes:
-    """Return the bytes that a value stands for."""
+    """Encode an environment value back to its original bytes."""
     return value.encode(errors="surrogateescape")
 
 

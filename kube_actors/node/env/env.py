@@ -1,9 +1,9 @@
 """The environment of a container: literals, fields, resources, ConfigMaps, Secrets, services.
 
-Pure: the objects a container refers to are fetched before and given as a ``Sources``. What is
-missing and not optional raises ``MissingReference`` with the text that the pod's event shows.
-Order is Kubernetes': service variables, envFrom, env; later wins, and ``$(NAME)`` in a value sees
-what came before it.
+Pure: the caller fetches the referenced objects and passes them as ``Sources``. A missing required
+reference raises ``MissingReference`` with the message for the pod's event. The order is
+Kubernetes': service variables, envFrom, env. Later values win, and ``$(NAME)`` expands only earlier
+variables.
 """
 
 import base64
@@ -18,7 +18,7 @@ from kube_actors.node.env.encoding import from_bytes
 from kube_actors.node.env.expansion import expand
 from kube_actors.node.env.fields import field_value
 
-# Env files are a part of the shell's language: NAME='value', which may have several lines.
+# Env files use a subset of shell syntax: NAME='value', where the value may span lines.
 _ASSIGNMENT = re.compile(r"^[ \t]*+([^#=\s]++)='([^']*+)'", re.MULTILINE)
 
 
@@ -28,7 +28,7 @@ class MissingReference(Exception):
 
 @frozen
 class Reference:
-    """An object that a pod names: mostly a ConfigMap or a Secret."""
+    """The kind and name of an object that a pod references, usually a ConfigMap or Secret."""
 
     kind: str
     name: str
@@ -36,7 +36,7 @@ class Reference:
 
 @frozen
 class Sources:
-    """What references resolve to; a missing object has no entry. ``node`` is its allocatable."""
+    """The data that a pod's references resolve against; a missing object has no entry."""
 
     objects: Mapping[Reference, Object] = field(factory=dict)
     services: tuple[Object, ...] = ()
@@ -44,14 +44,14 @@ class Sources:
     host_ip: str = ""
     pod_ip: str = ""
     files: Mapping[tuple[str, str], bytes] = field(factory=dict, repr=False)
-    """By volume and path."""
+    """The contents of env files (``fileKeyRef``), keyed by volume name and path."""
     bundles: tuple[Object, ...] = ()
-    """All ClusterTrustBundles, where one is asked for."""
+    """All ClusterTrustBundles, if the pod references one."""
     dual_stack: bool = False
 
 
 def references(container: dict[str, Any]) -> list[Reference]:
-    """Name the ConfigMaps and Secrets that the container's environment needs, each once."""
+    """Return the ConfigMaps and Secrets that the container's environment needs, each once."""
     found: dict[Reference, None] = {}
     for source in container.get("envFrom") or ():
         for key, kind in (("configMapRef", "ConfigMap"), ("secretRef", "Secret")):
@@ -119,7 +119,7 @@ def _value(
     so_far: Mapping[str, str],
     sources: Sources,
 ) -> str | None:
-    """None: an optional reference that is not there."""
+    """Resolve one environment variable; return None if its optional reference is missing."""
     value_from = variable.get("valueFrom")
     if not value_from:
         return expand(str(variable.get("value") or ""), so_far)
@@ -181,7 +181,10 @@ def resource_value(
     reference: dict[str, Any],
     allocatable: Mapping[str, str],
 ) -> str:
-    """Divide a request or limit by its divisor, rounded up; without a limit the node's own."""
+    """Resolve a ``resourceFieldRef``: the request or limit divided by the divisor, rounded up.
+
+    A missing limit defaults to the pod's limit, then to the node's allocatable amount.
+    """
     named = reference.get("containerName")
     if named:
         every = containers_of(pod["spec"])
@@ -200,7 +203,7 @@ def resource_value(
 
 
 def service_variables(namespace: str, services: Iterable[Object]) -> dict[str, str]:
-    """Describe the services of ``namespace`` and ``default/kubernetes`` as Docker links did."""
+    """Return Docker-link variables for ``namespace``'s Services and ``default/kubernetes``."""
     result: dict[str, str] = {}
     for service in sorted(services, key=lambda s: s["metadata"]["name"]):
         meta, spec = service["metadata"], service.get("spec") or {}

@@ -1,7 +1,7 @@
 """``$(NAME)`` references in commands, arguments and environment values.
 
-A known name is replaced, an unknown reference stays as it is written, ``$$`` is one dollar and
-shields what follows (``$$(NAME)`` yields ``$(NAME)``), as the Kubernetes API reference says.
+As in the Kubernetes API reference, a known name is replaced, an unknown one is left unchanged, and
+``$$`` escapes a dollar sign (``$$(NAME)`` yields ``$(NAME)``).
 """
 
 import re
@@ -24,5 +24,5 @@ def expand(text: str, variables: Mapping[str, str]) -> str:
 
 
 def expand_all(texts: Iterable[str], variables: Mapping[str, str]) -> tuple[str, ...]:
-    """Expand each text of a command or an argument list, in order."""
+    """Expand ``$(NAME)`` references in each string of a command or argument list."""
     return tuple(expand(text, variables) for text in texts)

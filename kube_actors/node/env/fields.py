@@ -10,7 +10,7 @@ _SUBSCRIPT = re.compile(r"metadata\.(labels|annotations)\['([^']*)'\]\Z")
 def field_value(
     pod: Object, path: str, *, pod_ip: str, host_ip: str, dual_stack: bool = False
 ) -> str:
-    """Return the text of a field; a missing label is "". Raises KeyError for an unknown path."""
+    """Return a pod field's value ("" for a missing label). Raises KeyError for an unknown path."""
     meta, spec = pod["metadata"], pod["spec"]
     match = _SUBSCRIPT.match(path)
     if match:

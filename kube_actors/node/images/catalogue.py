@@ -1,8 +1,8 @@
 """Image catalogue: maps image names to host programs for the process runtime.
 
-An image needs an entry here or a ``command`` in the pod; without either it cannot be pulled, and
-the message says so. A name matches with its tag first, then without it, and a pattern such as
-``kube-actors/web:*`` gives the tag to the program as ``VERSION``.
+An image needs an entry here or a ``command`` in the pod; otherwise its pull fails with a message
+that explains this. A name is looked up with its tag first, then without it. The tag is passed to
+the program in the ``VERSION`` environment variable.
 """
 
 import os
@@ -16,7 +16,7 @@ from attrs import evolve, field, frozen
 
 HUB, HUB_ALIAS = "docker.io", "index.docker.io"
 PYTHON = os.path.abspath(sys.executable)
-"""Without the ``..`` that it may have been called by, which leads elsewhere inside a container."""
+"""The interpreter's path, normalized because ``..`` resolves differently inside a container."""
 WEB_PROGRAM = os.path.abspath(Path(__file__).with_name("web.py"))
 _PAUSE: Final = """
 f=tmp/pause; mkfifo "$f" && exec 3<>"$f" && rm "$f"
@@ -27,9 +27,10 @@ while :; do read -r _ <&3; done
 
 @frozen
 class Image:
-    """``entrypoint`` is replaced by a container's command, ``arguments`` by its args.
+    """The program that an image runs, with its default arguments and environment.
 
-    ``directories`` of this machine are there read-only, by their paths in the container.
+    A container's ``command`` overrides ``entrypoint``, and its ``args`` override ``arguments``.
+    ``directories`` maps container paths to host directories, which are mounted read-only.
     """
 
     entrypoint: tuple[str, ...] = ()
@@ -49,12 +50,12 @@ BUILTIN_IMAGES: Mapping[str, Image] = {
 
 @frozen
 class Catalogue:
-    """Images by name; ``name:tag`` goes before ``name``."""
+    """Images by name; an entry for ``name:tag`` takes precedence over one for ``name``."""
 
     images: Mapping[str, Image] = field(factory=lambda: dict(BUILTIN_IMAGES))
 
     def with_images(self, images: Mapping[str, Image | tuple[str, ...]]) -> "Catalogue":
-        """Add images; a bare tuple is an entry point."""
+        """Return a catalogue with these images added; a plain tuple is used as the entry point."""
         added = {
             name: image if isinstance(image, Image) else Image(tuple(image))
             for name, image in images.items()
@@ -72,7 +73,7 @@ class Catalogue:
 
 
 def split_name(name: str) -> tuple[str, str]:
-    """``registry:5000/a/b:1.2`` is ``("registry:5000/a/b", "1.2")``; no tag is ``latest``."""
+    """Split an image reference into its name and its tag or digest (default ``latest``)."""
     name, _, digest = name.partition("@")
     path, slash, last = name.rpartition("/")
     bare, _, tag = last.partition(":")
@@ -80,7 +81,7 @@ def split_name(name: str) -> tuple[str, str]:
 
 
 def full_name(name: str) -> str:
-    """``nginx`` is ``docker.io/library/nginx:latest``; a digest goes before a tag."""
+    """Expand ``nginx`` to ``docker.io/library/nginx:latest``; a digest overrides a tag."""
     bare, tag = split_name(name)
     host, slash, path = bare.partition("/")
     if not slash or not ("." in host or ":" in host or host == "localhost"):

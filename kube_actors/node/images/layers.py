@@ -1,10 +1,10 @@
 """Safe unpacking and merging of untrusted OCI image layers.
 
-Unpacked, it is its files by number and a list of its entries. An image's root is made of hard links
-to these, so images that have a layer in common have its bytes once.
+An unpacked layer is a directory of numbered files plus a list of its tar entries. An image's root
+consists of hard links to these files, so a layer shared by several images is stored once.
 
-Links are followed as the container would follow them, with the image's root as the root; devices
-are left out. See the OCI Image Format Specification, "Image Layer Filesystem Changeset".
+Symbolic links are resolved as in the container, relative to the image's root; device nodes are
+skipped. See the OCI Image Format Specification, "Image Layer Filesystem Changeset".
 """
 
 import json
@@ -29,7 +29,7 @@ _CAPABILITIES = "security.capability"
 _TOO_MUCH = "it unpacks to more than an image may"
 _FIELDS_MAX = 1000
 _STEPS_MAX = 256
-"""Names in the targets of all links on one way."""
+"""The maximum total of path components in the link targets followed to resolve one path."""
 
 
 class BadImage(ValueError):
@@ -45,7 +45,7 @@ class Allowance:
 
 
 class _Reading:
-    """An archive up to ``end``: the library reads headers and maps of holes whole, however long."""
+    """A reader that fails past ``end``: tarfile reads headers and sparse maps without a limit."""
 
     def __init__(self, archived: IO[bytes]) -> None:
         self._archived, self.end = archived, float(_HEADER_BYTES_MAX)
@@ -57,7 +57,7 @@ class _Reading:
 
 
 def _members(archived: IO[bytes]) -> Generator[tuple[tarfile.TarInfo, Any], None, None]:
-    """Give each entry with its content; the library would remember them all."""
+    """Yield each tar entry with its content, without letting tarfile cache the entries."""
     if not archived.read(1):
         return
     archived.seek(0)
@@ -73,10 +73,10 @@ def _members(archived: IO[bytes]) -> Generator[tuple[tarfile.TarInfo, Any], None
 
 
 def within(root: Path, path: str) -> Path:
-    """Return where a path leads for one whose root is ``root``.
+    """Resolve a path, following symbolic links as if ``root`` were the file system root.
 
-    Raises BadImage for a circle, and for links of more than ``_STEPS_MAX`` names together: each of
-    a million small entries could have them followed anew.
+    Raises BadImage for a link loop, or if the link targets total more than ``_STEPS_MAX``
+    components: each of a million small entries could force them to be resolved again.
     """
     here, todo, links, steps = root, path.split("/"), 0, 0
     while todo:
@@ -101,7 +101,7 @@ def unpack(archived: IO[bytes], layer: Path, left: Allowance) -> None:
         (layer / _ENTRIES).open("w", encoding="ascii") as entries,
     ):
         for number, (member, content) in enumerate(members):
-            # One long header may count for every entry behind it.
+            # Count the metadata too: one long global header can apply to every later entry.
             said = json.dumps([member.type[0], *(getattr(member, name) for name in _KEPT)])
             left.bytes -= abs(member.size) + len(said)
             if left.bytes < 0 or number >= left.files or len(said) > _ENTRY_BYTES_MAX:
@@ -114,13 +114,13 @@ def unpack(archived: IO[bytes], layer: Path, left: Allowance) -> None:
 
 
 def lay(layer: Path, root: Path, left: Allowance) -> None:
-    """Put what was unpacked in its places. Raises BadImage and OSError."""
-    # By their hashes: a million long paths would be gigabytes.
+    """Apply an unpacked layer to the image's root directory. Raises BadImage and OSError."""
+    # Store hashes only: a million long paths would take gigabytes.
     laid: set[int] = set()
     with (layer / _ENTRIES).open(encoding="ascii") as entries:
         for number, member in enumerate(map(_member, entries)):
             place = _place(root, member.name)
-            # One name may stand for two thousand directories.
+            # One entry can imply two thousand parent directories, so count them too.
             missing = list(takewhile(lambda each: not each.exists(), place.parents))
             left.files -= 1 + len(missing)
             if left.files < 0:
@@ -197,13 +197,13 @@ def _put(content: Path, member: tarfile.TarInfo, place: Path, root: Path) -> Non
 
 
 def _describe(member: tarfile.TarInfo, place: Path) -> None:
-    # Without root all belongs to one user, who must be able to lay the next layer.
+    # Without root, one user owns all files and must be able to apply the next layer.
     with suppress(OSError):
         os.chown(place, member.uid, member.gid, follow_symlinks=False)
     if not member.issym():
         place.chmod(member.mode & 0o7777 | 0o700 * member.isdir())
         os.utime(place, (member.mtime, member.mtime))
         if said := member.pax_headers.get(f"SCHILY.xattr.{_CAPABILITIES}"):
-            # It takes root; without, a container is root itself.
+            # This needs root; if we are not root, the container runs as root anyway.
             with suppress(OSError):
                 os.setxattr(place, _CAPABILITIES, said.encode("utf-8", "surrogateescape"))

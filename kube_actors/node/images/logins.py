@@ -21,7 +21,7 @@ _DATA_KEYS = {
     "kubernetes.io/dockercfg": (".dockercfg",),
     None: (_CONFIG_JSON, ".dockercfg"),
 }
-"""Where a Secret of each type has its credentials; a Secret of any other type has none."""
+"""The data keys that hold registry credentials, by Secret type; other types have none."""
 _MALFORMED = (ValueError, KeyError, TypeError, AttributeError)
 
 
@@ -54,7 +54,7 @@ def _folded(members: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _key(url: str) -> str:
-    """Reduce a server URL to ``host[/path]``; a leading /v1/ or /v2/ is no part of the path."""
+    """Reduce a server URL to ``host[/path]``, dropping a leading /v1/ or /v2/ from the path."""
     host, _, path = url.removeprefix("https://").removeprefix("http://").partition("/")
     path = path[3:] if path.startswith(("v1/", "v2/")) else path
     return host.rpartition("@")[2] + (f"/{path}" if path else "")

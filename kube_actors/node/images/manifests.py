@@ -18,7 +18,7 @@ from kube_actors.node.images.platforms import ARCHITECTURE, rank
 from kube_actors.node.images.store import ImageStore, refusing, sha256_digest
 
 Fetch = Callable[[str, str], AbstractContextManager[IO[bytes]]]
-"""Opens one of the ``manifests`` or ``blobs`` by its digest or tag."""
+"""A function that opens a manifest or blob, given ``manifests`` or ``blobs`` and a reference."""
 MEDIA_TYPES = (
     "application/vnd.oci.image.index.v1+json",
     "application/vnd.oci.image.manifest.v1+json",
@@ -33,7 +33,7 @@ _CONFIG_TYPES = (
 _LAYER_TYPES = ("application/vnd.oci.image.layer.", "application/vnd.docker.image.rootfs.")
 _DOCUMENT_BYTES_MAX = 4 << 20
 _MANIFESTS_MAX = 32
-"""How many manifests and nested indexes are read in search of one image."""
+"""The maximum number of manifests and nested indexes read to find one image."""
 _NAMED_BY = ("io.containerd.image.name", "org.opencontainers.image.ref.name")
 _Json = Mapping[str, Any]
 
@@ -41,7 +41,7 @@ _Json = Mapping[str, Any]
 def take(
     store: ImageStore, names: Sequence[str], reference: str, fetch: Fetch, *, pulled: bool = False
 ) -> None:
-    """Store the image for this machine that a tag or digest leads to."""
+    """Resolve a tag or digest to the image for this machine's platform, and store it."""
     document = _document(fetch, "manifests", reference)
     manifest = orjson.loads(document)
     if "manifests" in manifest:
@@ -100,9 +100,9 @@ def _layers(manifest: _Json) -> Iterator[_Json]:
 
 
 def load(store: ImageStore, path: Path, name: str = "") -> list[str]:
-    """Store what an OCI layout has, an archive of one, or one of ``docker save``; return the names.
+    """Load images from an OCI layout (directory or tar) or a ``docker save`` archive.
 
-    ``name`` is in place of those that it brings. Raises BadImage.
+    Returns their names; ``name`` overrides the names in the file. Raises BadImage.
     """
     with refusing(), ExitStack() as stack:
         archive = None if path.is_dir() else stack.enter_context(tarfile.open(path))
@@ -123,12 +123,12 @@ def load(store: ImageStore, path: Path, name: str = "") -> list[str]:
             return loaded
         by_name: dict[str, list[_Json]] = {}
         for each in orjson.loads(_document(part, "", "index.json"))["manifests"]:
-            # A bare tag names nothing outside of its layout.
+            # Ignore a bare tag: it has no meaning outside its layout.
             said = [n for n in map(each.get("annotations", {}).get, _NAMED_BY) if n and ":" in n]
             if (each.get("platform") or {}).get("os") != "unknown":  # Not an attestation.
                 by_name.setdefault(_names([name] if name else said[:1])[0], []).append(each)
         for found, entries in by_name.items():
-            # Entries of one name are its platforms, or else its versions with the newest last.
+            # Entries with the same name are either platforms, or versions with the newest last.
             suitable = _candidates(entries[::-1]) if len(entries) > 1 else entries
             if not suitable:
                 raise BadImage(f"{found} has nothing for linux/{ARCHITECTURE}")

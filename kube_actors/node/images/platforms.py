@@ -31,7 +31,7 @@ ARCHITECTURE = _normalized(platform.machine())[0]
 
 
 def rank(offered: Mapping[str, Any], machine: str = platform.machine()) -> int | None:
-    """Return 0 for the machine's own platform, more for one it also runs, None for any other.
+    """Rank a platform: 0 if native, higher if merely compatible, None if the machine cannot run it.
 
     ``offered`` is the ``platform`` of a descriptor, or an image configuration. Variants above the
     baseline, such as amd64/v3, are never chosen: the CPU may lack their instructions.

@@ -25,10 +25,10 @@ from kube_actors.node.images.transport import Transport, Unreachable, basic, is_
 _ACCEPT = ", ".join((*MEDIA_TYPES, "*/*"))
 _REDIRECTS, _REDIRECTS_MAX = (301, 302, 303, 307, 308), 10
 _RETRIES = {408: 4, 429: 4, 500: 1, 503: 1, 504: 1}
-"""How often a request is repeated, by the status of its response."""
+"""The number of retries for a request, by HTTP response status."""
 _RETRY_PAUSE_S = 0.05
 _RESUMES_MAX = 3
-"""How often in a row a download may break without progress."""
+"""The maximum number of consecutive attempts to resume a download without progress."""
 _TOKEN_BYTES_MAX, _ERROR_BYTES_MAX = 1 << 20, 1 << 16
 _Origin = tuple[str, str | None, int]
 
@@ -75,7 +75,7 @@ def _rejection(server: str, response: HTTPResponse) -> _Rejected:
 
 
 class _Repository:
-    """One repository of a registry, as seen with one login."""
+    """A client for one registry repository, using one set of credentials."""
 
     def __init__(
         self, transport: Transport, image: str, login: str, given_up: threading.Event
@@ -90,14 +90,14 @@ class _Repository:
         self._authorizations: dict[_Origin, str] = {}
 
     def digest_of(self, reference: str) -> str:
-        """Return the digest that a tag has now; "" if only a GET can tell, or can tell why not."""
+        """Look up a tag's digest with HEAD; return "" if that fails, so the caller uses GET."""
         with suppress(_Rejected), self._request("HEAD", "manifests", reference) as response:
             pinned = reference if ":" in reference else ""
             return pinned or response.headers.get("docker-content-digest", "")
         return ""
 
     def fetch(self, kind: str, reference: str) -> Any:
-        """Open one of the ``manifests`` or ``blobs``."""
+        """Open a manifest or a blob; ``kind`` is ``manifests`` or ``blobs``."""
         if kind == "manifests":
             return self._request("GET", kind, reference)
         return io.BufferedReader(_Download(self, reference))
@@ -109,7 +109,7 @@ class _Repository:
         )
 
     def check_wanted(self) -> None:
-        """Raise BadImage if the pull was given up."""
+        """Raise BadImage if the pull was cancelled."""
         if self._given_up.is_set():
             raise BadImage("nobody waits for it any more")
 
@@ -145,14 +145,14 @@ class _Repository:
                 raise _rejection(
                     self._name if own else f"{url.hostname} for {self._name}", response
                 )
-            # Blobs are verified by their digests; what a tag means rests on TLS alone.
+            # Blobs are verified by digest, but only TLS protects the resolution of a tag.
             if kind == "manifests" and (url.scheme, following.scheme) == ("https", "http"):
                 raise BadImage(f"{self._name} redirects to {following.hostname} without TLS")
             url = following
         raise BadImage(f"{self._name}: stopped after {_REDIRECTS_MAX} redirects")
 
     def _authorized(self, method: str, url: SplitResult, headers: dict[str, str]) -> HTTPResponse:
-        """Send one hop, answering its challenge once: for the first token, or an expired one."""
+        """Send one request; on a 401 challenge, get new authorization and retry once."""
         origin = _origin(url)
         if known := self._authorizations.get(origin):
             if not url.path.startswith("/v2/"):

@@ -1,8 +1,8 @@
 """Local image store with garbage collection, shared by all clusters on the machine.
 
-``images/ID`` is whole from the moment it is there; ``names/NAME`` is a link to one. Who uses one
-holds a lock on it, and one that has neither a name nor a user is collected. Those that can be
-pulled again make room for the next when the disk is nearly full, by a kubelet's default thresholds.
+``images/ID`` is created atomically; ``names/NAME`` is a symbolic link to it. An image is locked
+while in use, and is garbage-collected once it is neither named nor in use. When the disk is nearly
+full (the kubelet's default thresholds), unused pulled images are deleted before the next pull.
 """
 
 import errno
@@ -40,11 +40,11 @@ _PIECE, _BLOCK_BYTES = 1 << 20, 4096
 _LINKS_MAX = 16_000
 _FULL, _ROOMY, _YOUNG_S = 0.85, 0.80, 120.0
 _PULLED = "pulled"
-"""An empty file of an image that was never loaded; it was changed when that was used last."""
+"""Marker file of an image that was only pulled, never loaded; its mtime is the last use."""
 _MANIFESTS = "manifests"
-"""A directory of an image: an empty file for each digest of a manifest that has led to it."""
+"""An image's subdirectory with one empty file per manifest digest that resolved to it."""
 _RTMIN, _RTMAX = 34, 64
-# A frame, or one that is to be skipped (RFC 8878); a peek may give less than all of it.
+# Magic numbers of zstd frames and skippable frames (RFC 8878); peek may return only a prefix.
 _ZSTD = (b"\x28\xb5\x2f\xfd", *(b"%c\x2a\x4d\x18" % first for first in range(0x50, 0x60)))
 
 
@@ -69,7 +69,7 @@ def _program(config: bytes) -> tuple[Image, str]:
 
 
 def _stop_signal(text: str) -> int:
-    """Read ``SIGQUIT``, ``quit``, ``3`` or ``SIGRTMIN+3``; anything else is SIGTERM."""
+    """Parse ``SIGQUIT``, ``quit``, ``3`` or ``SIGRTMIN+3``; default to SIGTERM."""
     name = text.upper().removeprefix("SIG")
     if found := re.fullmatch(r"([0-9]{1,2})|RTMIN(\+[0-9]{1,2})?|RTMAX(-[0-9]{1,2})?", name):
         base = {"RTMIN": _RTMIN, "RTMAX": _RTMAX}.get(name[:5], 0)
@@ -106,7 +106,7 @@ class StoredImage:
             raise
 
     def user(self, uid: int | None, gid: int | None) -> tuple[int, int, list[int]]:
-        """Return user, group and further groups, the image's for None. Raises BadImage."""
+        """Return UID, GID and supplementary groups, by default the image's. Raises BadImage."""
         name, _, group = (self._user if uid is None else str(uid)).partition(":")
         user = next((e for e in self._table("passwd") if name in (e[0], e[2])), ["", "", name, "0"])
         groups = self._table("group")
@@ -118,11 +118,11 @@ class StoredImage:
             raise BadImage(f"the image has no user {self._user!r} in /etc/passwd") from None
 
     def find(self, path: str) -> Path:
-        """Return where a path of the image lies; no link leads out of it. Raises BadImage."""
+        """Resolve a path in the image to a host path inside its root. Raises BadImage."""
         return within(self.root, path)
 
     def close(self) -> None:
-        """Let it be collected."""
+        """Release the image's lock, so that it can be garbage-collected."""
         with suppress(OSError):
             os.utime(self.root.with_name(_PULLED))
         self._held.close()
@@ -152,9 +152,9 @@ class ImageStore:
         return {unquote(each.name): f"sha256:{each.resolve().name}" for each in links}
 
     def held(self) -> list[HeldImage]:
-        """Return the images that have names, as large as their layers are when unpacked.
+        """Return the named images, each with the size of its unpacked layers.
 
-        Raises OSError if one is removed meanwhile.
+        Raises OSError if one is removed concurrently.
         """
         called: dict[str, list[str]] = {}
         for name, image in self.names().items():
@@ -167,7 +167,7 @@ class ImageStore:
         return sum(each.stat().st_size for each in place.glob("layers/*/*"))
 
     def open(self, name: str) -> StoredImage | None:
-        """Return what a name means now; the caller closes it."""
+        """Open the image with this name, or return None; the caller closes it."""
         with suppress(OSError):
             return StoredImage(self._link(name).resolve())
         return None
@@ -188,9 +188,9 @@ class ImageStore:
         pulled: bool = False,
         manifest_digest: str = "",
     ) -> None:
-        """Give an image names; only layers that no image has are read. Raises BadImage."""
+        """Store an image under ``names``, reading only layers not yet stored. Raises BadImage."""
         place = self.directory / "images" / hashlib.sha256(config).hexdigest()
-        # Nodes that want the same image fetch it once; a slow one keeps next to no other waiting.
+        # Lock by ID prefix: nodes fetch an image once, and a slow pull rarely blocks others.
         with refusing(), self._alone(place.name[:2]) as own, ExitStack() as held:
             try:
                 held.callback(StoredImage(place).close)
@@ -213,12 +213,12 @@ class ImageStore:
                     (own / "link").replace(self._link(name))
 
     def remove(self, name: str) -> None:
-        """Take a name away. Raises OSError."""
+        """Remove an image name (untag). Raises OSError."""
         with self._changing():
             self._link(name).unlink()
 
     def collect(self) -> None:
-        """Remove the images that have neither a name nor a user. Raises OSError."""
+        """Remove the images that are neither named nor in use. Raises OSError."""
         if self._nameless():
             with self._alone("names") as scratch:
                 self._collect(scratch)
@@ -232,7 +232,7 @@ class ImageStore:
                 if now - used_at < _YOUNG_S or _used_share(scratch) <= _ROOMY:
                     break
                 with suppress(OSError), _unused(place):
-                    # Its names first: after a crash between the two it is collected.
+                    # Remove its names first, so it is still collected after a crash here.
                     for name, image in self.names().items():
                         if image == f"sha256:{place.name}":
                             self._link(name).unlink()
@@ -251,7 +251,7 @@ class ImageStore:
 
     @contextmanager
     def _alone(self, name: str) -> Iterator[Path]:
-        """Give an empty directory to one of the machine's processes at a time."""
+        """Take the machine-wide lock ``name`` and yield an empty scratch directory."""
         scratch = self.directory / "scratch" / name
         for each in ("images", "names", "scratch"):
             make_private_directory(self.directory / each)
@@ -276,7 +276,7 @@ class ImageStore:
 
 @contextmanager
 def _unused(place: Path) -> Iterator[None]:
-    """Keep users from an image; raises OSError if it has one."""
+    """Lock an image exclusively; raises OSError if it is in use."""
     with (place / "config.json").open() as held:
         fcntl.flock(held, fcntl.LOCK_EX | fcntl.LOCK_NB)
         yield
@@ -300,7 +300,7 @@ def _build(config: bytes, layers: Sequence[Layer], place: Path, images: Path) ->
     for layer, digest in zip(layers, digests, strict=True):
         unpacked = place / "layers" / sha256_digest(digest).removeprefix("sha256:")
         if not unpacked.exists() and not _borrowed(images, unpacked):
-            # Nothing is unpacked before it is known to be what the configuration names.
+            # Verify the layer's digest against the configuration before unpacking it.
             with (
                 layer() as packed,
                 _inflating(packed) as source,
@@ -316,14 +316,14 @@ def _build(config: bytes, layers: Sequence[Layer], place: Path, images: Path) ->
 
 
 def sha256_digest(text: str) -> str:
-    """Return it if it is one; raises BadImage."""
+    """Return ``text`` if it is a valid SHA-256 digest; otherwise raise BadImage."""
     if not re.fullmatch("sha256:[0-9a-f]{64}", text):
         raise BadImage(f"{text[:80]!r} is no digest of SHA-256")
     return text
 
 
 def _borrowed(images: Path, layer: Path) -> bool:
-    """Link the files of a layer if another image has it; that one is not collected meanwhile."""
+    """Hard-link a layer's files from another image that has it; return whether that succeeded."""
     for found in images.glob(f"*/layers/{layer.name}"):
         with suppress(OSError), closing(StoredImage(found.parents[1])):
             shutil.copytree(found, layer, copy_function=_link)
@@ -333,7 +333,7 @@ def _borrowed(images: Path, layer: Path) -> bool:
 
 
 def _link(source: str, target: str) -> None:
-    """An image can use up a file's links; then the next one unpacks its own."""
+    """Hard-link a file; raise OSError if it has too many links, so the layer is unpacked again."""
     if os.stat(source).st_nlink > _LINKS_MAX:
         raise OSError(errno.EMLINK, source)
     os.link(source, target)

@@ -18,7 +18,7 @@ _SILENCE_S = 30.0
 
 
 class Unreachable(BadImage):
-    """No HTTP response came; ``__cause__`` says why."""
+    """No HTTP response was received; ``__cause__`` holds the reason."""
 
 
 def is_loopback(url: SplitResult) -> bool:
@@ -35,7 +35,7 @@ def basic(login: str) -> str:
 
 
 class Transport:
-    """Sends each request on a connection of its own, which ends with the response."""
+    """An HTTP client that opens a new connection for each request."""
 
     @cached_property
     def _verifying(self) -> ssl.SSLContext:
@@ -44,7 +44,7 @@ class Transport:
     def send(
         self, method: str, url: SplitResult, headers: Mapping[str, str], body: bytes | None = None
     ) -> HTTPResponse:
-        """Return the response, whatever its status; the caller closes it. Raises BadImage."""
+        """Send a request and return its response, for the caller to close. Raises BadImage."""
         if url.scheme not in ("http", "https") or not url.hostname:
             raise BadImage(f"{url.scheme}://{url.hostname or ''} is not an HTTP or HTTPS URL")
         host, proxy = _address(url), _proxy_for(url)
@@ -74,7 +74,7 @@ class Transport:
             return HTTPConnection(address, timeout=_SILENCE_S)
         if not is_loopback(url):
             return HTTPSConnection(address, timeout=_SILENCE_S, context=self._verifying)
-        # As containerd does: a registry on this machine may as well use no TLS at all.
+        # Skip verification, as containerd does: a loopback registry may even use plain HTTP.
         unverified = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         unverified.check_hostname, unverified.verify_mode = False, ssl.CERT_NONE
         return HTTPSConnection(address, timeout=_SILENCE_S, context=unverified)

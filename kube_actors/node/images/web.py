@@ -1,10 +1,10 @@
 """The program behind the image ``kube-actors/web``: a small real HTTP/1.1 server.
 
-It says who answers, ``{"pod", "version", "message", "node", "pid", "path"}``, so that load
+Responses identify the pod, ``{"pod", "version", "message", "node", "pid", "path"}``, so that load
 balancing and rollouts can be seen from outside. It is run as a script by ``python -I -S`` and
-imports almost nothing, because it starts once per pod. On SIGTERM it reports unready, goes on
-serving for ``LAMEDUCK_S`` seconds (1), finishes what is in flight and exits 0: also for who has
-connected and not asked yet, for a while. ``/sleep/<ms>`` answers late.
+imports almost nothing, because it starts once per pod. On SIGTERM it reports unready, keeps serving
+for ``LAMEDUCK_S`` seconds (1), finishes in-flight requests and exits 0. It also waits briefly for
+connected clients that have not sent a request yet. ``/sleep/<ms>`` responds after a delay.
 
 Environment: ``POD_IP``, ``PORT`` (8080), ``VERSION``, ``MESSAGE`` or ``MESSAGE_FILE`` (read again
 for every request; default ``etc/web/message`` below ``KUBE_ACTORS_ROOT``), ``LAMEDUCK_S``.
@@ -45,7 +45,7 @@ def message() -> str:
 
 
 class Connection:
-    """One client: bytes not yet parsed, bytes not yet sent, and what it waits for."""
+    """A client connection: unparsed input, unsent output, and any delayed response."""
 
     __slots__ = (
         *("answer_at", "answer_path", "asked", "close"),
@@ -80,7 +80,7 @@ class Server:
         self.terminated_at = 0.0
 
     def run(self) -> None:
-        """Serve until SIGTERM or SIGINT and the lame-duck time are over."""
+        """Serve until the lame-duck period after SIGTERM or SIGINT has ended."""
         woken, waker = socket.socketpair()
         for end in (woken, waker):
             end.setblocking(False)
@@ -99,11 +99,11 @@ class Server:
             self.answer_due()
 
     def terminate(self, _number: int, _frame: object) -> None:
-        """Note the first SIGTERM or SIGINT, from which the lame-duck time counts."""
+        """Start the lame-duck period on the first SIGTERM or SIGINT."""
         self.terminated_at = self.terminated_at or time.monotonic()
 
     def timeout_ms(self) -> float | None:
-        """Return how long to poll until something is due; None with no client and no end near."""
+        """Return the poll timeout; None if there are no clients and no shutdown has begun."""
         due = [c.answer_at for c in self.connections.values() if c.answer_at]
         if self.terminated_at:
             due.append(time.monotonic() + 0.05)
@@ -112,7 +112,7 @@ class Server:
         return max(0.0, (min(due) - time.monotonic()) * 1000) if due else None
 
     def is_done(self) -> bool:
-        """Stop accepting after the lame-duck time, end once nothing is in flight."""
+        """Close the listener after the lame-duck period; return True once requests are drained."""
         now = time.monotonic()
         if not self.terminated_at or now < self.terminated_at + self.lameduck_s:
             return False
@@ -130,7 +130,7 @@ class Server:
         return not busy or now > ended_s + DRAIN_S_MAX
 
     def accept(self) -> None:
-        """Take in all that have connected; beyond ``CONNECTIONS_MAX`` they are closed at once."""
+        """Accept all pending connections; close those beyond ``CONNECTIONS_MAX`` at once."""
         while self.listener is not None:
             try:
                 sock, _ = self.listener.accept()
@@ -145,14 +145,14 @@ class Server:
             self.poller.register(sock, select.POLLIN)
 
     def drop(self, connection: Connection) -> None:
-        """Close a connection, whatever is still pending for it."""
+        """Close a connection, discarding any unsent data."""
         number = connection.sock.fileno()
         self.poller.unregister(number)
         del self.connections[number]
         connection.sock.close()
 
     def serve(self, number: int, event: int) -> None:
-        """Read what came on a connection and go on with it; one that ended or broke is dropped."""
+        """Handle a poll event on a connection; drop the connection on EOF or error."""
         connection = self.connections.get(number)
         if connection is None:
             return
@@ -171,7 +171,7 @@ class Server:
             self.drop(connection)
 
     def advance(self, connection: Connection) -> None:
-        """Parse what came, send what is pending."""
+        """Parse the received requests and send pending responses."""
         while not connection.answer_at and not connection.close and self.parse(connection):
             pass
         while connection.pending:
@@ -187,7 +187,7 @@ class Server:
             self.poller.modify(connection.sock, select.POLLIN)
 
     def parse(self, connection: Connection) -> bool:
-        """Take one request off the front; False when it is not complete."""
+        """Handle the next buffered request; return False if it is incomplete, bad or delayed."""
         head, found, rest = connection.received.partition(b"\r\n\r\n")
         if not found:
             if len(head) > HEAD_BYTES_MAX:
@@ -219,7 +219,7 @@ class Server:
         return True
 
     def answer_due(self) -> None:
-        """Answer the late requests whose time has come, and drop idle connections."""
+        """Send the delayed responses that are due, and drop idle connections."""
         now = time.monotonic()
         for connection in list(self.connections.values()):
             if connection.answer_at and connection.answer_at <= now:
@@ -233,7 +233,7 @@ class Server:
                 self.drop(connection)
 
     def answer(self, connection: Connection, path: str, head_only: bool = False) -> None:
-        """Answer one path: health and readiness by their name, anything else with who answers."""
+        """Respond with health for /healthz and /readyz, and with the pod's identity otherwise."""
         status = "200 OK"
         if path in ("/healthz", "/readyz"):
             if path == "/readyz" and self.terminated_at:
@@ -260,7 +260,7 @@ class Server:
         close: bool,
         head_only: bool = False,
     ) -> None:
-        """Queue a response; it closes the connection on request and once the server is ending."""
+        """Queue a response; the connection closes after it if ``close`` is set or on shutdown."""
         connection.close = close or bool(self.terminated_at)
         data = body.encode() + b"\n"
         ending = "Connection: close\r\n" if connection.close else ""
@@ -272,7 +272,7 @@ class Server:
 
 
 def main() -> None:
-    """Serve as the environment says until the end, and say on stdout when it begins and ends."""
+    """Run the server as configured by the environment, logging start and exit to stdout."""
     address = os.environ.get("POD_IP", "127.0.0.1")
     port = int(os.environ.get("PORT", "8080"))
     version = os.environ.get("VERSION", "")

@@ -1,9 +1,9 @@
 """Computes a pod's next actions from desired and observed state (the kubelet's SyncPod).
 
-``decide`` is level-triggered: given the same pod and the same observation it answers the same, so a
-kubelet that died halfway simply asks again. Containers start in their order (init containers one
-after another, sidecars before the rest); a pod that is deleted, failed, past its deadline or
-unknown to the API is brought to an end with its grace period and then finished.
+``decide`` is level-triggered: the same pod and observation give the same plan, so a kubelet that
+crashed halfway simply calls it again. Containers start in order (init containers one at a time,
+sidecars before the rest). A pod that is deleted, failed, past its deadline or gone from the API is
+terminated within its grace period and then cleaned up.
 """
 
 from collections.abc import Container, Iterator
@@ -26,7 +26,7 @@ from kube_actors.node.timestamps import parse_timestamp
 
 DEFAULT_GRACE_S = 30.0
 GRACE_S_MIN = 2.0
-"""What Kubernetes leaves a container after its stop signal, whatever the grace period is."""
+"""The minimum time a container gets after its stop signal, regardless of the grace period."""
 POD_GRACE_S_MIN = 1.0
 """A pod's grace period is at least this, so even a forced deletion starts preStop hooks."""
 POST_START_FAILED = "FailedPostStartHook"
@@ -36,12 +36,12 @@ _UNPROBED = ProbeView(False, False)
 
 @frozen
 class RunSandbox:
-    """Give the pod its address, directory, volumes and sandbox."""
+    """Action: set up the pod's IP address, directory, volumes and sandbox."""
 
 
 @frozen
 class Pull:
-    """Begin to pull an image for the container called ``name``."""
+    """Action: start pulling an image for the container called ``name``."""
 
     name: str
     image: ImageSpec
@@ -49,7 +49,9 @@ class Pull:
 
 @frozen
 class Start:
-    """Create and start the container's ``attempt`` (0 is the first), in the pod's ``round``."""
+    """Action: create and start a container; ``attempt`` is 0 at first, ``round`` as in
+    ``Origin``.
+    """
 
     name: str
     attempt: int
@@ -58,10 +60,10 @@ class Start:
 
 @frozen
 class Stop:
-    """Begin to end a run within ``grace_s``, or shorten its time; ``why`` if its pod goes on.
+    """Action: start stopping a container within ``grace_s``, or shorten its grace period.
 
-    Its preStop hook starts now. If it has one, or ``waits`` for other containers, the stop signal
-    is left to a later ``Signal``.
+    ``why`` is the reason, if the pod keeps running. The preStop hook starts now. If there is one,
+    or the container ``waits`` for others, the stop signal is left to a later ``Signal``.
     """
 
     name: str
@@ -73,7 +75,7 @@ class Stop:
 
 @frozen
 class Signal:
-    """Send the stop signal that ``Stop`` held back, and kill the run after ``grace_s``."""
+    """Action: send the stop signal that ``Stop`` deferred; kill the container after ``grace_s``."""
 
     container_id: str
     grace_s: float
@@ -81,17 +83,17 @@ class Signal:
 
 @frozen
 class StopSandbox:
-    """Nothing runs and nothing will: the address may go to another pod."""
+    """Action: stop the sandbox of a finished pod, which frees its IP address."""
 
 
 @frozen
 class Reclaim:
-    """The API knows that the pod was evicted: its files go, though its object stays."""
+    """Action: delete an evicted pod's files once its status is reported; the Pod object stays."""
 
 
 @frozen
 class Finish:
-    """All is ended: report it, delete the pod from the API (grace 0) and forget it."""
+    """Action: report a terminated pod's status, delete it from the API (grace 0) and forget it."""
 
 
 Action = RunSandbox | Pull | Start | Stop | Signal | StopSandbox | Reclaim | Finish
@@ -99,7 +101,7 @@ Action = RunSandbox | Pull | Start | Stop | Signal | StopSandbox | Reclaim | Fin
 
 @readonly
 class Plan:
-    """``wake_at``: when to decide again though nothing happened (unix seconds, inf: never)."""
+    """A pod's next actions, and ``wake_at``: when to sync it again (unix seconds, inf: never)."""
 
     actions: tuple[Action, ...] = ()
     wake_at: float = float("inf")
@@ -115,7 +117,7 @@ def deadline_at(pod: Object, observed: Observed) -> float:
 
 
 def grace_period_s(pod: Object, observed: Observed) -> float:
-    """The time a container has between being asked to end and being killed."""
+    """Return the time a container has between being asked to stop and being killed."""
     meta = pod["metadata"]
     grace = meta.get("deletionGracePeriodSeconds") if meta.get("deletionTimestamp") else None
     if grace is None:
@@ -125,7 +127,7 @@ def grace_period_s(pod: Object, observed: Observed) -> float:
 
 
 def decide(pod: Object, observed: Observed, patience: BackoffPolicies, now: float) -> Plan:
-    """Return what to do for ``pod`` now. Pure; see the module."""
+    """Compute the next actions for ``pod`` from its observed state, without side effects."""
     containers = assess_all(pod, observed, patience, now)
     if is_ending(pod, containers, observed, now):
         return _end(pod, containers, observed, now)
@@ -160,7 +162,7 @@ def is_ending(pod: Object, containers: Containers, observed: Observed, now: floa
 
 
 def _needs_sandbox(pod: Object, containers: Containers, observed: Observed) -> bool:
-    """In a second one all begins anew, which a pod that never restarts must not."""
+    """Check whether to create a sandbox; a ``restartPolicy: Never`` pod that ran gets no second."""
     if observed.sandbox is None or observed.sandbox.state is not SandboxState.DEAD:
         return observed.sandbox is None
     once = pod["spec"].get("restartPolicy") == "Never" and observed.runs
@@ -168,14 +170,14 @@ def _needs_sandbox(pod: Object, containers: Containers, observed: Observed) -> b
 
 
 def is_over(containers: Containers) -> bool:
-    """Every app container is done for good, or an init container failed for good."""
+    """Check whether all app containers have finished, or an init container failed permanently."""
     return init_failed(containers) or all(
         found.need is Need.DONE for found in containers.of(Role.APP)
     )
 
 
 def init_failed(containers: Containers) -> bool:
-    """An init container failed and is not tried again."""
+    """Check whether an init container failed and will not be restarted."""
     return any(
         found.need is Need.DONE and not found.succeeded for found in containers.of(Role.INIT)
     )
@@ -184,14 +186,14 @@ def init_failed(containers: Containers) -> bool:
 def _advance(
     pod: Object, containers: Containers, observed: Observed, now: float
 ) -> tuple[list[Action], float]:
-    """Start what may start, stop what is to be started anew."""
+    """Return the actions that start due containers and stop those that must restart."""
     outlived = [found for found in containers.every if found.outlived and found.alive]
     if outlived:
         why = "ends with all the others"
         return _stops(outlived, 0.0, observed, now, why=why), float("inf")
     actions: list[Action] = []
     wake_at = float("inf")
-    # A postStart hook holds back the containers behind it: service meshes count on that.
+    # A postStart hook blocks the start of later containers; service meshes rely on that.
     held = bool(observed.hooking)
     for found in (*_in_turn(containers, observed), *containers.of(Role.EPHEMERAL)):
         if found.need is Need.START:
@@ -208,7 +210,7 @@ def _advance(
 
 
 def _in_turn(containers: Containers, observed: Observed) -> Iterator[Assessment]:
-    """Return those whose turn has come: none behind an init container that is not through."""
+    """Yield the containers that may run now: none after an unfinished init container."""
     apps = containers.of(Role.APP)
     begun = any(f.run is not None and not f.outlived and f.name not in observed.stale for f in apps)
     for found in containers.of(Role.INIT, Role.SIDECAR):
@@ -222,7 +224,7 @@ def _in_turn(containers: Containers, observed: Observed) -> Iterator[Assessment]
 
 
 def _condemned(pod: Object, found: Assessment, observed: Observed) -> Stop | None:
-    """Stop a run that fails a probe or its postStart hook, or whose container has changed."""
+    """Return a ``Stop`` if the container failed a probe or postStart hook, or its spec changed."""
     run, failed = found.run, observed.probes.get(found.name, _UNPROBED).failed
     if run is None or run.id in observed.stopping:
         return None
@@ -272,7 +274,7 @@ def _stops(
     why: str = "",
     waiting: Container[str] = (),
 ) -> list[Action]:
-    """Ask each once; ask again only to shorten the time it was given."""
+    """Return a ``Stop`` for each container not yet stopping, or whose deadline moves earlier."""
     return [
         Stop(found.name, found.run.id, grace_s, why, found.name in waiting)
         for found in alive
@@ -283,7 +285,7 @@ def _stops(
 def _signals(
     containers: Containers, observed: Observed, now: float, waiting: Container[str] = ()
 ) -> tuple[tuple[Action, ...], float]:
-    """Return the held-back stop signals that are due, and when the next is due at the latest."""
+    """Return the deferred stop signals that are due, and the deadline of the next one."""
     signals: list[Action] = []
     due_at = float("inf")
     for found in containers.every if observed.unsignalled else ():

@@ -31,7 +31,7 @@ from kube_actors.api.manifest import kept_json
 from kube_actors.api.selectors import allows, required_terms
 from kube_actors.node.lifecycle.observation import Rejection
 
-# Those that Kubernetes calls safe: each is a pod's own, and takes nothing from others.
+# Kubernetes' safe sysctls: each is namespaced per pod and cannot affect other pods.
 _SAFE_SYSCTLS = frozenset(
     (
         "kernel.shm_rmid_forced",
@@ -55,7 +55,7 @@ class NodeInfo:
 
 
 def offer_of(node: Object) -> NodeInfo:
-    """Read a Node; of its taints only those concern a kubelet that end pods."""
+    """Build a ``NodeInfo`` from a Node, keeping only its NoExecute taints."""
     meta, allocatable = node["metadata"], (node.get("status") or {}).get("allocatable")
     taints = tuple(each for each in taints_of(node) if each.effect == "NoExecute")
     labels = shared_labels(meta.get("labels"))
@@ -72,7 +72,7 @@ class PodAllocation:
 
 
 def share_of(spec: Object) -> PodAllocation:
-    """Read what a pod asks for; the pods of one template get the same object."""
+    """Return a pod's requests and host ports; cached, so pods of one template share the result."""
     fields = ("name", "resources", "ports", "restartPolicy")
     asked: Object = {
         key: [{field: each.get(field) for field in fields} for each in spec.get(key) or ()]
@@ -122,7 +122,7 @@ class NodeAllocation:
         self._ports: list[HostPort] = []
 
     def take(self, share: PodAllocation) -> None:
-        """Count a share, whether it fits or not."""
+        """Add a pod's resources and host ports to the totals, without checking that they fit."""
         self._used.update(share.requests)
         self._ports += share.ports
 
@@ -133,7 +133,7 @@ class NodeAllocation:
             self._ports.remove(port)
 
     def missing(self, share: PodAllocation, offer: NodeInfo) -> dict[str, int]:
-        """Return how much more of each resource one more share would need, if any."""
+        """Return the shortfall of each resource if this pod were added to the node."""
         return {
             name: more
             for name, asked in share.requests.items()
@@ -143,7 +143,7 @@ class NodeAllocation:
         }
 
     def lacking(self, share: PodAllocation, offer: NodeInfo) -> Rejection | None:
-        """Return why one more share does not fit; what the node does not know of is not counted."""
+        """Return why a pod does not fit, or None; resources the node does not list are ignored."""
         for name in self.missing(share, offer):
             asked, used, capacity = share.requests[name], self._used[name], offer.allocatable[name]
             numbers = f"requested: {asked}, used: {used}, capacity: {capacity}"
@@ -159,7 +159,7 @@ class NodeAllocation:
     def resize(
         self, held: PodAllocation, wanted: PodAllocation, offer: NodeInfo
     ) -> Rejection | None:
-        """Exchange one share for the other; or say why never (Infeasible) or not now (Deferred)."""
+        """Replace ``held`` with ``wanted``, or return an Infeasible or Deferred rejection."""
         for name, asked in wanted.requests.items():
             if asked > (capacity := offer.allocatable.get(name, asked)):
                 numbers = f"requested: {asked}, capacity: {capacity}"

@@ -34,7 +34,7 @@ class BackoffPolicies:
 
 
 class Need(StrEnum):
-    """What a container needs; DONE is for good, NOTHING means it is created or runs."""
+    """A container's next step; DONE is final, and NOTHING means it is created or running."""
 
     START = "start"
     PULL = "pull"
@@ -45,9 +45,10 @@ class Need(StrEnum):
 
 @readonly
 class Assessment:
-    """``reason``, ``message``, ``until`` explain a WAIT; DONE is an end without a restart.
+    """One container's next step (``need``), with its latest and previous run.
 
-    A run is ``outlived`` when the whole pod begins anew. ``image`` is what to PULL.
+    ``reason``, ``message`` and ``until`` explain a WAIT; ``image`` is the image to PULL.
+    ``outlived`` marks a run from before the latest restart of all the pod's containers.
     """
 
     container: Container
@@ -69,34 +70,34 @@ class Assessment:
 
     @property
     def running(self) -> bool:
-        """Return whether its newest run has been started and has not ended."""
+        """Check whether the container's latest run is running."""
         return self.run is not None and self.run.state is ContainerState.RUNNING
 
     @property
     def alive(self) -> bool:
-        """Return whether its newest run has not ended: one that is only created counts."""
+        """Check whether the container's latest run is created or running."""
         return self.run is not None and self.run.state is not ContainerState.EXITED
 
     @property
     def succeeded(self) -> bool:
-        """Return whether it ended with 0 and will not be started again."""
+        """Check whether the container exited with 0 and will not be restarted."""
         return self.need is Need.DONE and self.run is not None and self.run.exit_code == 0
 
 
 @readonly
 class Containers:
-    """What each container of a pod needs, in the order of the spec; ``round`` as in ``Origin``."""
+    """The assessments of a pod's containers, in spec order; ``round`` is as in ``Origin``."""
 
     every: tuple[Assessment, ...]
     round: int
 
     def of(self, *wanted: Role) -> list[Assessment]:
-        """Return those with one of these roles."""
+        """Return the assessments of the containers that have one of these roles."""
         return [found for found in self.every if found.role in wanted]
 
 
 def images_of(pod: Object, container: Container) -> Iterator[tuple[ImageSpec, str]]:
-    """Return the container's image and those that it mounts, each with its pull policy."""
+    """Yield the container's image and its image volumes, each with its pull policy."""
     own = ImageSpec(container.get("image", ""), bool(container.get("command")))
     yield own, container.get("imagePullPolicy", "")
     for volume in pod["spec"].get("volumes") or ():
@@ -108,7 +109,7 @@ def images_of(pod: Object, container: Container) -> Iterator[tuple[ImageSpec, st
 def assess_all(
     pod: Object, observed: Observed, patience: BackoffPolicies, now: float
 ) -> Containers:
-    """Say what each container needs at ``now`` (unix seconds), not whether its turn has come."""
+    """Determine each container's next step at ``now`` (unix seconds), ignoring start order."""
     every = roles(pod["spec"])
     current = current_round(every, observed)
     return Containers(
@@ -155,7 +156,7 @@ def _assess(
 def _to_start(
     pod: Object, observed: Observed, patience: BackoffPolicies, now: float, found: Assessment
 ) -> Assessment:
-    """The container should run: what stands between it and its start?"""
+    """Check whether a setup error or a missing image blocks a container that is due to start."""
     problem = observed.problems.get(found.name)
     if problem is not None and problem.retry_at > now:
         return _wait(found, problem.reason, problem.message, problem.retry_at)
@@ -184,7 +185,7 @@ def _to_have(
             return _wait(found, "ErrImageNeverPull", message, float("inf"))
         return evolve(found, need=Need.PULL, image=spec)
     if image.state is ImageState.PRESENT:
-        # Pulls are counted from one start to the next; a volume's for the pod's whole life.
+        # The pull backoff entry lasts until the container starts; a volume's, for the pod's life.
         unasked = policy == "Always" and f"image/{name}" not in observed.backoffs
         return evolve(found, need=Need.PULL, image=spec) if unasked else found
     if image.state is ImageState.PULLING:

@@ -23,10 +23,11 @@ def container_status(
     *,
     ending: bool,
 ) -> Entry:
-    """``waiting_reason`` is shown while it has no reason of its own (ContainerCreating …).
+    """Build one container's entry of ``containerStatuses``.
 
-    ``old`` are the entries the API has, by name: where the runtime kept no previous run, the
-    last state reported stays. In a pod that is ``ending`` no container waits for a restart.
+    ``waiting_reason`` is the default reason for a waiting container (ContainerCreating …). ``old``
+    holds the last reported entries by name; their last state is kept if the runtime has no previous
+    run. If the pod is ``ending``, no container is shown as waiting for a restart.
     """
     name, container = found.name, found.container
     reported = old.get(name) or {}
@@ -63,7 +64,7 @@ def container_status(
 
 
 def _declared_user(pod: Object, container: Entry, observed: Observed) -> User | None:
-    """A simulated container has no image to take a user from: only ``runAsUser`` gives it one."""
+    """Return a simulated container's user from ``runAsUser``; it has no image to provide one."""
     if observed.mounts or not (
         container.get("securityContext") or pod["spec"].get("securityContext")
     ):
@@ -96,7 +97,7 @@ def _mounted(mount: Entry, observed: Observed) -> Entry:
 
 
 def is_ready(found: Assessment, observed: Observed) -> bool:
-    """An app or sidecar is ready when its probes say so, an init container once it succeeded."""
+    """Check readiness: by probes for apps and sidecars, by success for init containers."""
     if found.role is Role.INIT:
         return found.succeeded
     if found.role is Role.EPHEMERAL or found.outlived:

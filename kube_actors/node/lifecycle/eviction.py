@@ -35,7 +35,7 @@ def eviction_rank(priority: int, used: int, requested: int | None) -> tuple[bool
 
 
 def exceeded_limit(spec: Object, written: DiskUsage) -> str:
-    """Say which limit of local storage a pod is above; "" for none."""
+    """Return a message naming the ephemeral storage limit that a pod exceeds, or "" if none."""
     for volume in spec.get("volumes") or ():
         name, limit = volume["name"], (volume.get("emptyDir") or {}).get("sizeLimit")
         if 0 < parse_quantity(limit or 0).value() < written.in_volumes.get(name, 0):

@@ -27,12 +27,12 @@ NOT_LOCATED = {
     "reason": "ContainerStatusUnknown",
     "message": "The container could not be located when the pod was terminated",
 }
-"""The ``terminated`` state of a container whose exit nobody saw, or that never started."""
+"""The ``terminated`` state of a container whose exit was not observed, or that never started."""
 
 
 @frozen
 class Problem:
-    """Why a container cannot be created yet, and when it is worth another try."""
+    """The reason a container or sandbox cannot be created yet, and the time to retry."""
 
     reason: str
     message: str
@@ -62,7 +62,7 @@ class Eviction:
 
 @frozen
 class Resize:
-    """A resize in progress: the generation that asked for it, and why it cannot be applied."""
+    """An in-place resize in progress: the pod generation that requested it, and any error."""
 
     generation: int
     error: str = ""
@@ -70,18 +70,21 @@ class Resize:
 
 @readonly
 class Observed:
-    """``runs`` are by container name, oldest first; ``stale`` names those older than the sandbox.
+    """The kubelet's observed state of one pod.
 
-    ``stopping`` maps container ids told to stop to the end of their grace period;
-    ``unsignalled`` maps those that have had no stop signal yet to whether their preStop hook still
-    runs. ``hooking`` are ids of live runs whose postStart hook has not succeeded, ``failed_hooks``
-    the errors of such hooks by id. ``images`` and ``problems`` are by container name,
-    mounted images by ``ImageSpec.volume``;
-    ``backoffs`` by ``restart/<name>`` and ``image/<name>``. ``sandbox_problem``: its address or
-    volumes are missing. ``gone``: no longer in the API. ``unresized``: why it has other resources
-    than its spec says. ``ending_since``: when the first container was stopped for good.
-    ``resize``: new resources are allocated and not yet reported as applied.
-    ``mounts``: volumes are really mounted on this node.
+    - ``runs``: each container's runs, oldest first; ``stale``: containers whose runs predate the
+      sandbox.
+    - ``stopping``: the end of the grace period, by ID of each stopping container.
+    - ``unsignalled``: stopping containers not yet signalled, and whether their preStop hook runs.
+    - ``hooking``: IDs of live containers whose postStart hook has not succeeded.
+    - ``failed_hooks``: postStart errors, by container ID.
+    - ``images``, ``problems``: by container name; image volumes are keyed by ``ImageSpec.volume``.
+    - ``backoffs``: keyed by ``restart/<name>`` and ``image/<name>``.
+    - ``sandbox_problem``: why the pod's IP address or volumes are missing.
+    - ``gone``: the pod is no longer in the API.
+    - ``unresized``: why a resize is pending; ``resize``: one allocated but not yet reported done.
+    - ``ending_since``: when the pod's termination stopped its first container.
+    - ``mounts``: whether this node really mounts volumes.
     """
 
     accepted_at: float
@@ -115,10 +118,11 @@ class Observed:
 
 
 def recover_runs(pod: Object, known: Runs, now: float) -> tuple[Runs, frozenset[str]]:
-    """Add the runs that only the pod's status remembers; also name the containers with no other.
+    """Rebuild from the pod's status the runs that the runtime has lost.
 
-    A run that was under way counts as ended with 137 and reason ContainerStatusUnknown. It stays
-    the previous run of its successor until the status has moved on to that one.
+    Returns all runs, and the names of the containers that have only a rebuilt one. A lost running
+    container counts as exited with 137 and reason ContainerStatusUnknown. It remains the previous
+    run until the status reports its replacement.
     """
     recovered: dict[str, Sequence[ContainerStatus]] = dict(known)
     stale: list[str] = []
