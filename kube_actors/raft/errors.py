@@ -14,7 +14,7 @@ class RaftError(Exception):
 
 
 class DropReason(StrEnum):
-    """Why a proposal, a read or a transfer was refused; nothing was changed by it."""
+    """Reason why a proposal, read or transfer was rejected; nothing was changed."""
 
     NO_LEADER = "no leader is known"
     NOT_LEADER = "this member does not lead and forwarding is off"
@@ -89,7 +89,7 @@ class SessionUnknown(RaftError, LookupError):
 
 
 class AlreadyAnswered(RaftError):
-    """The client said that it needs no answer to this request any more; it was not repeated."""
+    """The client already acknowledged this request's reply; it was not applied again."""
 
     def __init__(self, session: int, sequence: int) -> None:
         super().__init__(f"request {sequence} of session {session} has been answered")
@@ -98,7 +98,7 @@ class AlreadyAnswered(RaftError):
 
 
 class SessionFull(RaftError):
-    """Too many replies wait for the client to say that it has them; nothing was performed."""
+    """The session holds too many unacknowledged replies; the request was not applied."""
 
     def __init__(self, session: int, replies_max: int) -> None:
         super().__init__(f"session {session} holds {replies_max} replies: acknowledge some")

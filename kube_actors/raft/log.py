@@ -54,7 +54,7 @@ class LogStorage(Protocol):
 
 @define
 class Write:
-    """One hand-over to the disk: once durable, the log is durable up to ``last_index``."""
+    """An in-flight disk write; once it completes, the log is durable up to ``last_index``."""
 
     number: int
     last_index: int

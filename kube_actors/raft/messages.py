@@ -42,7 +42,7 @@ class Entry:
 
 @frozen
 class HardState:
-    """What a member must never forget: persisted before anything that depends on it is sent."""
+    """Persistent state, written to disk before any message that depends on it is sent."""
 
     term: int = 0
     vote: int = 0
@@ -51,7 +51,7 @@ class HardState:
 
 @frozen
 class ConfigState:
-    """Who is in the group. ``voters_outgoing`` is not empty only in joint consensus."""
+    """Group membership. ``voters_outgoing`` is non-empty only in joint consensus."""
 
     voters: tuple[int, ...] = ()
     voters_outgoing: tuple[int, ...] = ()

@@ -35,7 +35,7 @@ LEADER = Role.LEADER
 
 @frozen
 class SoftState:
-    """Who leads as far as this member knows (0: nobody) and what it is itself. Not persisted."""
+    """Volatile state: the known leader (0: none) and this member's role."""
 
     leader: int
     role: Role

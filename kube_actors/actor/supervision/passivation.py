@@ -1,4 +1,4 @@
-"""Actor hibernation: an idle actor holds no task. For actors that exist by the thousands.
+"""Actor passivation (hibernation): an idle actor holds no task. For actors by the thousands.
 
 A task waiting in a task group costs 7 kB, a suspended coroutine a few hundred bytes. So when the
 actor function waits here, its coroutine is set aside and its task exits; a new task resumes it when
