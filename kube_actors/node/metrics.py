@@ -22,7 +22,7 @@ MEANINGS = {**_SEEN, **POD_MEANINGS, **REQUEST_MEANINGS}
 def tell_node(
     metrics: Metrics, node: str, runtime: ContainerRuntime, pods: Mapping[str, PodEntry]
 ) -> None:
-    """Put in what runs now; simulated containers use nothing that could be measured."""
+    """Update the node's pod and container metrics; simulated containers report no usage."""
     for name in (_CPU, _MEMORY, _CONTAINERS):
         metrics.forget(name)
     metrics.gauge("kubelet_node_name", 1, (("node", node),))

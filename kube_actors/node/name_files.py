@@ -1,7 +1,7 @@
 """Generates a pod's /etc/hosts and /etc/hostname, including ``hostAliases``. Pure.
 
-As the kubelet and the runtimes below it have it. Sources: the API reference of PodSpec, and "DNS
-for Services and Pods" in Kubernetes' documentation.
+The contents match those of the upstream kubelet and its runtimes. Sources: the API reference of
+PodSpec, and "DNS for Services and Pods" in Kubernetes' documentation.
 """
 
 from collections.abc import Mapping, Sequence
@@ -21,7 +21,7 @@ fe00::2\tip6-allrouters
 
 
 def hostname_of(pod: Object, domain: str, node: str) -> str:
-    """Return what the pod's containers are called; on the host's network, as the node."""
+    """Return the pod's hostname; with ``hostNetwork`` it defaults to the node's name."""
     spec = pod["spec"]
     if spec.get("hostNetwork") and not spec.get("hostnameOverride"):
         return node
@@ -30,7 +30,7 @@ def hostname_of(pod: Object, domain: str, node: str) -> str:
 
 
 def _names(pod: Object, domain: str) -> tuple[str, str]:
-    """Return the short name and the full one, "" where no ``subdomain`` gives it one."""
+    """Return the pod's short hostname and its FQDN, which is "" without a ``subdomain``."""
     spec, meta = pod["spec"], pod["metadata"]
     asked = spec.get("hostnameOverride") or spec.get("hostname") or meta["name"]
     short = asked[:HOSTNAME_LENGTH_MAX].rstrip("-.")
@@ -40,7 +40,7 @@ def _names(pod: Object, domain: str) -> tuple[str, str]:
 
 
 def hosts_file(pod: Object, ip: str, domain: str, host: str, dual_stack: bool = False) -> str:
-    """Return the pod's /etc/hosts; ``host`` is the node's own, which ``hostNetwork`` gets."""
+    """Return the pod's /etc/hosts; ``host`` is the node's file, used for ``hostNetwork`` pods."""
     spec = pod["spec"]
     if spec.get("hostNetwork"):
         text = f"# Kubernetes-managed hosts file (host network).\n{host}"

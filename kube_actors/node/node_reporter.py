@@ -65,14 +65,14 @@ class NodeReporter:
         self.due_at = 0.0
 
     async def register(self) -> None:
-        """Create or adopt the Node, then its Lease; retries until the API takes it."""
+        """Create or adopt the Node and its Lease, retrying until that succeeds."""
         done = await self.report()
         while not done:
             await anyio.sleep(self.due_at - self._clock.now())
             done = await self.report()
 
     async def report(self) -> bool:
-        """Send what is due; False when it failed and ``due_at`` is the next try."""
+        """Renew the Lease and, if due, the Node status; set ``due_at``; return False on failure."""
         config = self._config
         if self._is_distant:
             self._note_outage(outage_of(config))
@@ -121,10 +121,8 @@ class NodeReporter:
                 log_event(logger, logging.INFO, who, "runtime-up")
 
     async def _is_doubted(self) -> bool:
-        """Return whether somebody set a condition of ours, as node lifecycle does, or added a
-        resource.
-        """
-        # What the server has at hand will do, as in Kubernetes: this is asked again and again.
+        """Check whether another client set a Node condition to Unknown or added a resource."""
+        # A cached read is enough, as in Kubernetes: this runs on every heartbeat.
         node = await self._client.get("nodes", self._config.node_name, resource_version="0")
         self._show(node)
         status = node.get("status") or {}

@@ -18,7 +18,7 @@ from kube_actors.node.timestamps import format_micro_timestamp, format_timestamp
 LEASE_NAMESPACE = "kube-node-lease"
 HEARTBEAT_SLOTS = 40
 _IMAGES_MAX, _NAMES_MAX = 50, 5
-"""A kubelet's ``nodeStatusMaxImages``, and how many names of each it tells."""
+"""The maximum number of images in a Node's status (``nodeStatusMaxImages``), and of names each."""
 _TROUBLES = {
     "MemoryPressure": (
         "True",
@@ -32,18 +32,18 @@ _TROUBLES = {
 
 
 def _architecture(config: KubeletConfig) -> str:
-    """A simulated node is the same on every machine."""
+    """Return the node's CPU architecture; simulated nodes report amd64 on every machine."""
     return ARCHITECTURE if config.runtime.uses_files else "amd64"
 
 
 def outage_of(config: KubeletConfig) -> str:
-    """Return why the node's runtime is of no use now, in a kubelet's words; "" if it is."""
+    """Return the "container runtime is down" message, or "" if the runtime is available."""
     why = config.runtime.outage if isinstance(config.runtime, ExternalRuntime) else ""
     return why and f"container runtime is down: {why}"
 
 
 def node_labels(config: KubeletConfig) -> dict[str, str]:
-    """The well-known labels, then the configured ones."""
+    """Return the node's well-known labels, overridden by the configured ones."""
     known = {
         "beta.kubernetes.io/arch": _architecture(config),
         "beta.kubernetes.io/os": "linux",
@@ -73,7 +73,7 @@ def new_node(config: KubeletConfig, now: float) -> Object:
 
 
 def adopted_node(config: KubeletConfig, node: Object) -> Object | None:
-    """Return ``node`` with what this kubelet insists on, or None when nothing is missing."""
+    """Return an existing Node with this kubelet's labels and pod CIDR, or None if it has them."""
     meta, spec = node["metadata"], node.get("spec") or {}
     labels = {**(meta.get("labels") or {}), **node_labels(config)}
     if labels == meta.get("labels") and spec.get("podCIDR"):
@@ -85,9 +85,9 @@ def adopted_node(config: KubeletConfig, node: Object) -> Object | None:
 def node_status(
     config: KubeletConfig, old: Mapping[str, Any], now: float, troubles: Container[str] = ()
 ) -> dict[str, Any]:
-    """Return the whole status; ``old`` is the API's, with resources that others gave the node.
+    """Return the Node's full status, keeping resources that others added to the ``old`` one.
 
-    ``troubles`` are the conditions that are not as they should be.
+    ``troubles`` names the conditions to report as unhealthy.
     """
     before = {entry["type"]: entry for entry in old.get("conditions") or ()}
     stamp = format_timestamp(now)
@@ -144,14 +144,14 @@ def node_status(
 
 
 def listed_images(held: Iterable[HeldImage]) -> tuple[Object, ...]:
-    """Return a Node's ``status.images``: the largest first, whatever order they come in."""
+    """Return a Node's ``status.images``, sorted by size with the largest first."""
     named = (each for each in held if each.names and each.size_bytes >= 0)
     largest = sorted(named, key=lambda each: (-each.size_bytes, each.names))[:_IMAGES_MAX]
     return tuple({"names": [*e.names[:_NAMES_MAX]], "sizeBytes": e.size_bytes} for e in largest)
 
 
 def node_lease(config: KubeletConfig, node_uid: str, now: float, version: str = "") -> Object:
-    """Return the heartbeat; ``version`` is the resourceVersion it replaces, "" creates it."""
+    """Build the node's Lease; ``version`` is the resourceVersion to update, or "" to create it."""
     metadata: dict[str, Any] = {
         "name": config.node_name,
         "namespace": LEASE_NAMESPACE,
@@ -174,10 +174,11 @@ def node_lease(config: KubeletConfig, node_uid: str, now: float, version: str = 
 
 
 def slot_after(now: float, period_s: float, name: str) -> float:
-    """Return when the next heartbeat is due: on a grid of slots in a period, by the node's name.
+    """Return the time of the next heartbeat; a hash of the node's name picks its slot in the
+    period.
 
-    Nodes that share a slot beat in the same instant, so their writes share a store entry; the
-    slots spread a large cluster over the period.
+    Nodes in the same slot send heartbeats together, so their writes are batched into one store
+    entry. The slots spread a large cluster's heartbeats over the period.
     """
     slot = period_s / HEARTBEAT_SLOTS
     phase = crc32(name.encode()) % HEARTBEAT_SLOTS * slot

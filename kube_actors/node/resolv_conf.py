@@ -1,7 +1,7 @@
 """Generates a pod's ``/etc/resolv.conf`` from ``dnsPolicy`` and ``dnsConfig``. Pure.
 
-https://kubernetes.io/docs/concepts/services-networking/dns-pod-service/ has the rules; what does
-not fit into the file's limits is left out, and said.
+The rules are at https://kubernetes.io/docs/concepts/services-networking/dns-pod-service/. Entries
+beyond the file's limits are dropped with a warning.
 """
 
 from collections.abc import Iterable
@@ -18,7 +18,7 @@ SEARCH_CHARACTERS_MAX = 2048
 
 @frozen
 class ResolvConf:
-    """The file's lines; ``warnings`` are (reason, message) of events for the pod."""
+    """The contents of a resolv.conf; ``warnings`` are (reason, message) pairs for pod events."""
 
     servers: tuple[str, ...] = ()
     searches: tuple[str, ...] = ()
@@ -26,7 +26,7 @@ class ResolvConf:
     warnings: tuple[tuple[str, str], ...] = ()
 
     def text(self) -> str:
-        """Write the file."""
+        """Return the configuration in resolv.conf format."""
         search = [f"search {' '.join(self.searches)}"] if self.searches else []
         options = [f"options {' '.join(self.options)}"] if self.options else []
         servers = [f"nameserver {each}" for each in self.servers]
@@ -34,7 +34,7 @@ class ResolvConf:
 
 
 def read_resolv_conf(text: str) -> ResolvConf:
-    """Read the node's own file; of several ``search`` or ``options`` lines the last one holds."""
+    """Parse a resolv.conf; the last ``search`` line and the last ``options`` line win."""
     found = ResolvConf()
     for line in text.splitlines():
         match line.split():
@@ -50,9 +50,10 @@ def read_resolv_conf(text: str) -> ResolvConf:
 def pod_resolv_conf(
     pod: Object, *, cluster_dns: tuple[str, ...], cluster_domain: str, machine: ResolvConf
 ) -> ResolvConf:
-    """Make the file of a pod; ``machine`` is its node's.
+    """Build a pod's resolv.conf; ``machine`` is the node's.
 
-    Without ``cluster_dns`` a pod that wants it gets the node's, with a warning, as everywhere.
+    As in Kubernetes, a ClusterFirst pod falls back to the node's settings, with a warning, if
+    ``cluster_dns`` is empty.
     """
     spec = pod.get("spec") or {}
     policy = spec.get("dnsPolicy") or "ClusterFirst"
@@ -79,7 +80,7 @@ def _missing(policy: str) -> tuple[str, str]:
 
 
 def _merged(found: ResolvConf, config: Any) -> ResolvConf:
-    """Add a pod's ``dnsConfig``; an option takes the place of one with its name."""
+    """Merge in a pod's ``dnsConfig``; its options replace those with the same name."""
     options = {option.partition(":")[0]: option for option in found.options}
     for option in config.get("options") or ():
         value = option.get("value")

@@ -1,7 +1,8 @@
 """Critical pod preemption: selects the pods to evict (pkg/kubelet/preemption). Pure.
 
-Guaranteed pods go only as far as all others together would not do, then Burstable ones as far as
-the BestEffort ones would not do. Within a class the pod goes first that leaves least lacking.
+Guaranteed pods are evicted only for what evicting all other pods cannot free, and Burstable pods
+only for what BestEffort pods cannot free. Within a QoS class, the pod that leaves the smallest
+shortfall is evicted first.
 """
 
 from collections.abc import Iterable, Mapping, Sequence

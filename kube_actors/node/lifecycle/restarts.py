@@ -1,6 +1,6 @@
 """Restart policy: decides whether an exited container, or its whole pod, restarts. Pure.
 
-Its own rules come first, then its own policy, then the pod's (Kubernetes' "Pod Lifecycle").
+Precedence: the container's rules, its policy, then the pod's policy (Kubernetes' "Pod Lifecycle").
 """
 
 from enum import Enum, auto
@@ -15,7 +15,7 @@ _ALL = "RestartAllContainers"
 
 
 class Role(Enum):
-    """What a container is to its pod; a sidecar is an init container that stays."""
+    """A container's role in its pod; a sidecar is an init container that keeps running."""
 
     INIT = auto()
     SIDECAR = auto()
@@ -33,7 +33,7 @@ def roles(spec: Object) -> list[tuple[Container, Role]]:
 
 
 def definition_of(container: Container) -> str:
-    """Say what of a container may change, and only by a new run: its image, and some amounts."""
+    """Return the spec values whose change restarts a container: its image and some resources."""
     definition: str = container.get("image", "")
     for policy in container.get("resizePolicy") or ():
         if policy["restartPolicy"] == "RestartContainer":
@@ -44,14 +44,14 @@ def definition_of(container: Container) -> str:
 
 
 def is_outdated(container: Container, run: ContainerStatus) -> bool:
-    """Check whether the container was changed since this run of it began."""
+    """Check whether the container's spec has changed since this run started."""
     return run.origin.definition not in ("", definition_of(container))
 
 
 def restarts(
     pod: Object, container: Container, role: Role, run: ContainerStatus, *, stopped: bool
 ) -> bool:
-    """Check whether an ended run is followed by another; a ``stopped`` one has not succeeded."""
+    """Check whether an exited container restarts; one the kubelet ``stopped`` counts as failed."""
     if role is Role.EPHEMERAL:
         return False
     if _action(container, run.exit_code) or (stopped and is_outdated(container, run)):
@@ -63,18 +63,18 @@ def restarts(
 
 
 def may_restart_all(container: Container) -> bool:
-    """Check whether any end of this container has the whole pod begin anew."""
+    """Check whether the container has a ``RestartAllContainers`` restart rule."""
     return any(rule["action"] == _ALL for rule in container.get("restartPolicyRules") or ())
 
 
 def current_round(containers: list[tuple[Container, Role]], observed: Observed) -> int:
-    """Count how often the pod was to begin anew: runs of earlier rounds are replaced."""
+    """Count the pod's ``RestartAllContainers`` restarts; runs of earlier rounds get replaced."""
     found = 0
     for container, role in containers:
         run = observed.newest(container["name"])
         if run is None:
             continue
-        # A sidecar is stopped because the pod is done, and must not bring it back by that.
+        # Stopping a sidecar because the pod has finished must not restart the pod.
         dismissed = role is Role.SIDECAR and run.id in observed.stopping
         ended = run.state is ContainerState.EXITED and not dismissed
         found = max(found, run.origin.round + (ended and _action(container, run.exit_code) == _ALL))

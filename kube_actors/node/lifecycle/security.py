@@ -28,7 +28,7 @@ _OF_NODE = {"hostNetwork": "net", "hostPID": "pid", "hostIPC": "ipc"}
 
 
 def security_of(pod: Object, container: Object) -> Security:
-    """Read a container's ``securityContext`` over its pod's."""
+    """Return a container's effective ``securityContext``: its own fields override the pod's."""
     asked = _context(pod["spec"]) | _context(container)
     capabilities = asked.get("capabilities") or {}
     add, drop = (
@@ -51,7 +51,7 @@ def security_of(pod: Object, container: Object) -> Security:
 
 
 def limits_of(pod: Object, container: Object) -> Limits:
-    """Read what a container asks for and may use at most: never more than its whole pod."""
+    """Return a container's CPU request and its limits, capped by the pod-level limits."""
     own, whole = _limits(container), _limits(pod["spec"])
     whole = evolve(whole, request_m=_cpu_m(pod_requests(pod["spec"])))
     if own == whole == Limits():
@@ -74,7 +74,7 @@ def _limits(holder: Object) -> Limits:
 
 
 def with_namespaces(config: SandboxConfig, spec: Object) -> SandboxConfig:
-    """Add what the containers of a pod have together, or with their node."""
+    """Add the pod's shared and host namespaces, security settings and host ports to ``config``."""
     every = containers_of(spec)
     return evolve(
         config,
@@ -103,7 +103,7 @@ def _host_ports(spec: Object) -> tuple[HostPort, ...]:
 
 
 def unenforced(spec: Object, enforced: Container[str]) -> list[str]:
-    """Name what a pod asks for and does not get; it runs all the same."""
+    """List the features a pod requests that the runtime does not enforce; the pod still runs."""
     every = containers_of(spec)
     contexts = [_context(each) for each in (spec, *every)]
     places = (

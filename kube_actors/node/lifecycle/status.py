@@ -1,8 +1,8 @@
 """The status a kubelet reports for a pod: phase, conditions, addresses and its containers.
 
-``compute`` starts from the status the API has, so what others wrote (readiness gates, scheduler
-conditions) stays, and a condition keeps its transition time while its status is the same. A pod
-that has reached Succeeded or Failed never leaves it.
+``compute_status`` starts from the pod's current status, so it preserves what others wrote
+(readiness gates, scheduler conditions), and a condition keeps its transition time until its status
+changes. A pod never leaves the phase Succeeded or Failed.
 """
 
 from collections import defaultdict
@@ -36,11 +36,11 @@ from kube_actors.node.timestamps import format_timestamp
 
 Status = dict[str, Any]
 Verdict = tuple[bool, str, str]
-"""Whether a condition holds, its reason and its message."""
+"""A pod condition's status (true or false), reason and message."""
 
 RESIZING = "PodResizeInProgress"
 _MESSAGES_BYTES_MAX = 12 * 1024
-"""Of the termination messages of one pod; each container has the same part."""
+"""The size limit for all termination messages of a pod, split evenly among its containers."""
 _LISTS = {
     Role.INIT: "initContainerStatuses",
     Role.SIDECAR: "initContainerStatuses",
@@ -52,7 +52,7 @@ _LISTS = {
 def compute_status(
     pod: Object, observed: Observed, patience: BackoffPolicies, now: float
 ) -> Status:
-    """Return the whole ``status`` to report. Pure: the pod is not changed."""
+    """Return the pod's complete ``status``, without modifying the pod."""
     old: Status = pod.get("status") or {}
     status: Status = dict(old)
     status["observedGeneration"] = pod["metadata"].get("generation", 1)
@@ -99,14 +99,14 @@ def _containers(
     if status["phase"] in TERMINAL and not any(found.alive for found in containers.every):
         init, apps = lists.get(_LISTS[Role.INIT], []), lists[_LISTS[Role.APP]]
         finalize(init, apps, initialized=_has_initialized(containers, old))
-    # As Kubernetes' kubelet: whoever takes the order for the spec's is wrong there too.
+    # Sort by name like the upstream kubelet; clients cannot assume spec order there either.
     for key in lists.keys() - {_LISTS[Role.INIT]}:
         lists[key].sort(key=lambda entry: entry["name"])
     status.update(lists)
 
 
 def _has_initialized(containers: Containers, old: dict[str, Status]) -> bool:
-    """Check whether a finished pod had got as far as its app containers."""
+    """Check whether a finished pod had completed its initialization."""
     init, apps = containers.of(Role.INIT, Role.SIDECAR), containers.of(Role.APP)
     if not init or any(found.run is not None for found in apps):
         return True
@@ -127,7 +127,7 @@ def _shorten(entry: Status, bytes_max: int) -> None:
 
 
 def _phase(pod: Object, containers: Containers, observed: Observed, old: Status, now: float) -> str:
-    """Apply Kubernetes' rules (getPhase of its kubelet) to the assessments."""
+    """Compute the pod's phase by the rules of the upstream kubelet's ``getPhase``."""
     if old.get("phase") in TERMINAL:
         return str(old["phase"])
     apps, alive = containers.of(Role.APP), any(found.alive for found in containers.every)
@@ -145,7 +145,7 @@ def _phase(pod: Object, containers: Containers, observed: Observed, old: Status,
 
 
 def _is_fresh(found: Assessment) -> bool:
-    """Created for the first time and not yet running."""
+    """Check whether the container's first run is created but not yet running."""
     return found.alive and not found.running and found.attempt == 0
 
 
@@ -220,7 +220,7 @@ def _readiness(phase: str, unready: list[str]) -> Verdict:
 
 
 def _gates(pod: Object, old: dict[str, dict[str, Any]], ready: Verdict) -> Verdict:
-    """Ready also asks the pod's readiness gates, which others report as conditions."""
+    """Compute the Ready condition from container readiness and the pod's readiness gates."""
     if not ready[0]:
         return ready
     for gate in pod["spec"].get("readinessGates") or ():

@@ -52,7 +52,7 @@ class Allocator:
         self.offer = NodeInfo(context.config.node_name, {}, (), {})
 
     def accept(self, entry: PodEntry, pod: Object) -> None:
-        """Count a pod that runs already, and admit a new one if nothing speaks against it."""
+        """Account for a pod that has already started, or admit a new one if it fits."""
         status = pod.get("status") or {}
         begun = status.get("containerStatuses") or self._context.runtime.sandbox(entry.uid)
         if status.get("phase") in TERMINAL:
@@ -63,7 +63,7 @@ class Allocator:
             self._admit(entry, pod)
 
     async def settle(self, entry: PodEntry) -> bool:
-        """Admit or reject a pod for good; False while the Node cannot be read or room is made."""
+        """Admit or reject a pod; return False while the Node is unreadable or preemption runs."""
         if entry.share or entry.rejection or entry.over or entry.gone:
             return True
         try:
@@ -80,7 +80,7 @@ class Allocator:
         return True
 
     def _preempts(self, entry: PodEntry) -> bool:
-        """Have lesser pods end if that makes room for a critical one."""
+        """Evict lower-priority pods to fit a critical pod; return whether it will then fit."""
         pod, priority = entry.object(), entry.priority()
         share, leaves = share_of(pod["spec"]), "deletionTimestamp" in pod["metadata"]
         if priority < CRITICAL or leaves or self._room.has_taken_ports(share):
@@ -130,7 +130,7 @@ class Allocator:
         self._room.take(share)
 
     def allocated(self, entry: PodEntry, pod: Object) -> Object:
-        """Resize the pod if it asks for that and there is room; return it with what it has."""
+        """Allocate a requested resize if it fits; return the pod with its allocated resources."""
         held, before, spec = entry.share, entry.unresized, pod["spec"]
         entry.unresized = None
         if held is None or held.resources == resources_by_name(spec):
@@ -151,7 +151,7 @@ class Allocator:
         return {**pod, "spec": with_resources(spec, held.resources)}
 
     def release(self, entry: PodEntry) -> None:
-        """The pod has ended or is gone: as for the scheduler, it holds no room any more."""
+        """Release the resources of a finished or deleted pod, as the scheduler does."""
         if not entry.over and entry.share is not None:
             self._room.give_back(entry.share)
             self._room_was_made()

@@ -1,7 +1,7 @@
 """Resolves a pod's PersistentVolumeClaims to directories on this node.
 
-A volume of our own provisioner is a directory of this node's, which outlives the pods that use it;
-one that an administrator made is the path that it names.
+A volume from the built-in provisioner is a directory on this node that outlives its pods. A
+manually created volume resolves to its ``hostPath`` or ``local`` path.
 """
 
 from pathlib import Path
@@ -17,11 +17,11 @@ from kube_actors.node.volumes import make_volume
 
 
 class Unclaimed(Exception):
-    """A claim has no volume that this node can mount; the text says why."""
+    """A PersistentVolumeClaim has no volume that this node can mount."""
 
 
 def claim_of(pod: Object, volume: dict[str, Any]) -> str:
-    """Name the claim behind a volume, "" if there is none."""
+    """Return the name of a volume's PersistentVolumeClaim, or "" if it has none."""
     if volume.get("persistentVolumeClaim") is not None:
         return str(volume["persistentVolumeClaim"]["claimName"])
     if volume.get("ephemeral") is not None:
@@ -32,7 +32,7 @@ def claim_of(pod: Object, volume: dict[str, Any]) -> str:
 async def claimed_place(
     entry: PodEntry, claim: str, referenced: ReferencedObjects, root: Path
 ) -> Path:
-    """Find the directory behind a claim; volumes of our own are made below ``root``.
+    """Return the directory backing a claim; provisioned volumes are created below ``root``.
 
     Raises Unclaimed, ReferencesUnavailable.
     """

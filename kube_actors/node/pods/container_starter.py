@@ -1,7 +1,7 @@
 """Starts one container: image, environment, mounts, the run itself and its postStart hook.
 
-What stands in the way becomes the container's ``Problem`` with the reason its status shows, and is
-tried again after ``retry_s``.
+A failure is recorded as the container's ``Problem``, which its status shows as the waiting reason.
+The start is retried after ``retry_s``.
 """
 
 from typing import Any
@@ -42,7 +42,7 @@ from kube_actors.node.runtimes import (
 )
 
 HOOK_S_MAX = 365 * 86400.0
-"""A kubelet sets hooks no timeout of their own; runtimes need a finite one."""
+"""The hook timeout: the kubelet does not limit hooks, but runtimes need a finite value."""
 
 
 class ContainerStarter:
@@ -66,9 +66,9 @@ class ContainerStarter:
         self._referenced = referenced
 
     async def check_prerequisites(self, entry: PodEntry, pod: Object) -> str:
-        """See that the pod is for this runtime, and that its devices are its own to use.
+        """Check that the pod's RuntimeClass is supported and its ResourceClaims are reserved.
 
-        Returns its RuntimeClass's handler. Raises MissingReference or ReferencesUnavailable.
+        Returns the RuntimeClass's handler. Raises MissingReference or ReferencesUnavailable.
         """
         handler = ""
         if name := pod["spec"].get("runtimeClassName"):
@@ -91,7 +91,7 @@ class ContainerStarter:
         return found[wanted]
 
     async def pull(self, entry: PodEntry, pod: Object, action: Pull) -> None:
-        """Begin to pull; the outcome shows in the runtime's image status."""
+        """Start an image pull; the result appears in the runtime's image status."""
         logins = logins_for(action.image.image, await self._pull_secrets(entry, pod))
         now = self._clock.now()
         self._grow(entry, f"image/{action.image.volume or action.name}", self._patience.image)
@@ -154,7 +154,7 @@ class ContainerStarter:
             self._tasks.start_soon(self._post_start, entry, pod, action, container_id, hook)
 
     def _tell_unenforced(self, entry: PodEntry, pod: Object, container: Object) -> None:
-        """Of all other containers it was told with the sandbox."""
+        """Warn of an ephemeral container's unenforced fields; sandbox creation covers the rest."""
         sandbox, shares = self._runtime.sandbox(entry.uid), pod["spec"].get("shareProcessNamespace")
         alone = {"containers": [container], "shareProcessNamespace": shares}
         if sandbox and (fields := unenforced(alone, sandbox.enforces)):
@@ -178,7 +178,7 @@ class ContainerStarter:
             )
             env = environment(pod, container, sources)
             real = {"security": security_of(pod, container), "limits": limits_of(pod, container)}
-            # A kubelet before this one may have mounted them.
+            # Resolve the claims again: the kubelet may have restarted since mounting them.
             await self._volumes.find_claimed(entry, pod)
         role = next(role for each, role in roles(pod["spec"]) if each is container)
         return ContainerConfig(
@@ -206,7 +206,7 @@ class ContainerStarter:
         )
 
     def hook(self, pod: Object, name: str, which: str) -> dict[str, Any] | None:
-        """Return its ``postStart`` or ``preStop``; without a process only one that sleeps."""
+        """Return a container's ``postStart`` or ``preStop`` hook; if simulated, only ``sleep``."""
         lifecycle = container_of(pod, name).get("lifecycle") or {}
         hook: dict[str, Any] | None = lifecycle.get(which) or None
         return hook if self._runtime.uses_files or "sleep" in (hook or ()) else None
@@ -220,7 +220,7 @@ class ContainerStarter:
         hook: dict[str, Any],
         which: str,
     ) -> str:
-        """Run it, and return why it failed or ""; a failure is also an event."""
+        """Run a lifecycle hook; return its error, or "" on success. A failure records an event."""
         container = container_of(pod, name)
         try:
             warning = await run_hook(
@@ -258,6 +258,6 @@ class ContainerStarter:
 
 
 def container_of(pod: Object, name: str) -> dict[str, Any]:
-    """Return the pod's container of that name, of whatever sort."""
+    """Return the pod's init, app or ephemeral container with this name."""
     every = containers_of(pod["spec"], ephemeral=True)
     return next(container for container in every if container["name"] == name)

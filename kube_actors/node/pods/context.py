@@ -14,7 +14,7 @@ from kube_actors.node.runtimes import ContainerRuntime
 
 @frozen(eq=False)
 class NodeContext:
-    """``pods`` are the node's by uid; what awaits is started in ``tasks`` and ends with them."""
+    """A node's shared state: its pods by UID, and the client, queue and tasks that serve them."""
 
     config: KubeletConfig
     clock: Clock
@@ -25,9 +25,9 @@ class NodeContext:
     events: Events
     numbers: PodWorkerMetrics
     troubles: set[str]
-    """The Node's conditions that are not as they should be: Ready, and those of pressure."""
+    """The Node's unhealthy condition types: Ready and the pressure conditions."""
 
     @property
     def runtime(self) -> ContainerRuntime:
-        """The runtime that the kubelet borrows; it may outlive everything here."""
+        """The container runtime, which may outlive the kubelet."""
         return self.config.runtime

@@ -20,7 +20,7 @@ _OTHER_LISTS = ("initContainers", "ephemeralContainers")
 
 @frozen
 class Reported:
-    """The newest pod that the API answered with, in case the view has not seen it yet."""
+    """The latest pod from an API response, kept until the informer has caught up."""
 
     resource_version: int
     pod: bytes = field(repr=False)
@@ -38,13 +38,15 @@ class Probe:
 
 @define(slots=True, eq=False)
 class PodEntry:
-    """``wanted`` is the status still to be written, decided on version ``wanted_on`` of the pod.
+    """The kubelet's mutable state for one pod.
 
-    ``acknowledged`` is the hash of the one last accepted (the API may store it in other words), as
-    version ``acknowledged_on`` of the pod: whoever changes the pod after that may have changed it;
-    ``timer_at`` is the earliest wake-up set. ``over``: it has ended, and holds nothing any more.
-    ``share`` is what it was given of the node; None until it has been admitted.
-    ``hooking`` has the runs whose postStart hook has not succeeded, with its error once it failed.
+    - ``wanted``: the status still to be written, computed from resourceVersion ``wanted_on``.
+    - ``acknowledged``: the hash of the last status written (the API may normalize it). It is valid
+      only at resourceVersion ``acknowledged_on``: a later write may have changed the status.
+    - ``timer_at``: the earliest scheduled sync.
+    - ``over``: the pod has finished and released its resources.
+    - ``share``: the resources allocated to the pod; None until it is admitted.
+    - ``hooking``: containers whose postStart hook has not succeeded, with the error if it failed.
     """
 
     uid: str
@@ -81,7 +83,7 @@ class PodEntry:
     resolved: dict[Reference, Object] | None = None
 
     def seen(self, record: Record) -> bool:
-        """The view has a newer pod; say whether an answer of the API has not told of it before."""
+        """Store a pod from the informer; return False if an API response already covered it."""
         self.record = record
         reported = self.reported
         if reported is not None and reported.resource_version <= record.resource_version:
@@ -89,7 +91,7 @@ class PodEntry:
         return reported is None or reported.resource_version < record.resource_version
 
     def object(self) -> Object:
-        """Decode the newest pod that is known."""
+        """Decode and return the latest known version of the pod."""
         reported = self.reported
         if reported is not None:
             if reported.resource_version > self.record.resource_version:
@@ -99,11 +101,11 @@ class PodEntry:
         return self.record.object()
 
     def priority(self) -> int:
-        """Return the pod's priority; it is read anew, for it is seldom asked for."""
+        """Return the pod's priority; it is rarely needed, so it is not cached."""
         return int(self.object()["spec"].get("priority", 0))
 
     def probe_views(self, pod: Object, running: dict[str, str]) -> dict[str, ProbeView]:
-        """Return the view of every container; ``running`` maps names to container ids."""
+        """Return each container's probe results; ``running`` maps names to container IDs."""
         views: dict[str, ProbeView] = {}
         for container in containers_of(pod["spec"], ephemeral=True):
             name = container["name"]

@@ -12,7 +12,7 @@ from kube_actors.client import Client, EventRecorder
 from kube_actors.node.pods.entry import PodEntry
 
 _UNPULLED = {"ErrImageNeverPull": "ErrImageNeverPull", "InvalidImageName": "InspectFailed"}
-"""Why an image is not even asked for: the reason of the status, and that of the event."""
+"""The event reason for each waiting reason that means an image pull is not attempted."""
 
 
 class Events:
@@ -28,12 +28,12 @@ class Events:
     def record(
         self, entry: PodEntry, kind: str, reason: str, message: str, container: str = ""
     ) -> None:
-        """Record an event about a pod, or about one of its containers; ``kind`` as in ``tell``."""
+        """Record an event about a pod or one of its containers; ``kind`` is Normal or Warning."""
         if kind == "Warning" or self._normal:
             self.tell(entry.reference(container), kind, reason, message)
 
     def announce(self, entry: PodEntry, pod: Object, status: Object) -> None:
-        """Record for which containers a pod's next ``status`` has a new reason to wait."""
+        """Record events for what is new in ``status``: waiting reasons, or an exceeded deadline."""
         if status.get("reason") == "DeadlineExceeded" != (pod.get("status") or {}).get("reason"):
             self.record(entry, "Normal", "DeadlineExceeded", status["message"])
         old = container_statuses(pod)

@@ -16,7 +16,7 @@ from kube_actors.node.runtimes import Mount
 def managed_mounts(
     directory: Path, pod: Object, container: Mapping[str, Any], ip: str, config: KubeletConfig
 ) -> tuple[Mount, ...]:
-    """Write the pod's files; return where they go. What the container mounts itself is left out."""
+    """Write the pod's /etc files and return their mounts, except paths the container mounts."""
     domain = config.cluster_domain
     own = {mount["mountPath"].rstrip("/") for mount in container.get("volumeMounts") or ()}
     texts = {
@@ -25,7 +25,7 @@ def managed_mounts(
         "resolv.conf": resolver_of(pod, config).text(),
     }
     for name, text in texts.items():
-        # Another container's runtime may be about to mount the one that is there.
+        # Leave an unchanged file in place: it may be about to be mounted in another container.
         with suppress(OSError):
             if read_some(directory, ("etc", name), 1 << 20) == text.encode():
                 continue
@@ -38,7 +38,7 @@ def managed_mounts(
 
 
 def resolver_of(pod: Object, config: KubeletConfig) -> ResolvConf:
-    """Return whom a pod asks for names."""
+    """Return the pod's DNS resolver configuration."""
     machine = read_resolv_conf(_read("/etc/resolv.conf"))
     return pod_resolv_conf(
         pod, cluster_dns=config.cluster_dns, cluster_domain=config.cluster_domain, machine=machine

@@ -26,18 +26,18 @@ _SYNCS = ("kubelet_pod_worker_duration_seconds", (("operation_type", "sync"),), 
 
 
 class PodWorkerMetrics:
-    """Puts them into the kubelet's ``metrics``; all times are in seconds."""
+    """Records pod worker durations, in seconds, in the kubelet's ``metrics``."""
 
     def __init__(self, metrics: Metrics) -> None:
         self._metrics = metrics
 
     def show(self) -> None:
-        """Have starts and syncs shown though there were none yet."""
+        """Export the pod start and sync histograms even if they have no samples yet."""
         self._metrics.histogram(*_STARTS)
         self._metrics.histogram(*_SYNCS)
 
     def operated(self, action: Action, took_s: float) -> None:
-        """The runtime has done what an action says, or refused it."""
+        """Count a runtime operation, successful or not, and record its duration."""
         operation = _OPERATIONS.get(type(action))
         if operation is not None:
             labels = (("operation_type", operation),)
@@ -46,9 +46,9 @@ class PodWorkerMetrics:
             self._metrics.histogram(name, labels, _RUNTIME_S).observe(took_s)
 
     def synced(self, took_s: float) -> None:
-        """A pod was brought to where nothing is left to do for now."""
+        """Record the duration of one pod sync."""
         self._metrics.histogram(*_SYNCS).observe(took_s)
 
     def started(self, took_s: float) -> None:
-        """A pod was reported as running for the first time."""
+        """Record the time from first seeing a pod to first reporting it as running."""
         self._metrics.histogram(*_STARTS).observe(took_s)

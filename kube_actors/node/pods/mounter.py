@@ -1,7 +1,7 @@
 """Volume manager: writes a pod's volumes before its sandbox starts, and refreshes them.
 
-Below the pod's directory each volume is ``volumes/<name>``; hostPath volumes are the host's own
-paths, and images are the runtime's to find. Disk work runs in a thread.
+Each volume is ``volumes/<name>`` in the pod's directory. hostPath volumes use the host path
+directly, and the runtime resolves image volumes. Disk work runs in a thread.
 """
 
 import os
@@ -49,7 +49,7 @@ _HOST_PATH_TYPES: dict[str, tuple[Callable[[Path], bool], str]] = {
 
 
 class VolumeProblem(Exception):
-    """A volume cannot be made; the text says which and why."""
+    """A volume cannot be set up; the message names the volume and the reason."""
 
 
 def _not_set_up(volume: str, why: object) -> VolumeProblem:
@@ -64,16 +64,17 @@ class VolumeMounter:
         self._referenced = referenced
         self._root = config.runtime.root_dir if config.runtime.uses_files else None
         self._claimed: dict[str, dict[str, Path]] = {}
-        # Without root no file can be given away, and only our own containers pass for its owner.
+        # Without root we cannot chown, so files that need an owner are made world-readable for an
+        # external runtime, whose containers run as other users.
         strangers = self._root and isinstance(config.runtime, ExternalRuntime) and os.geteuid()
         self._for_owner = 0o044 if strangers else 0
 
     def pod_directory(self, entry: PodEntry) -> Path | None:
-        """Name the directory of the pod's volumes, logs and containers; None without files."""
+        """Return the directory for the pod's volumes, logs and containers; None if simulated."""
         return self._root / "pods" / segment(entry.uid) if self._root is not None else None
 
     async def write(self, entry: PodEntry, pod: Object) -> None:
-        """Make all volumes hold what they should.
+        """Create the pod's volumes, or bring their contents up to date.
 
         Raises VolumeProblem, MissingReference, ReferencesUnavailable, ValueError or OSError.
         """
@@ -103,7 +104,7 @@ class VolumeMounter:
             await anyio.to_thread.run_sync(_write, wanted, empty, group, self._for_owner)
 
     async def find_claimed(self, entry: PodEntry, pod: Object) -> None:
-        """Find the directories behind the pod's claims, unless they are known from before.
+        """Resolve the pod's PersistentVolumeClaims to directories, and cache the results.
 
         Raises VolumeProblem or ReferencesUnavailable.
         """
@@ -133,14 +134,14 @@ class VolumeMounter:
             raise _not_set_up(volume["name"], error) from error
 
     def watch(self, entry: PodEntry, pod: Object) -> None:
-        """From now on a change of what the pod mounts refreshes its files."""
+        """Watch the objects that the pod mounts, so that a change refreshes its volumes."""
         for volume in pod["spec"].get("volumes") or ():
             self._referenced.mount(entry, references(volume))
             if has_bundles(volume):
                 self._referenced.trust(entry)
 
     def adopt(self, entry: PodEntry, pod: Object) -> None:
-        """Watch what a pod mounts that a former kubelet has started, and renew its tokens."""
+        """Resume volume watches and token renewal for a pod that an earlier kubelet started."""
         self.watch(entry, pod)
         if any(map(tokens, pod["spec"].get("volumes") or ())):
             self._referenced.tokens.follow(entry.uid)
@@ -148,7 +149,7 @@ class VolumeMounter:
     def mounts(
         self, entry: PodEntry, pod: Object, container: dict[str, Any], env: Mapping[str, str]
     ) -> tuple[Mount, ...]:
-        """Return where the container finds its volumes. Raises VolumeProblem."""
+        """Return the container's volume mounts. Raises VolumeProblem."""
         directory = self.pod_directory(entry)
         if directory is None:
             return ()
@@ -176,7 +177,7 @@ class VolumeMounter:
             volume_place = place
             if part:
                 place = _sub_path(place, part)
-            # What comes from the API is written by the node alone, whatever the mount says.
+            # Volumes filled from the API are always read-only, regardless of ``readOnly``.
             read_only = bool(mount.get("readOnly")) or has_files(volume)
             propagation = mount.get("mountPropagation", "None")
             mounts.append(Mount(mount["mountPath"], place, read_only, volume_place, propagation))
@@ -196,14 +197,14 @@ class VolumeMounter:
     def managed(
         self, entry: PodEntry, pod: Object, container: dict[str, Any], ip: str
     ) -> tuple[Mount, ...]:
-        """Write the kubelet's own files for a container, if it can see them. Raises OSError."""
+        """Write /etc/hosts etc. and return their mounts, if supported. Raises OSError."""
         directory, sandbox = self.pod_directory(entry), self._config.runtime.sandbox(entry.uid)
         if directory is None or sandbox is None or "hostAliases" not in sandbox.enforces:
             return ()
         return managed_mounts(directory, pod, container, ip, self._config)
 
     def in_memory(self, entry: PodEntry, pod: Object) -> tuple[MemoryVolume, ...]:
-        """Return which of the pod's empty directories are to lie in memory."""
+        """Return the pod's emptyDir volumes that have ``medium: Memory``."""
         directory = self.pod_directory(entry)
         if directory is None:
             return ()
@@ -217,7 +218,7 @@ class VolumeMounter:
         )
 
     def remove(self, entry: PodEntry) -> None:
-        """Take the pod's directory off the disk."""
+        """Delete the pod's directory."""
         self._claimed.pop(entry.uid, None)
         directory = self.pod_directory(entry)
         if directory is not None:

@@ -41,7 +41,7 @@ class Prober:
     def follow(
         self, entry: PodEntry, pod: Object, running: dict[str, ContainerStatus], now: float
     ) -> None:
-        """Begin to probe runs that are new, stop probing those that are over."""
+        """Start probing newly running containers, and stop probing those that have exited."""
         for key, probe in list(entry.probes.items()):
             run = running.get(key[0])
             if run is None or run.id != probe.container_id:
@@ -89,7 +89,7 @@ class Prober:
         self._queue.at(probe.track.next_at, partial(self._fire, entry, name, probe))
 
     def _fire(self, entry: PodEntry, name: str, probe: Probe) -> None:
-        """Ask now, unless the run that this was armed for is over."""
+        """Run a probe now, unless its container has exited or the probe is already in flight."""
         if entry.probes.get((name, probe.spec.kind)) is not probe or probe.flying:
             return
         kind = probe.spec.kind
@@ -156,15 +156,15 @@ class Prober:
 
 
 def _passed(probe: Probe) -> Probe:
-    """In a terminating pod, liveness and startup probes count as passed and no longer run.
+    """Return a copy of the probe marked as passed, for liveness and startup in a terminating pod.
 
-    The copy is not armed, and the timer or task of the original finds itself replaced.
+    The copy is never scheduled, and the original's timer or task stops once it sees the copy.
     """
     return Probe(probe.container_id, probe.spec, evolve(probe.track, verdict=True))
 
 
 def _was_well(pod: Object, run: ContainerStatus, kind: ProbeKind) -> bool:
-    """A run adopted from before the kubelet's restart keeps the verdict it was reported with."""
+    """Check whether the status shows this container passing the probe before a kubelet restart."""
     reported = container_statuses(pod).get(run.name) or {}
     if reported.get("containerID") != run.id or kind is ProbeKind.LIVENESS:
         return False

@@ -62,12 +62,12 @@ class PodQueue:
             self.at(when, partial(self._look_again, entry.uid, when))
 
     def at(self, when: float, happen: Callable[[], None]) -> None:
-        """Call ``happen`` once ``when`` (unix seconds) is reached; it must wait for nothing."""
+        """Call ``happen`` at ``when`` (unix seconds); the callback must not block."""
         self._timers.at(when, happen)
         self.nudge()
 
     def nudge(self) -> None:
-        """Move the timer forward if the runtime or the node has an earlier deadline."""
+        """Reschedule the timer if the runtime or the node now has an earlier deadline."""
         due_at = min(self._timers.due_at, self._runtime.next_due())
         if due_at < self._alarm_at and self._step is not None and not self.closed:
             if self._alarm is not None:
@@ -77,7 +77,9 @@ class PodQueue:
             self._alarm_at = due_at
 
     def close(self) -> None:
-        """Take in nothing more: a runtime outlives its kubelet and goes on calling."""
+        """Ignore further sync requests, which the runtime may still send after the
+        kubelet stops.
+        """
         self.closed = True
         if self._alarm is not None:
             self._alarm.cancel()
@@ -90,7 +92,7 @@ class PodQueue:
         try:
             self._turn()
         except Exception as error:
-            # In a task, so that it is the kubelet's crash and not the system's.
+            # Re-raise in a task, so that the kubelet crashes rather than the actor system.
             self._tasks.start_soon(_crash, error)
 
     def _turn(self) -> None:

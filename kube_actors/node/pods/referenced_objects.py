@@ -23,7 +23,7 @@ _NOT_FOUND = 404
 
 
 class ReferencesUnavailable(Exception):
-    """No apiserver answered and nothing was known from before."""
+    """A referenced object could not be read from the API server and is not cached."""
 
 
 @define(eq=False)
@@ -51,7 +51,7 @@ class ReferencedObjects:
     async def objects(
         self, entry: PodEntry, references: Iterable[Reference]
     ) -> dict[Reference, Object]:
-        """Return those that exist. Raises ReferencesUnavailable."""
+        """Fetch the referenced objects, omitting missing ones. Raises ReferencesUnavailable."""
         known = entry.resolved = entry.resolved or {}
         found: dict[Reference, Object] = {}
         for reference in references:
@@ -70,7 +70,7 @@ class ReferencedObjects:
     async def mounted(
         self, entry: PodEntry, references: Iterable[Reference]
     ) -> dict[Reference, Object]:
-        """As ``objects``, but nobody is asked for one that a watch shows."""
+        """Fetch the referenced objects like ``objects``, but use the watch cache if possible."""
         found: dict[Reference, Object] = {}
         for reference in references:
             mounted = self._mounted.get((entry.namespace, reference))
@@ -81,7 +81,7 @@ class ReferencedObjects:
         return found
 
     async def services(self) -> tuple[Object, ...]:
-        """Return all services; those known by now when the view is not complete in time."""
+        """Return all Services; the list may be partial if the informer does not sync in time."""
         if self._services is None:
             self._services = Informer(self._client, "services", project=lambda obj: obj)
             self._tasks.start_soon(self._services.run)
@@ -112,7 +112,7 @@ class ReferencedObjects:
         return self._bundles
 
     def mount(self, entry: PodEntry, references: Iterable[Reference]) -> None:
-        """Watch these for the pod from now on."""
+        """Start watching the referenced objects on behalf of the pod."""
         for reference in references:
             key = (entry.namespace, reference)
             mounted = self._mounted.get(key)
@@ -121,7 +121,7 @@ class ReferencedObjects:
             mounted.pods[entry.uid] = None
 
     def unmount(self, entry: PodEntry) -> None:
-        """Forget the pod's mounts; what nobody mounts is no longer watched."""
+        """Forget the pod's mounts and tokens, and stop watching objects that no pod mounts."""
         self.tokens.forget(entry.uid)
         self._trusting.pop(entry.uid, None)
         for key, mounted in list(self._mounted.items()):

@@ -30,7 +30,7 @@ class Resizer:
         self._events = context.events
 
     async def apply(self, entry: PodEntry, pod: Object) -> None:
-        """Try the pod's resize, and clear it once it is applied and the API has shown it."""
+        """Apply a pending resize; clear it once it is done and the status has shown it."""
         resize = entry.resize
         if resize is None or entry.over:
             entry.resize = None
@@ -54,7 +54,7 @@ class Resizer:
             self._events.record(entry, "Normal", "ResizeCompleted", text)
 
     async def _limit(self, pod: Object, run: ContainerStatus, limits: Limits) -> str:
-        """Return why the run cannot have these limits, or ""."""
+        """Apply new limits to a running container; return the error, or "" on success."""
         runtime = self._runtime
         before = limits_of(pod, container_statuses(pod).get(run.name, {})).memory_bytes
         decreases = 0 < limits.memory_bytes < (before or math.inf)

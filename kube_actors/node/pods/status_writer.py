@@ -32,7 +32,7 @@ class StatusWriter:
         self._running = False
 
     def submit(self, entry: PodEntry, status: bytes, version: int) -> None:
-        """Have ``status``, decided on ``version`` of the pod, written; the newest wins."""
+        """Queue ``status``, computed from resourceVersion ``version``, replacing a pending one."""
         entry.wanted, entry.wanted_on = status, version
         self._queue[entry.uid] = entry
         if not self._running:
@@ -40,7 +40,7 @@ class StatusWriter:
             self._tasks.start_soon(self._run)
 
     def withdraw(self, entry: PodEntry) -> None:
-        """The API has this status already, or the pod is gone."""
+        """Cancel the pod's pending status write, because it is redundant or the pod is gone."""
         entry.wanted = None
         self._queue.pop(entry.uid, None)
 
@@ -61,17 +61,17 @@ class StatusWriter:
         self._running = False
 
     async def _write(self, entry: PodEntry) -> bool:
-        """Return False to try again later."""
+        """Write the pod's pending status; return False if the write must be retried later."""
         wanted = entry.wanted
         if wanted is None:
             return True
         pod = entry.object()
         if int(pod["metadata"]["resourceVersion"]) != entry.wanted_on:
-            # Somebody else wrote meanwhile: what they said must not be overwritten.
+            # The pod has changed since: recompute the status rather than overwrite that change.
             entry.wanted = None
             self._written(entry.uid)
             return True
-        # Not as a tree, which would be held for as long as the answer takes.
+        # Keep it encoded: a decoded status would occupy memory until the response arrives.
         pod["status"] = orjson.Fragment(wanted)
         try:
             written = await self._client.update_status(pod)
@@ -81,10 +81,10 @@ class StatusWriter:
         return True
 
     async def _refused(self, entry: PodEntry, wanted: bytes, error: StatusError) -> bool:
-        """The pod is gone, or the view is behind: look, and decide again on what is there."""
+        """After a 404 or 409, reread the pod and resync it; return False to retry the write."""
         if error.code not in (_NOT_FOUND, _CONFLICT):
             return False
-        # No get: a node may not ask for a pod that has gone meanwhile, nor for its namesake.
+        # List instead of get: a node may not get a deleted pod, or a new one of the same name.
         selector = f"spec.nodeName={entry.object()['spec']['nodeName']},metadata.name={entry.name}"
         try:
             listed = await self._client.list("pods", entry.namespace, field_selector=selector)
@@ -92,12 +92,12 @@ class StatusWriter:
             return False
         newest = next(iter(listed["items"]), None)
         if newest is None or newest["metadata"]["uid"] != entry.uid:
-            # The view will tell. To decide before would bring the same status back at once.
+            # Wait for the informer's delete event: a resync now would resubmit the same status.
             entry.wanted = None
             return True
         version = int(newest["metadata"]["resourceVersion"])
         if version == entry.wanted_on:
-            # Whoever answered is behind: no reason to decide otherwise, only to wait.
+            # The responding API server is stale: retry the same status later.
             return False
         entry.reported = Reported(version, kept_json(newest))
         if entry.wanted is wanted:
@@ -121,5 +121,5 @@ class StatusWriter:
 
 
 def _runs_on(pod: Object) -> bool:
-    """Apart from a resize, only the end of a pod waits for a status to be written."""
+    """Check whether the pod is running and not terminating, so no resync waits for its status."""
     return pod["status"].get("phase") == "Running" and "deletionTimestamp" not in pod["metadata"]

@@ -1,7 +1,7 @@
 """Token manager: requests, caches and renews pods' service account tokens.
 
-As kubelets do, a token is renewed when a fifth of its life is left, or it is a day old. One that
-cannot be renewed serves while it lasts. Source: pkg/kubelet/token.
+As in pkg/kubelet/token, a token is renewed after 80% of its lifetime or after one day. If renewal
+fails, the old token is used until it expires.
 """
 
 from collections.abc import Callable, Iterable
@@ -22,7 +22,7 @@ RETRY_S = 10.0
 
 
 class TokenUnavailable(Exception):
-    """A pod has no token yet and cannot have one now; the text says why."""
+    """A pod has no valid token, and the request for one failed."""
 
 
 @frozen
@@ -34,7 +34,7 @@ class _Issued:
 
 @define(eq=False)
 class _Given:
-    """What one pod has; ``renewal`` ends the wait for the next time."""
+    """One pod's tokens, and the cancel scope of its renewal timer."""
 
     tokens: dict[Token, _Issued] = field(factory=dict)
     renewal: anyio.CancelScope = field(factory=anyio.CancelScope)
@@ -50,7 +50,7 @@ class PodTokens:
         self._given: dict[str, _Given] = {}
 
     async def issue(self, pod: Object, tokens: Iterable[Token]) -> dict[Token, str]:
-        """Return the tokens, new ones where it is time. Raises TokenUnavailable."""
+        """Return the pod's tokens, requesting any that are new or due. Raises TokenUnavailable."""
         uid, clock = pod["metadata"]["uid"], self._client.actor.clock
         given = self._given.setdefault(uid, _Given())
         for token in tokens:
@@ -67,12 +67,12 @@ class PodTokens:
         return {token: issued.text for token, issued in given.tokens.items()}
 
     def follow(self, uid: str) -> None:
-        """Renew the tokens of a pod that a former kubelet gave them to."""
+        """Trigger token renewal for a pod that an earlier kubelet started."""
         if uid not in self._given:
             self._changed(uid)
 
     def forget(self, uid: str) -> None:
-        """Let a pod's tokens end."""
+        """Drop a pod's tokens and stop renewing them."""
         given = self._given.pop(uid, None)
         if given is not None:
             given.renewal.cancel()

@@ -93,7 +93,7 @@ class PodWorker:
         self._shortcoming = ""
 
     async def step(self, entry: PodEntry) -> None:
-        """Decide and act until nothing is left to do for now."""
+        """Sync a pod: plan and execute actions until nothing is left to do."""
         began_s = self._clock.monotonic()
         try:
             going = True
@@ -106,11 +106,11 @@ class PodWorker:
         self._queue.nudge()
 
     def remount(self, entry: PodEntry, pod: Object) -> None:
-        """Watch again what a pod mounts that was running before this kubelet."""
+        """Resume the volume watches of a pod that an earlier kubelet started."""
         self._volumes.adopt(entry, pod)
 
     def files_changed(self, uid: str) -> None:
-        """Write a pod's volumes anew: what they are made of has changed."""
+        """Schedule a refresh of a pod's volumes, because their sources have changed."""
         entry = self._pods.get(uid)
         if entry is not None and not self._queue.closed:
             self._tasks.start_soon(self._refresh_volumes, entry)
@@ -129,12 +129,12 @@ class PodWorker:
             ) as error:
                 self._events.record(entry, "Warning", "FailedMount", str(error))
         else:
-            # What it waited for may be there now.
+            # Retry the sandbox: the object that it was waiting for may exist now.
             entry.sandbox_problem = None
             self._queue.look(entry.uid)
 
     async def _advance(self, entry: PodEntry) -> bool:
-        """Decide once and act; whether anything was done."""
+        """Compute and execute one plan for the pod; return whether any action was done."""
         if not await self._allocator.settle(entry):
             self._queue.look_at(entry, self._clock.now() + self._config.retry_s)
             return False
@@ -196,7 +196,7 @@ class PodWorker:
         )
 
     def _report(self, entry: PodEntry, pod: Object, observed: Observed, now: float) -> None:
-        """Have the status written if the API has another one."""
+        """Compute the pod's status, and queue a write if it differs from the stored one."""
         if entry.gone:
             return
         old = pod.get("status") or {}
@@ -254,7 +254,7 @@ class PodWorker:
         return True
 
     async def _run_sandbox(self, entry: PodEntry, pod: Object) -> None:
-        """Address, volumes, sandbox; what is missing is tried again later."""
+        """Set up the pod's IP address, volumes and sandbox; a failure is retried later."""
         reason = "FailedCreatePodSandBox"
         try:
             handler = await self._starter.check_prerequisites(entry, pod)
@@ -332,7 +332,7 @@ class PodWorker:
                     by_id.pop(run.id, None)
 
     async def _stop(self, entry: PodEntry, pod: Object, action: Stop, now: float) -> None:
-        """Begin to end a run; a preStop hook and the wait for its turn use up the grace period."""
+        """Start stopping a container; its preStop hook and any wait count against its grace."""
         name, run_id = action.name, action.container_id
         entry.stopping = entry.stopping or {}
         again = run_id in entry.stopping
@@ -354,7 +354,7 @@ class PodWorker:
         self, entry: PodEntry, pod: Object, action: Stop, hook: dict[str, Any]
     ) -> None:
         run_id = action.container_id
-        # A hook that outlasts the grace period runs on for as long as its container may.
+        # A hook that outlasts the grace period may run until its container is killed.
         with anyio.move_on_after(action.grace_s + GRACE_S_MIN):
             await self._starter.run_hook(entry, pod, action.name, run_id, hook, "preStop")
         if entry.unsignalled and run_id in entry.unsignalled:
@@ -362,7 +362,7 @@ class PodWorker:
             self._queue.look(entry.uid)
 
     async def _finish(self, entry: PodEntry) -> bool:
-        """Report the end, clean up, delete the pod. False: waiting for the API."""
+        """Clean up and delete a terminated pod; return False while waiting for the API server."""
         now = self._clock.now()
         if entry.gone:
             await self._clean_up(entry)
@@ -387,7 +387,7 @@ class PodWorker:
             self._queue.look_at(entry, entry.finish_at)
             return False
         else:
-            # Finalizers may hold it for as long as they like; the view tells when it is gone.
+            # Finalizers may delay deletion indefinitely; the informer reports when it happens.
             entry.finish_at = now + HELD_S
         self._queue.look_at(entry, entry.finish_at)
         return False
@@ -401,7 +401,7 @@ class PodWorker:
         self._volumes.remove(entry)
 
     def _forget(self, entry: PodEntry) -> None:
-        """The pod is over here: nothing of it remains."""
+        """Remove all of the kubelet's in-memory state for a pod."""
         self._statuses.withdraw(entry)
         self._allocator.release(entry)
         self._referenced.unmount(entry)
@@ -418,5 +418,5 @@ def _killing_message(action: Stop) -> str:
 
 
 def _shows_running(pod: Object) -> bool:
-    """The pod garbage collector fails a pod and leaves its container statuses as they are."""
+    """Check whether the status lists a running container, as it may after pod GC fails a pod."""
     return any("running" in (each.get("state") or ()) for each in container_statuses(pod).values())

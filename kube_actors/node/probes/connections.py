@@ -32,13 +32,13 @@ _BODY_TIMEOUT = (
 
 
 class ProbeFailed(Exception):
-    """The container is unhealthy; the message says how that showed."""
+    """A probe or hook failed; the message describes the failure."""
 
 
 class ProbeErrored(Exception):
-    """The probe could not be carried out, so it says nothing about the container.
+    """The probe could not be executed, so the container's health is unknown.
 
-    ``state`` is the result that the kubelet's event names beside the error.
+    ``state`` is the probe result that the kubelet's event shows with the error.
     """
 
     def __init__(self, message: str, state: str = "unknown") -> None:
@@ -48,7 +48,7 @@ class ProbeErrored(Exception):
 
 @define
 class _Response:
-    """``body_error`` says why the body ended early; ``redirect`` is the request to follow with."""
+    """An HTTP response, with any error from reading its body and any redirect to follow."""
 
     status: int = 0
     redirect: Request | None = None
@@ -57,7 +57,7 @@ class _Response:
 
 
 async def dial(host: str, port: int) -> ByteStream:
-    """Connect; raises ProbeFailed."""
+    """Open a TCP connection. Raises ProbeFailed."""
     try:
         return await connect_tcp(host, port)
     except OSError as error:
@@ -146,7 +146,7 @@ async def _read(connection: HttpConnection, request: Request, response: _Respons
     location = connection.headers.get("location", "").encode("latin-1")
     if connection.status in _REDIRECTS and location:
         response.redirect = _local_redirect(request, location.decode(errors="replace"))
-    # This error stands unless the body is read to its end or to the limit.
+    # Preset the timeout error; it is cleared once the body is read to its end or the limit.
     response.status, response.body_error = connection.status, _BODY_TIMEOUT
     while response.redirect is None and len(response.body) < BODY_BYTES_MAX:
         if connection.status == 101 or not (piece := await connection.read()):

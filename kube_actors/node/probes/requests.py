@@ -24,7 +24,9 @@ _NOT_FORWARDED = ("Host", "User-Agent", "Content-Length", "Transfer-Encoding", "
 
 @frozen
 class Request:
-    """A GET request. ``headers`` are the pod's own, with canonical names."""
+    """A probe's or hook's GET request; ``headers`` are its ``httpHeaders``, with
+    canonical names.
+    """
 
     scheme: str
     authority: str
@@ -39,13 +41,13 @@ class Request:
         return f"{self.scheme}://{self.authority}{self.target}"
 
     def without(self, name: str) -> "Request":
-        """Return the request without the pod's headers of this name."""
+        """Return a copy of the request without the custom headers of this name."""
         return evolve(self, headers=tuple(each for each in self.headers if each[0] != name))
 
     def redirected(self, location: str) -> "Request":
-        """Return the request that a ``Location`` asks for. Raises ValueError for a bad one."""
+        """Return the request that follows a redirect. Raises ValueError for a bad ``location``."""
         url = urlsplit(urljoin(self.url, location))
-        # A Host header of the pod's follows relative redirects only.
+        # A custom Host header is kept only for relative redirects.
         kept = self.without("Host") if urlsplit(location).scheme else self
         return evolve(
             kept,

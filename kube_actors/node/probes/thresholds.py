@@ -28,7 +28,7 @@ class ProbeSpec:
 
 @frozen
 class ProbeTrack:
-    """``verdict`` is None until a threshold is reached the first time."""
+    """One probe's result streak and next run time; ``verdict`` is None until a threshold is met."""
 
     next_at: float
     verdict: bool | None = None
@@ -64,10 +64,10 @@ EAGER_S = 0.02
 
 
 def first_track(spec: ProbeSpec, running_since: float, now: float) -> ProbeTrack:
-    """Start following a probe of a container that runs since ``running_since``.
+    """Return the initial state of a probe for a container that started at ``running_since``.
 
-    Liveness without a delay of its own is first asked after a period: at the very start it could
-    only tell that the program is not up yet.
+    A liveness probe without an initial delay first runs after one period, because right at the
+    start it would only find that the program is not up yet.
     """
     delay_s = spec.initial_delay_s
     if spec.kind is ProbeKind.LIVENESS and not delay_s:
@@ -78,9 +78,10 @@ def first_track(spec: ProbeSpec, running_since: float, now: float) -> ProbeTrack
 def is_early(track: ProbeTrack, spec: ProbeSpec) -> bool:
     """Check whether the next probe is an extra one, whose failure is neither counted nor reported.
 
-    A kubelet's probes tick independently of the container's start, so it usually has a period
-    before the first. Here a startup probe without a delay also runs at the very start, and the
-    readiness probe of a container that was never ready after 40 ms, 80 ms … up to the period.
+    The upstream kubelet's probe timer is independent of the container's start, so a container
+    usually has some time before its first probe. Here, a startup probe without a delay also runs
+    right at the start. A container that has never been ready gets readiness probes at intervals of
+    40 ms, 80 ms and so on, up to the period.
     """
     if spec.kind is ProbeKind.STARTUP:
         return track.last is None and not spec.initial_delay_s
@@ -107,13 +108,13 @@ def record(track: ProbeTrack, spec: ProbeSpec, success: bool, began_at: float) -
 
 
 def is_settled(track: ProbeTrack) -> bool:
-    """Another result like the last would change nothing."""
+    """Check whether repeating the last probe result would leave the verdict unchanged."""
     return track.verdict is not None and track.verdict is track.last
 
 
 @frozen
 class ProbeView:
-    """What the probes of one container say together; see ``view``."""
+    """The combined result of a container's probes: started, ready, and which probe failed."""
 
     started: bool
     ready: bool
@@ -123,9 +124,9 @@ class ProbeView:
 def view(
     container: dict[str, Any], tracks: dict[ProbeKind, ProbeTrack], running: bool
 ) -> ProbeView:
-    """Combine the verdicts: a missing startup probe has started, a missing readiness is ready.
+    """Combine a container's probe verdicts; a probe that is not defined counts as passed.
 
-    Liveness and readiness only count once it has started (startup gating).
+    Liveness and readiness count only after the startup probe has succeeded.
     """
     if not running:
         return ProbeView(False, False)

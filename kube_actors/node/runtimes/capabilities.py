@@ -9,10 +9,10 @@ from kube_actors.node.runtimes.security import Limits
 
 @runtime_checkable
 class Limiting(Protocol):
-    """A runtime whose containers have real limits."""
+    """A runtime that enforces resource limits and can update them in place."""
 
     async def limit(self, container_id: str, limits: Limits) -> None:
-        """See that a running container has these. Raises RuntimeRefused."""
+        """Apply resource limits to a running container. Raises RuntimeRefused."""
 
 
 @runtime_checkable
@@ -27,4 +27,4 @@ class ImageLister(Protocol):
     """A runtime that can list its stored images."""
 
     async def list_images(self) -> Sequence[HeldImage]:
-        """Return those that its pods need not wait for. Raises OSError."""
+        """Return the images that are already present on the node. Raises OSError."""

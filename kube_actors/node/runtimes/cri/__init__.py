@@ -1,6 +1,6 @@
-"""Containers by containerd, or whatever speaks CRI v1 at a socket. It takes ``kube-actors[cri]``.
+"""CRI runtime for containerd or any other CRI v1 engine. Requires ``kube-actors[cri]``.
 
-Images, cgroups and the pods' network are the engine's, by its own configuration.
+The engine manages images, cgroups and pod networking according to its own configuration.
 """
 
 from kube_actors._dependencies import require_extra

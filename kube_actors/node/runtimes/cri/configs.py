@@ -30,12 +30,12 @@ _PROTOCOLS = ("TCP", "UDP", "SCTP")
 
 
 def pairs(given: Iterable[tuple[str, str]]) -> list[Any]:
-    """Make a map."""
+    """Convert key-value pairs to the entries of a protobuf map."""
     return [pb.Pair(key=key, value=value) for key, value in given]
 
 
 def sandbox_config(pod: SandboxConfig, labels: Mapping[str, str]) -> Any:
-    """Make a PodSandboxConfig."""
+    """Build a CRI PodSandboxConfig message."""
     return pb.SandboxConfig(
         metadata={"name": pod.name, "uid": pod.pod_uid, "namespace": pod.namespace},
         hostname="" if "net" in pod.of_node else pod.hostname or pod.name,
@@ -68,7 +68,7 @@ def container_config(
     mounts: Mapping[str, Mount],
     target: str,
 ) -> Any:
-    """Make a ContainerConfig; ``target`` is the id of the one whose processes it sees."""
+    """Build a CRI ContainerConfig; ``target`` is the container whose PID namespace it joins."""
     ours = {"POD_IP": pod.ip, "POD_NAME": pod.name, "POD_NAMESPACE": pod.namespace}
     env = ours | {"NODE_NAME": pod.node_name} | dict(config.env)
     namespaces = _namespaces(pod) | ({"pid": _TARGET, "target_id": target} if target else {})
@@ -101,9 +101,10 @@ def container_config(
 
 
 def check_parts(mounts: Iterable[Mount], others: Sequence[Mount]) -> None:
-    """Raise OSError for a subPath that others could make a link of: the engine follows it.
+    """Raise OSError for a mount that is unsafe to pass to the engine.
 
-    And for an image: an older engine would overlook that, and mount a path of the machine.
+    The engine would follow a subPath that another container replaces with a symbolic link. An older
+    engine would ignore an image volume's image and mount a host path instead.
     """
     for each in mounts:
         if each.image:
@@ -117,7 +118,7 @@ def check_parts(mounts: Iterable[Mount], others: Sequence[Mount]) -> None:
 
 
 def resources(limits: Limits) -> Any:
-    """Make LinuxContainerResources."""
+    """Build a CRI LinuxContainerResources message."""
     return pb.Resources(
         cpu_period=CPU_PERIOD_US,
         cpu_quota=limits.quota_us,
@@ -143,7 +144,7 @@ def _security(asked: Security, image: Any) -> dict[str, Any]:
         "seccomp": {"value": 0 if asked.seccomp else 1},
     }
     if asked.group is not None:
-        # An engine takes no group without a user.
+        # The engine rejects a group without a user.
         said["run_as_group"] = {"value": asked.group}
         said |= (
             {"run_as_username": image.username} if image.username else {"run_as_user": image.uid}

@@ -19,7 +19,7 @@ _LOOK_S = 0.1
 
 @define
 class CriContainer:
-    """``id`` is the engine's; ``path`` and ``generation`` are its log's."""
+    """A CRI container: its engine ``id``, and its log's ``path`` and rotation ``generation``."""
 
     id: str
     config: ContainerConfig
@@ -30,15 +30,15 @@ class CriContainer:
 
     @property
     def ended(self) -> bool:
-        """Return whether nothing more can come."""
+        """Check whether the container has exited, so that its log is complete."""
         return self.status.state is ContainerState.EXITED
 
     async def wait_changed(self) -> None:
-        """Wait a moment: nobody tells of new lines."""
+        """Sleep for one poll interval: the engine does not signal new log lines."""
         await anyio.sleep(_LOOK_S)
 
     async def read_user(self, engine: Engine) -> None:
-        """Note as whom it runs, if the engine reports that; containerd does from 2.0 on."""
+        """Record the container's user, if the engine reports it (containerd 2.0 and later)."""
         with suppress(EngineError):
             user = (await engine.call("ContainerStatus", self.id, pb.AboutContainer)).status.user
             if user.HasField("linux"):
@@ -46,12 +46,15 @@ class CriContainer:
                 self.status = evolve(self.status, user=found)
 
     async def look(self, engine: Engine, now: float) -> None:
-        """Note its end if the engine knows of one, or has lost track of it. Raises EngineError."""
+        """Poll the engine, and mark the container as exited if it has exited or is lost.
+
+        Raises EngineError.
+        """
         try:
             said = (await engine.call("ContainerStatus", self.id, pb.AboutContainer)).status
-            # What was started is never CREATED again.
+            # A started container never returns to CREATED, so any other state means it is lost.
             if said.state not in (RUNNING, EXITED):
-                # It may run still: a kubelet, too, kills such a one before it starts another.
+                # It may still be running: like the upstream kubelet, kill it before restarting it.
                 await engine.call("StopContainer", pb.StopContainer(container_id=self.id))
         except EngineError as error:
             if error.code != "NOT_FOUND":
@@ -63,7 +66,7 @@ class CriContainer:
             self.end(said.exit_code, said.reason, said.text, now)
 
     def end(self, code: int, reason: str, message: str, now: float) -> None:
-        """Note how it ended."""
+        """Mark the container as exited, with its exit code, reason and termination message."""
         reason = reason[:_WORDS_MAX]
         message = message[:_WORDS_MAX] or self.volumes.termination_message()
         if not message and code and self.config.message_from_log:
@@ -74,7 +77,7 @@ class CriContainer:
         )
 
     async def rotate(self, engine: Engine) -> None:
-        """Have the engine begin another file when this one is full."""
+        """Rotate the container's log file if it has exceeded the size limit."""
         with suppress(OSError):
             if not self.ended and self.path.stat().st_size > FILE_BYTES_MAX:
                 self.path.replace(self.path.with_suffix(".log.1"))

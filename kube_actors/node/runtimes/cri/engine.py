@@ -32,8 +32,8 @@ def _is_address(text: str) -> bool:
     return not ("%" in text or is_nobodys or getattr(found, "ipv4_mapped", None))
 
 
-# Nearly any bytes are some message. A name becomes a label's value; on the node's network a
-# sandbox has no address.
+# Almost any bytes decode as protobuf, so check the responses. The runtime's name must be a valid
+# label value; a host-network sandbox has no IP address.
 _is_name = re.compile(r"[A-Za-z0-9]([\w.-]{0,61}[A-Za-z0-9])?", re.ASCII).fullmatch
 _MAKES_SENSE: dict[str, Callable[[Any], object]] = {
     "Version": lambda said: _is_name(said.runtime_name) and len(said.runtime_version) < 256,
@@ -44,11 +44,13 @@ _MAKES_SENSE: dict[str, Callable[[Any], object]] = {
 
 
 async def _dial(path: str) -> BareStream:
-    """Not anyio's stream: on asyncio that logs a traceback if data comes as it is cancelled."""
+    """Connect to a Unix socket; anyio's stream would log a traceback if cancelled as data
+    arrives.
+    """
     await anyio.lowlevel.checkpoint()
     with ExitStack() as unless_taken:
         sock = unless_taken.enter_context(socket.socket(socket.AF_UNIX))
-        # This kind connects at once, or says that its listener's queue is full.
+        # A Unix socket connects immediately, or fails if the listener's backlog is full.
         sock.setblocking(False)
         sock.connect(path)
         stream = BareStream(sock)
@@ -73,12 +75,12 @@ class Engine:
         self._deadline = math.inf
 
     def give_up(self) -> None:
-        """Let all calls fail that are under way, also those whose callers are shielded."""
+        """Fail all calls in flight, even those whose callers are shielded from cancellation."""
         for wait in self._waits:
             wait.cancel()
 
     def end_calls_in(self, seconds: float) -> None:
-        """Give up then whatever is under way or begun later; inf takes that back."""
+        """Set a deadline for all current and future calls; ``inf`` removes it."""
         self._deadline = anyio.current_time() + seconds
         for wait in self._waits:
             wait.deadline = self._deadline
@@ -86,7 +88,7 @@ class Engine:
     async def call(
         self, method: str, asked: Any, answer: Any = pb.Word, timeout_s: float = CALL_S
     ) -> Any:
-        """Ask with a message, or about an id. Raises EngineError."""
+        """Make a unary CRI call; ``asked`` is a request message or an ID. Raises EngineError."""
         data = (pb.Word(text=asked) if isinstance(asked, str) else asked).SerializeToString()
 
         async def ask(channel: Channel, path: str) -> Any:
@@ -104,7 +106,7 @@ class Engine:
         raise EngineError("UNAVAILABLE", f"{method}: no more waiting for {self._path}")
 
     async def listen(self, heard: Callable[[Any], None]) -> None:
-        """Give each ``ContainerEvent`` to ``heard``, until the engine stops. Raises EngineError."""
+        """Pass each ``ContainerEvent`` to ``heard`` until the stream ends. Raises EngineError."""
 
         async def hear(channel: Channel, path: str) -> None:
             async with channel.stream(path) as call:

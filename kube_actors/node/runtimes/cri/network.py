@@ -13,9 +13,9 @@ logger = logging.getLogger(__name__)
 
 
 async def lead_to_services(config: SandboxConfig, about: Any) -> None:
-    """Give it the way to the block in which ``config.ip`` lies; say why if that cannot be.
+    """Route the sandbox to the /16 loopback block of ``config.ip``; log a warning on failure.
 
-    ``about`` is its verbose status, in which containerd and CRI-O name its process.
+    ``about`` is the sandbox's verbose status, in which containerd and CRI-O report its PID.
     """
     if "net" in config.of_node or not ip_address(config.ip).is_loopback:
         return

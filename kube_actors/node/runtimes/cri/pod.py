@@ -7,7 +7,7 @@ from kube_actors.node.runtimes.protocol import ImageStatus, SandboxConfig, Sandb
 
 @define
 class CriPod:
-    """``id`` is the engine's; ``images`` are what is known of those that the pod has named."""
+    """A CRI sandbox: its engine ``id``, and the known status of the pod's ``images``."""
 
     id: str
     config: SandboxConfig

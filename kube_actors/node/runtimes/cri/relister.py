@@ -25,16 +25,17 @@ from kube_actors.node.runtimes.protocol import (
 
 RELIST_S = 0.25
 _RELISTS_PER_SURVEY = 8
-"""Sandboxes and what is used are asked for every so many times."""
+"""Sandboxes and resource usage are polled only once per this many relists."""
 _LISTEN_AGAIN_S = 5.0
 _STOPPED = 2
-"""CONTAINER_STOPPED_EVENT, of a sandbox too."""
+"""CRI's CONTAINER_STOPPED_EVENT, which is also sent for sandboxes."""
 
 
 class Relister:
-    """Notes ends in ``pods`` and ``containers``; ``stats`` are by the engine's ids.
+    """Polls the engine and records exits in ``pods`` and ``containers``.
 
-    ``ours`` is the filter for what is this node's; ``stop`` ends the sandbox of an id.
+    ``ours`` is the label filter for this node; ``stop`` stops a sandbox by ID. ``stats`` is keyed
+    by the engine's container IDs.
     """
 
     def __init__(
@@ -52,7 +53,7 @@ class Relister:
         self.stats: dict[str, ContainerStats] = {}
 
     async def run(self, changed: Listener, now: Callable[[], float]) -> None:
-        """Tell ``changed`` of every pod in which something has ended, until cancelled."""
+        """Call ``changed`` for each pod whose container or sandbox exits, until cancelled."""
         async with anyio.create_task_group() as tasks:
             tasks.start_soon(self._listen)
             turn = 0
@@ -86,7 +87,7 @@ class Relister:
                 self._rest.cancel()
 
     async def _relist_sandboxes(self, changed: Listener) -> None:
-        """Stop what is left in those that have died."""
+        """Find sandboxes that have died, stop their remaining containers, and mark them dead."""
         believed = [p for p in self._pods.values() if p.status.state is SandboxState.READY]
         if not believed:
             return

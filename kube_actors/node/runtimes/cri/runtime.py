@@ -43,7 +43,7 @@ from kube_actors.serialization import make_private_directory, remove_tree
 
 _PULL_S, _AGAIN_S = 3600.0, 5.0
 CHECK_S = 10.0
-"""An engine that takes longer to say who it is counts as down."""
+"""The timeout of the ``Version`` health check; a slower engine counts as down."""
 _Errand = Callable[[], Awaitable[None]]
 
 
@@ -77,9 +77,7 @@ class CriRuntime:
 
     @classmethod
     async def open(cls, root_dir: Path, socket: str) -> "CriRuntime":
-        """Create the runtime and check the engine, setting ``outage`` if it is down. Raises
-        OSError.
-        """
+        """Create the runtime, setting ``outage`` if the engine is down. Raises OSError."""
         runtime = cls(root_dir, Engine(socket))
         await runtime._check()
         remove_tree(root_dir / "pods")
@@ -121,7 +119,7 @@ class CriRuntime:
         remove_tree(self.root_dir / "pods")
 
     def attach(self, listener: protocol.Listener, now: Callable[[], float]) -> None:
-        """Tell ``listener`` of changes from now on."""
+        """Set the listener for pod changes, and the clock."""
         self._changed, self._now = listener, now
 
     def shortcoming(self) -> str:
@@ -140,14 +138,14 @@ class CriRuntime:
         """Do nothing: ``run`` drives this runtime."""
 
     def scripted_probe(self, container_id: str, kind: protocol.ProbeKind, now: float) -> None:
-        """None: there is a real process to ask."""
+        """Return None: probes run against the real container."""
 
     def sandboxes(self) -> Sequence[protocol.SandboxStatus]:
-        """Return those of this node."""
+        """Return this node's sandboxes."""
         return [each.status for each in self._pods.values()]
 
     def sandbox(self, pod_uid: str) -> protocol.SandboxStatus | None:
-        """Return it with the address that the engine's network has given it."""
+        """Return the pod's sandbox, with the IP address that the engine assigned, or None."""
         return self._pods[pod_uid].status if pod_uid in self._pods else None
 
     def containers(self, pod_uid: str) -> Sequence[protocol.ContainerStatus]:
@@ -155,30 +153,30 @@ class CriRuntime:
         return [c.status for c in self._containers.values() if c.config.pod_uid == pod_uid]
 
     def stats(self, container_ids: Iterable[str]) -> Mapping[str, protocol.ContainerStats]:
-        """Return what the engine said some seconds ago at most."""
+        """Return the containers' resource usage from the last poll, at most a few seconds old."""
         known = {f"{self.name}://{its}": used for its, used in self._relister.stats.items()}
         return {each: known[each] for each in container_ids if each in known}
 
     def read_log(self, container_id: str, query: protocol.LogQuery) -> AsyncGenerator[bytes, None]:
-        """Read the files that the engine writes."""
+        """Read a container's log from the files that the engine writes."""
         return read_log(self._containers[container_id], query)
 
     def image(self, pod_uid: str, image: protocol.ImageSpec) -> ImageStatus:
-        """Say what is known; at first it is PULLING while the engine is asked whether it has it."""
+        """Return an image's cached status; it is PULLING during the first lookup in the engine."""
         pod = self._pods.get(pod_uid)
         if pod is not None and image.image not in pod.images:
             self._find_image(pod, image.image, ())
         return pod.images[image.image] if pod else ImageStatus(ImageState.ABSENT)
 
     async def list_images(self) -> Sequence[HeldImage]:
-        """Ask for all that the engine has, whoever brought them. Raises OSError."""
+        """Return all of the engine's images, including those pulled by others. Raises OSError."""
         listed = (await self._engine.call("ListImages", "", pb.Images)).images
         return [HeldImage((*each.repo_digests, *each.repo_tags), each.size) for each in listed]
 
     async def pull_image(
         self, pod_uid: str, image: protocol.ImageSpec, now: float, logins: Sequence[str] = ()
     ) -> None:
-        """Begin to pull, with each login in turn and at last with none."""
+        """Start pulling an image, trying each login in turn and then anonymous access."""
         self._find_image(self._pods[pod_uid], image.image, (*logins, ""))
 
     def _find_image(self, pod: CriPod, name: str, logins: Sequence[str]) -> None:
@@ -217,9 +215,9 @@ class CriRuntime:
         asked = pb.RunSandbox(
             config=configs.sandbox_config(config, self._labels), runtime_handler=config.handler
         )
-        # An engine keeps the name of a try whose answer was lost.
+        # Use a new attempt number: the engine reserves the name even if its response was lost.
         asked.config.metadata.attempt = next(self._tries)
-        # What the engine has made must be on record here, whatever becomes of this kubelet.
+        # Shielded: a created sandbox must be recorded even if the kubelet is cancelled.
         with anyio.CancelScope(shield=True):
             made = (await self._engine.call("RunPodSandbox", asked)).text
             verbose = pb.AskSandbox(id=made, verbose=True)
@@ -254,7 +252,7 @@ class CriRuntime:
             await self._end("Remove", pod.id)
 
     async def _end(self, verb: str, sandbox: str, after_s: float = 0.0) -> None:
-        """An engine that does not answer now is asked again, for as long as this node lives."""
+        """Stop or remove a sandbox, retrying in the background until the engine succeeds."""
         await anyio.sleep(after_s)
         try:
             await self._engine.call(f"{verb}PodSandbox", sandbox)
@@ -324,7 +322,7 @@ class CriRuntime:
             self._begin(partial(stop, self._containers[container_id]))
 
     async def remove_container(self, container_id: str) -> None:
-        """Forget an ended run, with its log."""
+        """Remove an exited container and its log files."""
         if (run := self._containers.get(container_id)) and run.ended:
             del self._containers[container_id]
             for suffix in (".log", ".log.1", ".message"):
@@ -376,7 +374,7 @@ class CriRuntime:
             yield session
 
     async def run(self) -> None:
-        """Do what takes long and note ends, until cancelled; the next kubelet goes on with it."""
+        """Run background jobs and the relister until cancelled; the next kubelet resumes them."""
         async with anyio.create_task_group() as tasks:
             self._tasks = tasks
             self._engine.end_calls_in(math.inf)
@@ -387,7 +385,7 @@ class CriRuntime:
                 await self._relister.run(self._changed, self._now)
             finally:
                 self._tasks = None
-                # The kubelet's end waits for its shielded calls.
+                # Limit the shielded calls, because the kubelet's shutdown waits for them.
                 self._engine.end_calls_in(CHECK_S)
 
     def _begin(self, errand: _Errand) -> None:

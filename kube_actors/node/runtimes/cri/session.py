@@ -28,14 +28,16 @@ _BROKEN = (
 _EXEC_FAILED = "Internal error occurred: error executing command in container: "
 _OPEN_S = 30.0
 _SAID_BYTES_MAX = 64 << 10
-"""Of the answer's head, and of the status."""
+"""The size limit for the HTTP response head and for the error stream's status."""
 
 
 @asynccontextmanager
 async def streamed(
     url: str, begin: Callable[[ByteStream], "CommandSession | PortSession"]
 ) -> AsyncGenerator[Session, None]:
-    """Open what Exec, Attach or PortForward has prepared. Raises RuntimeRefused."""
+    """Open a session at the URL that Exec, Attach or PortForward returned. Raises
+    RuntimeRefused.
+    """
     try:
         parts = urlsplit(url)
         stream = await anyio.connect_tcp(parts.hostname or "", parts.port or 80)
@@ -53,7 +55,7 @@ async def streamed(
 
 
 class _Streams:
-    """One for each of ``roles`` and one for errors, each opened with ``headers``."""
+    """A SPDY connection with one stream per role plus an error stream, opened with ``headers``."""
 
     def __init__(
         self, stream: ByteStream, protocol: str, roles: Sequence[str], headers: Mapping[str, str]
@@ -69,7 +71,7 @@ class _Streams:
         self.exit_code = -1
 
     async def open(self, host: str, path: str) -> None:
-        """Shake hands. Raises RuntimeRefused."""
+        """Upgrade the connection to SPDY and open the streams. Raises RuntimeRefused."""
         with suppress(*_BROKEN), anyio.move_on_after(_OPEN_S):
             await self._stream.send(_UPGRADE.format(path, host, self._protocol).encode())
             head = await self._incoming.receive_until(b"\r\n\r\n", _SAID_BYTES_MAX)
@@ -77,14 +79,14 @@ class _Streams:
                 for role, number in self._numbers.items():
                     headers = {"streamtype": role, **self._headers}
                     await self._stream.send(self._framer.open(number, headers))
-                # What is said on a stream before the engine has accepted it is dropped.
+                # The engine drops data sent on a stream that it has not accepted yet.
                 while not all(spdy.Accepted(n) in self._heard for n in self._numbers.values()):
                     self._heard += self._framer.feed(await self._incoming.receive())
                 return
         raise RuntimeRefused("ExecError", "the engine's streaming server does not speak SPDY")
 
     async def send(self) -> None:
-        """Pass on what is said, until cancelled."""
+        """Send queued frames to the engine, until cancelled."""
         while True:
             await self._news.wait()
             self._news = anyio.Event()
@@ -95,14 +97,14 @@ class _Streams:
             self._sent.set()
 
     async def _pieces(self) -> list[tuple[str, spdy.Data]]:
-        """Wait for bytes; return what came on streams, by role. Raises ``_BROKEN``, LookupError."""
+        """Receive data frames, each with its stream's role. Raises ``_BROKEN``, LookupError."""
         roles = {number: role for role, number in self._numbers.items()}
         heard = self._heard or list(self._framer.feed(await self._incoming.receive()))
         self._heard = []
         return [(roles[each.stream], each) for each in heard if isinstance(each, spdy.Data)]
 
     async def write(self, data: bytes) -> int:
-        """Take all of it, once all before it is sent."""
+        """Wait until earlier frames are sent, then queue all of ``data`` as input."""
         while self._unsent:
             self._sent = anyio.Event()
             await self._sent.wait()
@@ -110,11 +112,11 @@ class _Streams:
         return len(data)
 
     def end_input(self) -> None:
-        """Say that nothing more will come."""
+        """Close the input stream."""
         self._say(self._input, b"", last=True)
 
     def resize(self, columns: int, rows: int) -> None:
-        """Tell the terminal."""
+        """Send the new terminal size."""
         self._say("resize", orjson.dumps({"Width": columns, "Height": rows}))
 
     def _say(self, role: str, data: bytes, *, last: bool = False) -> None:
@@ -124,13 +126,13 @@ class _Streams:
 
 
 class CommandSession(_Streams):
-    """A ``Session`` by remotecommand; ``roles`` are some of stdin, stdout, stderr and resize."""
+    """An exec or attach ``Session``; ``roles`` selects from stdin, stdout, stderr and resize."""
 
     def __init__(self, roles: Sequence[str], stream: ByteStream) -> None:
         super().__init__(stream, "v4.channel.k8s.io", roles, {})
 
     async def output(self) -> AsyncGenerator[tuple[str, bytes], None]:
-        """Return what comes until its status does. Raises RuntimeRefused."""
+        """Yield stdout and stderr data until the exit status arrives. Raises RuntimeRefused."""
         status = b""
         with suppress(*_BROKEN, LookupError, TypeError, ValueError):
             while len(status) < _SAID_BYTES_MAX:
@@ -139,7 +141,7 @@ class CommandSession(_Streams):
                         yield role, piece.data
                     elif role == "error":
                         status += piece.data
-                # The engine does not end that stream: a status is whole when it can be read.
+                # The engine leaves that stream open: the status is complete once it parses.
                 with suppress(orjson.JSONDecodeError):
                     self.exit_code = _exit_code(status)
                     return
@@ -147,14 +149,14 @@ class CommandSession(_Streams):
 
 
 class PortSession(_Streams):
-    """A ``Session`` that is one connection to ``port``, by client-go's ``tools/portforward``."""
+    """A port-forward ``Session``: one connection to ``port``, using client-go's protocol."""
 
     def __init__(self, port: int, stream: ByteStream) -> None:
         headers = {"port": str(port), "requestid": "0"}
         super().__init__(stream, "portforward.k8s.io", ("data",), headers)
 
     async def output(self) -> AsyncGenerator[tuple[str, bytes], None]:
-        """Return what comes until the connection ends. Raises RuntimeRefused if there was none."""
+        """Yield data until the connection closes. Raises RuntimeRefused if forwarding failed."""
         why, open_ = b"", {"data", "error"}
         with suppress(*_BROKEN, LookupError):
             # The reason may come after the end of the data.
@@ -177,5 +179,5 @@ def _exit_code(said: bytes) -> int:
         return 0
     if status.get("reason") == "NonZeroExitCode":
         return int(status["details"]["causes"][0]["message"])
-    # The apiserver puts the same words before it.
+    # Strip the prefix, because the API server adds it again.
     raise RuntimeRefused("ExecError", str(status["message"]).removeprefix(_EXEC_FAILED))

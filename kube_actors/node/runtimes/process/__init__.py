@@ -1,7 +1,7 @@
 """Process runtime: containers as host processes, without root or a daemon; images are optional.
 
-Each runs in a session and group of its own below its own directory, is watched through one epoll
-descriptor, and dies with the process that owns it, however that dies.
+Each container has its own session, process group and directory. All are monitored through one epoll
+descriptor, and are killed when the owning process exits, even if it crashes.
 """
 
 from kube_actors.node.runtimes.process.group import ProcessGroup, behind_shell, group_members

@@ -1,11 +1,12 @@
 """CPU and memory limits with cgroups v1 or v2; requires root.
 
-Only a container with limits, or of a pod that requests processor time, gets a group: to move a
-process into one waits for every processor. It lies in one of its pod, which has the limits of the
-whole; those lie in one that weighs as much as a process on each processor, so that a small request
-loses against larger ones, not against every process of the machine.
-Version 1 has those below this process's own, so that what limits that limits them too. Version 2
-allows no groups with limits below one that has processes: there they lie at the top.
+A container gets a cgroup only if it has limits or its pod requests CPU, because moving a process
+into a cgroup waits for every CPU. Its parent is the pod's cgroup, with the pod-level limits. All
+pods share a parent with the weight of one process per CPU, so a small request competes with larger
+requests rather than with every process on the machine.
+
+With v1 this tree is below our own cgroup, so our limits apply to it too. With v2 it is at the root,
+because v2 allows no limited cgroups below one that contains processes.
 """
 
 import errno
@@ -21,13 +22,13 @@ from kube_actors.node.runtimes.security import CPU_PERIOD_US, Limits
 _TOP = Path("/sys/fs/cgroup")
 _NEEDED = ("memory", "cpu")
 _SHARED = threading.Lock()
-"""The group of all pods goes with the last, but not while the next is made."""
+"""Prevents the removal of an empty parent cgroup while a new child is being created."""
 
 
 def find_parents(top: Path = _TOP) -> tuple[Path, ...]:
-    """Return where groups can be made, for memory and for the processor; nothing if nowhere.
+    """Return the writable parent directories for memory and CPU cgroups, or () if there are none.
 
-    Those of nodes that were killed are removed.
+    Also removes cgroups left behind by killed nodes.
     """
     try:
         if (top / "cgroup.controllers").exists():
@@ -49,7 +50,7 @@ def find_parents(top: Path = _TOP) -> tuple[Path, ...]:
 
 
 def _can_delegate(top: Path) -> bool:
-    """The top that a container sees is not the machine's, and may not have processes itself."""
+    """Check whether the v2 root can delegate controllers; in a container it must be empty."""
     if not _has_needed(top / "cgroup.controllers"):
         return False
     return not (top / "cgroup.type").exists() or not (top / "cgroup.procs").read_text()
@@ -60,7 +61,7 @@ def _has_needed(listed: Path) -> bool:
 
 
 class Cgroup:
-    """One container's; it is not there before it has ``limits``."""
+    """One container's cgroup, created only when limits are first set."""
 
     def __init__(self, parents: Iterable[Path], pod: str, name: str) -> None:
         self._places = [each / f"kube-actors.{os.getpid()}.pods/{pod}/{name}" for each in parents]
@@ -68,7 +69,7 @@ class Cgroup:
         self.limits = Limits()
 
     def limit(self, limits: Limits) -> None:
-        """Set them. Raises OSError, as for less memory than is in use."""
+        """Apply the limits. Raises OSError, e.g. for a memory limit below current usage."""
         if limits == self.limits or not self._places:
             return
         self._made = self._places
@@ -76,23 +77,23 @@ class Cgroup:
             for place in self._places:
                 place.mkdir(parents=True, exist_ok=True)
         if len(self._places) == 1:
-            # As runc does: systemd hands down only the controllers that somebody has asked for.
+            # Enable the controllers, as runc does: systemd delegates only those requested.
             for above in reversed(self._places[0].parents[:3]):
                 (above / "cgroup.subtree_control").write_text("+memory +cpu")
         every = Limits(request_m=1000 * (os.cpu_count() or 1))
         _weigh([each.parents[1] for each in self._places], every)
-        # Version 1 lets no group have more time than the one above it: the pod's grows before
-        # that of its first container, and shrinks after that of its last.
+        # In v1 a child's CPU quota cannot exceed its parent's. Set the pod's both before (for an
+        # increase) and after (for a decrease) the container's.
         self._limit_pod(limits.pod)
         _write(self._places, limits)
         if len(self._places) == 1:
-            # As kubelets have it since 1.28: no container goes on with some of its processes.
+            # As in the kubelet since 1.28, an OOM kill terminates all of a container's processes.
             (self._places[0] / "memory.oom.group").write_text("1")
         self._limit_pod(limits.pod)
         self.limits = limits
 
     def seen(self, limits: Limits) -> list[Mount]:
-        """Return where a container that starts with these limits finds its group."""
+        """Return the read-only mounts that show this cgroup to a container with these limits."""
         names = _NEEDED if self._places[1:] else ("",)
         found = zip(names, self._places, strict=False) if limits != Limits() else ()
         return [Mount(f"{_TOP}/{name}", place, True) for name, place in found]
@@ -106,26 +107,26 @@ class Cgroup:
                 raise
 
     def ended(self) -> None:
-        """Give up its time, which in version 1 would keep the pod's from shrinking."""
+        """Clear an exited container's CPU quota, which in v1 would block lowering the pod's."""
         for cpu in self._made[1:]:
             with suppress(OSError):
                 (cpu / "cpu.cfs_quota_us").write_text("-1")
 
     def take(self, pid: int) -> None:
-        """Move a process in, and so all that it starts. Raises OSError."""
+        """Move a process, and thus its future children, into the cgroup. Raises OSError."""
         for place in self._made:
             with suppress(ProcessLookupError):
                 (place / "cgroup.procs").write_text(str(pid))
 
     def has_killed(self) -> bool:
-        """Check whether a process was killed in here for want of memory."""
+        """Check whether a process in this cgroup was OOM-killed."""
         name = "memory.events" if len(self._made) == 1 else "memory.oom_control"
         with suppress(OSError, IndexError):
             return (self._made[0] / name).read_text().partition("oom_kill ")[2].split()[0] != "0"
         return False
 
     def remove(self) -> None:
-        """Take it away, if nobody is in there; the pod's goes with the last."""
+        """Remove the cgroup if it is empty, along with any parents that become empty."""
         for place in self._made:
             with suppress(OSError), _SHARED:
                 for group in (place, *place.parents[:2]):

@@ -28,7 +28,7 @@ _LOOK_S, _MAKING_S_MAX = 0.002, 120.0
 
 
 class ProcessContainer:
-    """Owned by the runtime, which spawns ``group`` and feeds ``log``."""
+    """One container of the process runtime, with its process ``group`` and its ``log``."""
 
     def __init__(
         self,
@@ -62,14 +62,12 @@ class ProcessContainer:
 
     @property
     def has_ended(self) -> bool:
-        """Return whether a program that was started is gone, though what stands in for it may not
-        be.
-        """
+        """Check whether the program has exited, even if its OCI runtime process is still alive."""
         group, place = self.group, self.place
         return group is None or (isinstance(place, BundlePlace) and place.has_ended(group))
 
     def argv(self) -> list[str]:
-        """The program and its arguments. Raises RuntimeRefused when there is none to run."""
+        """Return the command line to execute. Raises RuntimeRefused if there is no command."""
         config, image = self.config, self.image
         command = expand_all(config.command, self.env) or self._its(image.entrypoint)
         given = expand_all(config.args, self.env)
@@ -79,11 +77,11 @@ class ProcessContainer:
         return argv
 
     def _its(self, words: tuple[str, ...]) -> Sequence[str]:
-        """The catalogue's commands may name variables as a pod's do; a real image's do not."""
+        """Expand ``$(NAME)`` in a catalogue image's command, but not in an OCI image's."""
         return words if isinstance(self.place, BundlePlace) else expand_all(words, self.env)
 
     def spawn(self) -> ProcessGroup:
-        """Start the group behind its gate and put it on record."""
+        """Spawn the container's process group, paused until released, and write its PID file."""
         stdin = Stdin.PIPE if self.config.stdin else Stdin.NOTHING
         stdin = Stdin.TERMINAL if self.config.tty else stdin
         self.cgroup.limit(self.config.limits)
@@ -95,10 +93,10 @@ class ProcessContainer:
         return group
 
     def spawn_beside(self, argv: Sequence[str], stdin: Stdin = Stdin.NOTHING) -> ProcessGroup:
-        """Start another program inside the container, behind a gate: with its files, environment
-        and working directory.
+        """Spawn an exec process in the container, paused until released.
 
-        Raises RuntimeRefused when there is no such program or the container does not run, OSError.
+        It shares the container's files, environment and working directory. Raises RuntimeRefused if
+        the program is missing or the container is not running, and OSError.
         """
         if self.group is None:
             raise RuntimeRefused("ExecError", "container is not running")
@@ -109,7 +107,7 @@ class ProcessContainer:
             return group
 
     def limit(self, limits: Limits) -> None:
-        """Change the limits of what runs. Raises OSError."""
+        """Update the running container's resource limits. Raises OSError."""
         group, had_none = self.group, self.cgroup.limits == Limits()
         self.cgroup.limit(limits)
         for pid in family(group.pid) if group and had_none else ():
@@ -117,7 +115,7 @@ class ProcessContainer:
 
     @contextmanager
     def _kept(self, group: ProcessGroup) -> Iterator[ProcessGroup]:
-        """Limit a new group; nobody else knows of it yet, so it ends if anything fails."""
+        """Move a new, still untracked process group into the cgroup; kill it on OSError."""
         try:
             self.cgroup.take(group.pid)
             yield group
@@ -130,20 +128,20 @@ class ProcessContainer:
         return {"TERM": "xterm", **self.env} if stdin is Stdin.TERMINAL else self.env
 
     def write(self, stream: str, data: bytes) -> None:
-        """Keep what the program wrote, and tell who is attached to it."""
+        """Write the program's output to the log and to all attached sessions."""
         self.log.write(stream, data)
         for session in self.attached:
             session.hear(stream, data)
 
     async def begin(self, now: float, tell: Callable[[], None]) -> None:
-        """Once the program is there, count it as running since ``now`` and ``tell``.
+        """Wait for the program to start, mark it as running since ``now``, and call ``tell``.
 
-        Raises RuntimeRefused when an OCI runtime could not start it.
+        Raises RuntimeRefused if an OCI runtime could not start it.
         """
         try:
             await self._wait_made(_MAKING_S_MAX)
         finally:
-            # A kubelet that ends now leaves nobody else to look.
+            # Wait briefly even if cancelled: nothing else would mark it as running.
             with anyio.CancelScope(shield=True):
                 await self._wait_made(REAP_S_MAX)
             if self.group is not None and not self._is_given_up():
@@ -162,16 +160,14 @@ class ProcessContainer:
                 pause_s = min(pause_s * 1.2, 0.1)
 
     def _is_given_up(self) -> bool:
-        """Check whether an OCI runtime has ended without a program, be that noted already
-        or not.
-        """
+        """Check whether the OCI runtime exited without starting the container's program."""
         place, group = self.place, self.group
         if not isinstance(place, BundlePlace):
             return False
         return (group is None or group.poll() is not None) and not place.is_made()
 
     def ended(self, exit_code: int, now: float, reason: str = "", message: str = "") -> None:
-        """Note the end; the message is what the program left in its termination log."""
+        """Mark the container as exited; ``message`` defaults to its termination log."""
         self.log.end()
         if isinstance(self.place, BundlePlace) and (failure := self.place.failure()):
             exit_code, reason, message = START_FAILED, "StartError", failure
@@ -194,7 +190,7 @@ class ProcessContainer:
             session.ended()
 
     def remove(self) -> None:
-        """End the log and take the container's root and log files off the disk."""
+        """Close the log, and delete the container's root directory, cgroup and log files."""
         self.log.end()
         self.place.remove()
         self.cgroup.remove()

@@ -1,6 +1,6 @@
 """pidfd and memfd system calls through libc; each raises OSError.
 
-``os`` has these only if the machine that built Python knew them, and conda's did not.
+``os`` provides these only if Python's build machine supported them, which conda's did not.
 """
 
 import ctypes
@@ -8,7 +8,7 @@ import os
 import sys
 from functools import cache
 
-# The same on every processor, as all numbers since Linux 5.1.
+# Syscall numbers added since Linux 5.1 are the same on all architectures.
 _PIDFD_SEND_SIGNAL, _PIDFD_OPEN = 424, 434
 _MFD_CLOEXEC = 1
 
@@ -27,15 +27,15 @@ def _checked(result: int) -> int:
 
 
 def pidfd_open(pid: int) -> int:
-    """As pidfd_open(2)."""
+    """Return a file descriptor that refers to a process; see pidfd_open(2)."""
     return _checked(_libc().syscall(_PIDFD_OPEN, pid, 0))
 
 
 def pidfd_send_signal(pidfd: int, number: int) -> None:
-    """As pidfd_send_signal(2)."""
+    """Send a signal to the process behind a pidfd; see pidfd_send_signal(2)."""
     _checked(_libc().syscall(_PIDFD_SEND_SIGNAL, pidfd, number, None, 0))
 
 
 def memfd_create(name: str) -> int:
-    """As memfd_create(2); no program inherits it."""
+    """Create an anonymous in-memory file that is closed on exec; see memfd_create(2)."""
     return _checked(_libc().memfd_create(name.encode(), _MFD_CLOEXEC))

@@ -12,7 +12,7 @@ OUTPUT_BYTES_MAX = 10240
 
 
 class ProcessExec:
-    """``done`` is set when the command has ended."""
+    """One exec probe or hook command; the ``done`` event is set when it exits."""
 
     def __init__(self, container: ProcessContainer) -> None:
         self._output = b""
@@ -21,19 +21,19 @@ class ProcessExec:
         self._code = -1
 
     def spawn(self, argv: Sequence[str]) -> ProcessGroup:
-        """Start it inside the container, behind a gate."""
+        """Spawn the command inside the container, paused until released."""
         return self._container.spawn_beside(argv)
 
     def write(self, stream: str, data: bytes) -> None:
-        """Keep the first bytes of what it wrote and throw the rest away."""
+        """Collect the command's output up to ``OUTPUT_BYTES_MAX``, and discard the rest."""
         self._output += data[: OUTPUT_BYTES_MAX - len(self._output)]
 
     def ended(self, code: int) -> None:
-        """Keep the exit code and let go who waits for ``done``."""
+        """Record the exit code and set ``done``."""
         self._code = code
         self.done.set()
 
     def result(self, *, errored: bool) -> ExecResult:
-        """Return what is known by now; before its end, that it timed out."""
+        """Return the exit code and output; a command that is still running counts as timed out."""
         text = self._output.decode("utf-8", "replace")
         return ExecResult(self._code, text, timed_out=not self.done.is_set(), errored=errored)
