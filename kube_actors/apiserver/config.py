@@ -95,7 +95,9 @@ class ApiServerConfig:
     def __attrs_post_init__(self) -> None:
         if "" in self.static_tokens:
             user = self.static_tokens[""].user
-            raise ValueError(f"the static token of {user!r} is empty: an empty token is no token")
+            raise ValueError(
+                f"the static token of {user!r} is empty: a token needs at least one character"
+            )
         if not self.stores:
             raise ValueError("an apiserver needs at least one store member")
         if ipaddress.ip_network(self.service_cidr).num_addresses < 8:

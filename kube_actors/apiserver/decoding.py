@@ -137,7 +137,7 @@ def _small(request: Request, definition: str, validation: str) -> Structure:
     kind = value.get("kind") if isinstance(value, dict) else None
     found = validate_definition(definition, value, strict=validation)
     if found.errors or not isinstance(found.obj, dict):
-        why = found.errors[0] if found.errors else f"json: {_go_type(value)} is no object"
+        why = found.errors[0] if found.errors else f"json: {_go_type(value)} is not an object"
         raise errors.bad_request(f'{name} in version "v1" cannot be handled as a {name}: {why}')
     if kind not in (None, "", name):
         raise errors.bad_request(

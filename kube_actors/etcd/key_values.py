@@ -271,7 +271,7 @@ def _done_from(response: Any) -> Done:
         case "response_txn":
             return txn_from(response.response_txn)
         case _:
-            raise ValueError("an answer to an operation is empty")
+            raise ValueError("the response to an operation is empty")
 
 
 def range_to(request: Range) -> Any:

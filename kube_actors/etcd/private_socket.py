@@ -15,7 +15,7 @@ BACKLOG = 128
 async def listen_privately(path: Path) -> SocketListener:
     """Listen at ``path`` for processes of this user; what a dead process left there is replaced.
 
-    Raises OSError when somebody listens there, or when something else has the name.
+    Raises OSError when another process listens there, or when something else has the name.
     """
     return await SocketListener.from_socket(_bound(path))
 
@@ -52,4 +52,4 @@ def _make_room(path: Path) -> None:
             return
         except BlockingIOError:
             pass
-    raise OSError(errno.EADDRINUSE, "somebody listens there", str(path))
+    raise OSError(errno.EADDRINUSE, "another process listens there", str(path))

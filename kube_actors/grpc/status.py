@@ -91,7 +91,7 @@ def read_trailers(headers: Iterable[tuple[bytes, bytes]]) -> GrpcError | None:
             http = int(value)
     if code is None:
         found = _HTTP_CODES.get(http, Code.UNKNOWN)
-        return GrpcError(found, f"the answer has no grpc-status (HTTP status {http})")
+        return GrpcError(found, f"the response has no grpc-status (HTTP status {http})")
     return None if code is Code.OK else GrpcError(code, text)
 
 

@@ -128,7 +128,7 @@ def read_some(base: Path, parts: Sequence[str], most: int, *, last: bool = False
         with os.fdopen(os.open(name, flags, dir_fd=directory), "rb") as file:
             found = os.fstat(file.fileno())
             if not stat.S_ISREG(found.st_mode):
-                raise Escapes(f"{name!r} is no regular file")
+                raise Escapes(f"{name!r} is not a regular file")
             file.seek(max(0, found.st_size - most) if last else 0)
             return file.read(most)
 

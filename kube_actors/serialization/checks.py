@@ -44,13 +44,13 @@ def _number(value: Any, _: Any) -> float:
 
 def _text(value: Any, _: Any) -> str:
     if type(value) is not str:
-        raise unexpected("a text", value)
+        raise unexpected("a string", value)
     if not value.isascii():
         try:
             value.encode()
         except UnicodeEncodeError:
             # A lone surrogate is valid in JSON but cannot be encoded as UTF-8.
-            raise unexpected("a text that UTF-8 can spell", value) from None
+            raise unexpected("a string that can be encoded as UTF-8", value) from None
     return value
 
 
@@ -60,7 +60,7 @@ def _truth(value: Any, _: Any) -> bool:
     return value
 
 
-_WORDS = {int: "an integer", float: "a number", str: "a text", bool: "true or false"}
+_WORDS = {int: "an integer", float: "a number", str: "a string", bool: "true or false"}
 _WORDS[type(None)] = "null"
 
 
@@ -93,7 +93,7 @@ def _is_literal(kind: Any) -> bool:
 
 def _literal_hook(kind: Any) -> StructureHook:
     words = get_args(kind)
-    assert all(type(word) is str for word in words), f"{kind}: only texts"
+    assert all(type(word) is str for word in words), f"{kind}: only strings"
     expected = f"one of {', '.join(words)}"
 
     def check(value: Any, _: Any) -> Any:

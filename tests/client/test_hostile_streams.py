@@ -69,9 +69,9 @@ async def test_what_a_pod_answers_ends_one_request_at_most(way: str, tmp_path: P
     async with mirror(way, tmp_path, liar()) as client:
         assert await ask(client, "pod/proxy", "/hints") == (200, "late")
         for where, why in (
-            (("pod/https:proxy:8080", "/garbled"), "broke off"),
+            (("pod/https:proxy:8080", "/garbled"), "was interrupted"),
             (("pod/proxy", "/head"), "bytes of headers"),
-            (("pod/proxy", "/tail"), "broke off"),
+            (("pod/proxy", "/tail"), "was interrupted"),
             *[(("pod/proxy", "/error"), "nonono")] * (way == "kubeconfig"),
         ):
             with anyio.fail_after(20), pytest.raises(StatusError, match=why):

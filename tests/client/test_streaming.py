@@ -79,7 +79,7 @@ async def test_http_reaches_a_pod_and_its_log_is_followed(way: str, tmp_path: Pa
         ) == (302, "POST /a%20b%3F?watch=1&c= hi ('a', None)")
         assert await ask(client, "node/node-1", "healthz") == (200, "ok")
         for where, why in (
-            (("pod/proxy", "/short"), "broke off"),
+            (("pod/proxy", "/short"), "was interrupted"),
             (("pod/proxy:1",), "refused"),
             (("service/none:80",), "not found"),
         ):

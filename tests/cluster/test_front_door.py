@@ -167,7 +167,7 @@ async def test_an_empty_token_is_no_token_at_the_debug_door(header: bytes) -> No
         (b"", "verb: it is missing"),
         (b'{"verb": "kill", "targets": "leader"}', 'targets: expected a list, got "leader"'),
         (b'{"verb": "kill", "target": []}', 'unknown field "target"'),
-        (b'{"verb": null}', "verb: expected a text, got null"),
+        (b'{"verb": null}', "verb: expected a string, got null"),
     ],
 )
 async def test_a_debug_body_that_is_wrong_is_answered_with_one_line(body: bytes, said: str) -> None:

@@ -51,14 +51,14 @@ EVERY = st.one_of(
 BAD: list[tuple[str, Any, str]] = [
     ("add", {}, "name: it is missing"),
     ("add", {"name": ""}, "a member that is added needs a name: the one in its certificate"),
-    ("add", {"name": 7}, "name: expected a text, got 7"),
+    ("add", {"name": 7}, "name: expected a string, got 7"),
     (
         "add",
         {"name": "m4", "peerUrls": "https://m4"},
         'peerUrls: expected a list, got "https://m4"',
     ),
-    ("add", {"name": "m4", "peerUrls": [1]}, "peerUrls[0]: expected a text, got 1"),
-    ("add", {"name": "m\ud800"}, "name: expected a text that UTF-8 can spell, got "),
+    ("add", {"name": "m4", "peerUrls": [1]}, "peerUrls[0]: expected a string, got 1"),
+    ("add", {"name": "m\ud800"}, "name: expected a string that can be encoded as UTF-8, got "),
     ("remove", {"member": "7"}, 'member: expected an integer, got "7"'),
     ("remove", {"member": True}, "member: expected an integer, got true"),
     ("promote", [1], "expected an object, got [1]"),
@@ -113,9 +113,9 @@ async def test_a_bad_request_to_the_store_is_one_line_and_changes_nothing() -> N
 BAD_CHAOS: list[tuple[Any, str]] = [
     ([], "expected an object, got []"),
     ({}, "verb: it is missing"),
-    ({"verb": 7, "targets": ["leader"]}, "verb: expected a text, got 7"),
+    ({"verb": 7, "targets": ["leader"]}, "verb: expected a string, got 7"),
     ({"verb": "kill", "targets": "leader"}, 'targets: expected a list, got "leader"'),
-    ({"verb": "kill", "targets": ["leader", 1]}, "targets[1]: expected a text, got 1"),
+    ({"verb": "kill", "targets": ["leader", 1]}, "targets[1]: expected a string, got 1"),
     ({"verb": "kill", "target": ["leader"]}, 'unknown field "target", known are verb, targets'),
 ]
 

@@ -66,7 +66,7 @@ JSON = st.recursive(
         ('{"seedCount": 1, "names": []}', "names: expected an object, got []"),
         (
             '{"seedCount": 1, "names": {"a": 1.5}}',
-            "names.a: expected an integer, a text or null, got 1.5",
+            "names.a: expected an integer, a string or null, got 1.5",
         ),
         ('{"seedCount": 1, "quick": 1}', "quick: expected true or false, got 1"),
         ('{"seedCount": 1, "seedCount": 1}', 'not JSON: the name "seedCount" stands twice in one'),

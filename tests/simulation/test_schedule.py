@@ -33,8 +33,11 @@ def test_a_schedule_survives_its_file() -> None:
         ("[" * 100_000, "not JSON"),
         ('{"at_s": 1}', "verb: it is missing"),
         ('{"at_s": true, "verb": "crash"}', "at_s: expected a number, got"),
-        ('{"at_s": NaN, "verb": "crash"}', "not JSON: NaN is no number"),
-        ('{"at_s": 1, "verb": "crash", "targets": ["1", 2]}', "targets[1]: expected a text, got 2"),
+        ('{"at_s": NaN, "verb": "crash"}', "not JSON: NaN is not a number"),
+        (
+            '{"at_s": 1, "verb": "crash", "targets": ["1", 2]}',
+            "targets[1]: expected a string, got 2",
+        ),
         ('{"at_s": 1, "verb": ""}', "verb: expected a word, got none"),
         ('{"at_s": -1, "verb": "crash"}', "at_s must not be negative"),
         ('{"at_s": 2, "until_s": 1, "verb": "crash"}', "until_s (1) is before at_s (2)"),

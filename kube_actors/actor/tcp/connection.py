@@ -303,7 +303,7 @@ class Connection:
 def _plainly(error: BaseException) -> str:
     """Describe an OpenSSL error, without its source file and line."""
     if isinstance(error, ssl.SSLCertVerificationError):
-        return f"its certificate is refused: {error.verify_message.rstrip('.')}"
+        return f"its certificate was rejected: {error.verify_message.rstrip('.')}"
     if isinstance(error, ssl.SSLError) and error.reason:
         reason = error.reason.replace("_", " ").lower()
         if "alert" in reason or "certificate" in reason:

@@ -162,7 +162,7 @@ class FrameReader:
             try:
                 known = Address(name.decode())
             except UnicodeDecodeError as error:
-                raise MalformedMessage(f"an address that is no text: {name!r:.60}") from error
+                raise MalformedMessage(f"an address that is not a string: {name!r:.60}") from error
             if len(self._names) >= NAMES_MAX:
                 self._names.clear()
             self._names[name] = known

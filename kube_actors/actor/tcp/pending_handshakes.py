@@ -63,7 +63,7 @@ class PendingHandshakes:
                 self.greet(sock, dialled="", peer=host)
             else:
                 sock.close()
-                self._trouble("too many connections that have not said who they are")
+                self._trouble("too many connections have not completed the handshake")
 
     def greet(self, sock: socket.socket, *, dialled: str, peer: str) -> Connection:
         """Start the handshake on a connected socket; the connection closes itself on failure."""
@@ -97,7 +97,7 @@ class PendingHandshakes:
         """Close the connections whose handshake has timed out."""
         for connection, until_s in list(self.waiting.items()):
             if now_s >= until_s:
-                connection.close("it did not say who it is in time")
+                connection.close("it did not complete the handshake in time")
 
     def _trouble(self, text: str) -> None:
         self._troubles.say_once("accepting", text)

@@ -108,7 +108,7 @@ class Forwarder:
             text = f"error trying to reach service: {error}"
             raise errors.service_unavailable(text) from None
         except ssl.SSLError as error:
-            raise errors.service_unavailable(f"the answer broke off: {error}") from None
+            raise errors.service_unavailable(f"the response was interrupted: {error}") from None
 
     @asynccontextmanager
     async def _stream(
@@ -148,9 +148,9 @@ async def _whole(response: Response) -> ApiServerResponse:
             pieces.append(piece)
             size += len(piece)
             if size > ANSWER_BYTES_MAX:
-                raise BackendUnreachable(f"the answer is larger than {ANSWER_BYTES_MAX} bytes")
+                raise BackendUnreachable(f"the response is larger than {ANSWER_BYTES_MAX} bytes")
     except (OSError, anyio.EndOfStream, anyio.BrokenResourceError):
-        raise BackendUnreachable("the answer broke off") from None
+        raise BackendUnreachable("the response was interrupted") from None
     back = (each for each in response.fields if each[0] in _PASSED_BACK)
     kept = tuple((name.decode(), value.decode("latin-1")) for name, value in back)
     kind = response.headers.get("content-type", "application/octet-stream")

@@ -75,7 +75,7 @@ def _told(review: Object) -> str:
 def _checked(old: Object, new: Any, wanted: str, index: int, many: bool) -> Object:
     where = f"returned invalid {'converted ' if many else ''}object at index {index}"
     if not isinstance(new, dict):
-        raise BadReview(f"{where}: it is no object")
+        raise BadReview(f"{where}: it is not an object")
     if new.get("apiVersion") != wanted:
         given = new.get("apiVersion") or ""
         raise BadReview(f"{where}: invalid groupVersion (expected {wanted}, received {given})")

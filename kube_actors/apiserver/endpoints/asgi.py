@@ -331,4 +331,4 @@ async def _send_stream(
     except* OSError:
         pass
     if cut:
-        raise ConnectionAbortedError("the stream's source broke off")
+        raise ConnectionAbortedError("the stream's source disconnected")

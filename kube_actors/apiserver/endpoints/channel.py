@@ -213,7 +213,7 @@ async def _relay(answer: ProxyResponse, writer: StreamWriter) -> None:
             except StopAsyncIteration:
                 return
             except (anyio.EndOfStream, anyio.BrokenResourceError):
-                raise errors.service_unavailable("the answer broke off in the middle") from None
+                raise errors.service_unavailable("the response was interrupted") from None
             await writer.send(LogChunk(Blob(piece)))
 
 

@@ -22,7 +22,7 @@ Receive = Callable[[], Awaitable[dict[str, Any]]]
 
 _FULL = "the server holds too many bytes of requests, please try again later"
 _LASTING = "the server has too many watches and other long requests open, please try again later"
-_STALLED = "the server holds too many bytes of answers, please try again later"
+_STALLED = "the server holds too many bytes of responses, please try again later"
 
 
 class InFlightLimiter:

@@ -44,7 +44,7 @@ async def relay(answer: ProxyResponse, kind: str, receive: Receive, send: Send) 
         if (others := group.split(OSError)[1]) is not None:
             raise only(others) from None
     if not whole:
-        raise ConnectionAbortedError("the answer broke off in the middle")
+        raise ConnectionAbortedError("the response was interrupted")
 
 
 async def _pass_on(there: Relayed, answer: ProxyResponse, send: Send) -> bool:

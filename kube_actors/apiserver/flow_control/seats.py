@@ -139,7 +139,7 @@ class Seats:
             self._waiting -= 1
             self._take(level, turn.width)
             turn.seated = True
-            assert turn.called is not None, "who waits says how he is called"
+            assert turn.called is not None, "a waiting request needs a name"
             turn.called()
 
 

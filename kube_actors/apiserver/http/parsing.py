@@ -195,7 +195,7 @@ class RequestReader:
             # The parser would take the body for another protocol's bytes.
             self._refuse(501, "an upgrade with a body is not implemented")
         if len(self.ready) >= self._limits.pipelined_max:
-            self._refuse(400, "too many requests were sent before their answers")
+            self._refuse(400, "too many requests were pipelined")
         if not parser.should_upgrade():
             current.upgrade = ""
         current.target = _origin_form(current.target)

@@ -152,7 +152,7 @@ class KubeletSession:
         self._stream = stream
         self._number = number
         self._port = port
-        self._ended = SessionEnded(-1, "the kubelet said nothing of its end")
+        self._ended = SessionEnded(-1, "the kubelet did not report an exit status")
 
     async def output(self) -> AsyncGenerator[tuple[str, bytes], None]:
         """Give what the program says; raises ``StatusError`` when the kubelet is gone."""

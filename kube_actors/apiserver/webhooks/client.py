@@ -140,7 +140,7 @@ class WebhookClient:
             pieces.append(piece)
             size += len(piece)
             if size > self._bytes_max:
-                raise WebhookFailed(f"the answer is larger than {self._bytes_max} bytes")
+                raise WebhookFailed(f"the response is larger than {self._bytes_max} bytes")
         headers = connection.headers
         media_type = headers.get("content-type", "").partition(";")[0].strip().lower()
         return Reply(connection.status, media_type, headers.get("location", ""), b"".join(pieces))
@@ -192,7 +192,9 @@ def _refusal(reply: Reply) -> str:
 
 def _from_yaml(body: bytes) -> bytes:
     if len(body) > _YAML_BYTES_MAX:
-        raise WebhookFailed(f"an answer above {_YAML_BYTES_MAX} bytes must be JSON, not YAML")
+        raise WebhookFailed(
+            f"a response larger than {_YAML_BYTES_MAX} bytes must be JSON, not YAML"
+        )
     try:
         return orjson.dumps(decode_yaml(body).value)
     except (errors.StatusError, TypeError) as error:

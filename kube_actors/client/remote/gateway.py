@@ -129,4 +129,4 @@ async def _relay_bytes(transport: Transport, request: ApiRequest, delivery: Deli
                 async for piece in body:
                     await writer.send(LogChunk(Blob(piece)))
         except httpx.RequestError:
-            raise errors.service_unavailable("the answer broke off in the middle") from None
+            raise errors.service_unavailable("the response was interrupted") from None

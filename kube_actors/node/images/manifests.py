@@ -140,7 +140,7 @@ def _names(given: Sequence[str]) -> list[str]:
     if not given:
         raise BadImage("it has no name that a pod could say: give it one, as in --name app:1")
     for wrong in filterfalse(spelling.is_image, given):
-        raise BadImage(f"{wrong[:200]!r} is no name that a pod could say, as --name app:1 is")
+        raise BadImage(f"{wrong[:200]!r} is not a valid image reference, such as --name app:1")
     return list(map(full_name, given))
 
 

@@ -318,7 +318,7 @@ def _build(config: bytes, layers: Sequence[Layer], place: Path, images: Path) ->
 def sha256_digest(text: str) -> str:
     """Return ``text`` if it is a valid SHA-256 digest; otherwise raise BadImage."""
     if not re.fullmatch("sha256:[0-9a-f]{64}", text):
-        raise BadImage(f"{text[:80]!r} is no digest of SHA-256")
+        raise BadImage(f"{text[:80]!r} is not a SHA-256 digest")
     return text
 
 

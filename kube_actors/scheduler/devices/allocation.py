@@ -123,7 +123,7 @@ def _selects(text: str, device: Device) -> bool:
             raise Unallocatable(expression.error)
         value, _, error = expression.program.evaluate({"device": device.value}, _COST_MAX)
         if not isinstance(value, bool):
-            raise Unallocatable(f"CEL runtime error: {error or 'the result is no bool'}")
+            raise Unallocatable(f"CEL runtime error: {error or 'the result is not a bool'}")
         if len(device.verdicts) >= _VERDICTS_MAX:
             device.verdicts.clear()
         device.verdicts[text] = value

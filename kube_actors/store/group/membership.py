@@ -275,7 +275,7 @@ class Membership:
             raise MembershipRefused(f"store/{request.id} votes already")
         if request.id not in roster.started:
             # Should it lose its log once it votes, the others must know that it had one.
-            raise LearnerNotReady(request.id, "it has not said yet that it keeps a log")
+            raise LearnerNotReady(request.id, "it has not yet confirmed that it has a log")
         status = replica.raft.status()
         peer = next(one for one in status.peers if one.id == request.id)
         lag = status.last_index - peer.match_index

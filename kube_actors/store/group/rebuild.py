@@ -52,7 +52,7 @@ def peers_of(actor: Actor, config: MemberConfig) -> StoreClient:
     others = [address for address in everybody if address != actor.address]
     if not others:
         raise CannotRebuild(
-            f"{actor.address} is a group of one: there is nobody to rebuild it from;"
+            f"{actor.address} is a group of one: there is no other member to rebuild it from;"
             " restore a saved snapshot instead"
         )
     return StoreClient(actor, others, timeout_s=ATTEMPT_S)

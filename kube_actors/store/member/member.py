@@ -318,7 +318,7 @@ class Member:
         message = delivery.message
         found = received(message)
         if found is None:
-            delivery.fail(InvalidRequest(f"{type(message).__name__} is no request to the store"))
+            delivery.fail(InvalidRequest(f"{type(message).__name__} is not a store request"))
             return
         if self.greetings.holds_back(delivery):
             return

@@ -41,7 +41,7 @@ def prepare_rebuild(directory: Path, number: int = 0) -> int:
             f"{directory} is a data directory: name the member's own in it, {_in(directory)}"
         )
     if not (directory / "lock").exists():
-        raise NotAMember(f"{directory} is no directory of a store member: it has no lock file")
+        raise NotAMember(f"{directory} is not a store member's directory: it has no lock file")
     _refuse_alone(directory)
     lock = lock_directory(directory)
     try:
@@ -64,7 +64,7 @@ def _refuse_alone(directory: Path) -> None:
     for path in (directory.parent / "masters", directory.parent.parent / "masters"):
         if path.exists() and path.read_text().strip() == "1":
             raise NotAMember(
-                f"{directory} is the only member of its group: there is nobody to rebuild it from;"
+                f"{directory} is the only member of its group: there is no other member to rebuild it from;"
                 " restore a saved snapshot instead"
             )
 

@@ -115,7 +115,7 @@ def decode_saved(data: bytes, name: str = "snapshot") -> SavedSnapshot:
             raise BadFrame(before, "the checksum of the whole file does not match")
         magic, index, term = _HEAD.unpack(parts[0])
         if magic != _NAME:
-            raise BadFrame(0, "this is no saved snapshot")
+            raise BadFrame(0, "this is not a saved snapshot")
         state = decode_state(b"".join(parts[1:-1]))
     except (BadFrame, BadSnapshot, struct.error) as error:
         raise unreadable(name, 0, error) from error

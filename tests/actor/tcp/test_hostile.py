@@ -76,8 +76,8 @@ def stranger(certificates: Certificates, directory: Path, pair: Any) -> ssl.SSLC
 
 REFUSED_BECAUSE = {
     "none": "peer did not return a certificate",
-    "another authority": "its certificate is refused: unable to get local issuer certificate",
-    "expired": "its certificate is refused: certificate has expired",
+    "another authority": "its certificate was rejected: unable to get local issuer certificate",
+    "expired": "its certificate was rejected: certificate has expired",
     "wrong name": "it calls itself c, but its certificate is for d",
 }
 
@@ -186,7 +186,7 @@ async def test_foreign_bytes_are_hung_up_on(data: bytes, secure: bool, tmp_path:
     [
         (b"GET / HTTP/1.1\r\nHost: x\r\n\r\n", "it sent a frame of 542393671 bytes"),
         (to_bytes(Envelope(TELL, Address("a"), Address("b"))), "something else before its hello"),
-        (b"\0\0", "it did not say who it is in time"),
+        (b"\0\0", "it did not complete the handshake in time"),
     ],
 )
 async def test_the_reason_is_logged(

@@ -147,7 +147,7 @@ async def test_a_hook_that_is_slow_fails_or_says_too_much_is_told_as_client_go_d
         assert await said(1) == prevented + "succeeding"
         assert await said(2) == "the server could not find the requested resource"
         assert "responded with the status code 302" in await said(3)
-        assert await said(4) == place + "the answer is larger than 1000 bytes"
+        assert await said(4) == place + "the response is larger than 1000 bytes"
         assert [value for value in site.heard if value] == [1, 2, 3, 4]
 
 

@@ -179,7 +179,7 @@ def test_the_command_takes_every_form_and_what_is_in_use_stays(
     )
     assert images("load", docker) == "loaded docker.io/me/y:2\n"
     assert images("load", tmp_path, "--name", "z") == "loaded docker.io/library/z:latest\n"
-    assert "'A b' is no name" in images("load", tmp_path, "--name", "A b")
+    assert "'A b' is not a valid image reference" in images("load", tmp_path, "--name", "A b")
     assert images("load", tmp_path / "index.json").startswith("error: ")
     with closing(store.open("z")) as used:
         assert images("list").count(used.id[:19]) == 2

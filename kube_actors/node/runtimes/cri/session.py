@@ -145,7 +145,7 @@ class CommandSession(_Streams):
                 with suppress(orjson.JSONDecodeError):
                     self.exit_code = _exit_code(status)
                     return
-        raise RuntimeRefused("ExecError", "the engine's stream broke off")
+        raise RuntimeRefused("ExecError", "the engine's stream was interrupted")
 
 
 class PortSession(_Streams):
