@@ -52,9 +52,10 @@ async def run_apiserver(
     store: Callable[[Actor], Store] | None = None,
     serving: Callable[[Server], None] | None = None,
 ) -> None:
-    """Serve for ever. ``store`` makes the engine's client; by default a Raft group's.
+    """Run the apiserver until cancelled.
 
-    ``serving`` is called once with the server, when its cache is filled.
+    ``store`` creates the store client, by default for a Raft group. ``serving`` is called once with
+    the server, when its watch cache is filled.
     """
     server = build_server(actor, config, store(actor) if store else None)
     filled = anyio.Event()
@@ -69,7 +70,7 @@ async def run_apiserver(
     await filled.wait()
     moved = config.relocates and await relocate(server)
     if config.bootstrap and is_bootstrapped(server) and not moved:
-        # Reads need no quorum: they are not kept waiting for one by what may be missing.
+        # Reads need no quorum, so do not delay them for bootstrap writes that do.
         actor.spawn(run_bootstrap, server, name="bootstrap")
     elif config.bootstrap:
         await run_bootstrap(server)

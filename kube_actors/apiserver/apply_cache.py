@@ -30,13 +30,11 @@ class NoOpApplyCache:
         return intent in self._met
 
     def is_met(self, intent: bytes, revision: int, pins: tuple[Compare, ...]) -> bool:
-        """Check whether the apply is a no-op for the object at ``revision`` and its CRD at
-        ``pins``.
-        """
+        """Check whether the apply is a known no-op at ``revision``, with the CRD at ``pins``."""
         return self._met.get(intent) == (revision, pins)
 
     def meet(self, intent: bytes, revision: int, pins: tuple[Compare, ...]) -> None:
-        """Remember that it changed nothing."""
+        """Record that this apply changed nothing at ``revision``."""
         self._met[intent] = revision, pins
         self._met.move_to_end(intent)
         if len(self._met) > INTENTS_MAX:

@@ -48,10 +48,10 @@ _DECISION = "authorization.k8s.io/decision"
 _REASON = "authorization.k8s.io/reason"
 _TRUNCATED = "audit.k8s.io/truncated"
 _LIST_BYTES_MAX = 64 * 1024
-"""A longer list is left out, as by kube-apiserver's ``--audit-log-truncate-enabled`` (100 kB)."""
+"""Longer lists are omitted, as with ``--audit-log-truncate-enabled`` (100 kB)."""
 _PATCH = "patch.webhook.admission.k8s.io/"
 _STATUS = re.compile(rb'"Status"|\x12\x06Status|kind: Status\n')
-"""How a Status begins, in JSON, in protobuf's envelope and in YAML."""
+"""Matches the start of a Status in JSON, protobuf or YAML."""
 _AGENT_CHARS_MAX = 1024
 _ASTRAY = ("Secret", "SecretList", "ConfigMap", "ConfigMapList", "TokenReview", "List")
 _URI_SAFE = "/:@!$&'()*+,;=~"
@@ -110,7 +110,7 @@ class Audit:
             self._trail.annotate(_REASON, reason)
 
     def brought(self, request: Request) -> None:
-        """Note the request once its body has come."""
+        """Record the request again, now that its body has been read."""
         self._request = request
 
     def annotate(self, name: str, value: str) -> None:
@@ -120,7 +120,7 @@ class Audit:
         self._trail.annotate(name, value)
 
     def panicked(self) -> None:
-        """Note that a bug, not the request, is to blame for the answer."""
+        """Record that the response was caused by a bug, not by the request."""
         self._panicked = True
 
     async def answered(self, answer: AnyAnswer) -> AnyAnswer:
@@ -158,7 +158,7 @@ class Audit:
         try:
             await self._log("ResponseStarted")
         except BaseException:
-            # No door will ever see this watch, nor end it.
+            # No transport will receive this watch, so it must be ended here.
             answer.end()
             raise
         return answer
@@ -176,7 +176,7 @@ class Audit:
             self._finish()
 
     async def _unauthenticated(self, answer: AnyAnswer) -> None:
-        """Log a credential that was shown and refused, as kube-apiserver does: in one stage."""
+        """Log a rejected credential in a single stage, as kube-apiserver does."""
         self._trail = self._begin(None)
         if self._trail is None or not isinstance(answer, ApiServerResponse):
             return
@@ -241,7 +241,7 @@ class Audit:
             return
         body = await self._read(partial(_asked, self._request), heavy=is_heavy_body(self._request))
         if body is None:
-            # What it is cannot be told; that it was refused, and why, is in the answer.
+            # The body cannot be decoded; the response shows why it was rejected.
             return
         if isinstance(body, dict) and self._target.verb == "create":
             found = body.get("metadata")
@@ -272,7 +272,7 @@ class Audit:
         await self._log("Panic" if self._panicked else "ResponseComplete")
 
     def _finish(self) -> None:
-        """Log the end of what cannot wait: a stream's, or a cancelled request's."""
+        """Log completion without waiting, for an ended stream or a cancelled request."""
         if self._trail is None or self._finished:
             return
         self._finished = True
@@ -303,7 +303,7 @@ def _info(user: User) -> dict[str, Any]:
 
 
 def _is_long_list(target: Target, answer: AnyAnswer) -> bool:
-    """Say whether an answer is too long for the log. One object never is: padding hides nothing."""
+    """Check whether a list is too long to log. Single objects are logged at any size."""
     if isinstance(answer, ApiServerResponse) and target.verb in ("list", "deletecollection"):
         return answer.status == 200 and len(answer.body) > _LIST_BYTES_MAX
     return isinstance(answer, ChunkedResponse)
@@ -315,7 +315,7 @@ def _is_astray(body: Any) -> bool:
 
 
 def _asked(request: Request) -> Any:
-    """Read a request's body; a patch is no object, and has media types of its own."""
+    """Decode a request body; patches have their own media types."""
     if request.method != "PATCH":
         return decode_body(request).value
     if "yaml" in request.content_type:

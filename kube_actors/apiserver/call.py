@@ -26,7 +26,7 @@ PIECE_COST_MAX = 400_000
 
 
 def unheard(key: str, value: str) -> None:
-    """Forget an annotation: there is no audit log."""
+    """Discard an audit annotation; used when auditing is off."""
 
 
 @attrs.define(kw_only=True, eq=False)
@@ -58,7 +58,7 @@ class Call:
     taken: Kind | None = None
     options: Mapping[str, Any] | None = None
     namespace: str = attrs.field(init=False)
-    """The namespace of the request; "" for a kind that lives in none."""
+    """The namespace of the request; "" for a cluster-scoped kind."""
 
     def __attrs_post_init__(self) -> None:
         self.namespace = self.target.namespace if self.kind.namespaced else ""
@@ -75,19 +75,19 @@ class Call:
         return (as_of(cache, revision), revision) if revision else (cache, server.cache.revision)
 
     def form(self) -> Form:
-        """Return the form in which this caller wants objects: version, table, metadata only.
+        """Return the output format that the client requested: version, Table or metadata only.
 
-        It is JSON: an answer is written anew as it leaves, if need be.
+        The format is always JSON; the pipeline converts the response afterwards if necessary.
         """
         return form(self.output, self.kind, self.storage, self.server.clock.now, self.conversion)
 
     def stream_form(self) -> Form:
-        """Return the form of a watch's objects, in the syntax that was asked for."""
+        """Return the output format of a watch's objects, in the requested media type."""
         made = self.form()
         return binary_form(made) if self.output.media == PROTOBUF else made
 
     def confirm_kind(self) -> None:
-        """Raise ``KindChanged`` if a read that has caught up with the store sees another kind."""
+        """Raise ``KindChanged`` if the cached CRD has changed since the request started."""
         if self.kind.custom and unchanged(*self.server.served.pin(self.kind)) != self.pins[0]:
             raise KindChanged(self.server.cache.revision)
 
@@ -113,28 +113,28 @@ class Call:
         return decide()
 
     async def prepare(self, *values: bytes) -> None:
-        """Wait until stored objects can be shown at the version that was asked for.
+        """Convert stored objects to the requested version, if that needs a webhook.
 
-        Raises ``StatusError`` 500 when a custom kind's webhook does not convert them.
+        Raises ``StatusError`` 500 if a custom resource's conversion webhook fails.
         """
         if self.conversion is not None:
             await self.conversion.prepare(values)
 
     def served(self, stored: Stored) -> Object:
-        """Return a fresh tree at the version that was asked for; see ``prepare``."""
+        """Decode a stored object at the requested version; call ``prepare`` first."""
         if self.conversion is not None:
             return self.conversion.tree(stored.value, stored.revision)
         return to_served(self.kind, self.storage, stored.decode())
 
     def is_current(self, stored: bytes) -> bool:
-        """Whether stored bytes are at the version at which objects are stored now."""
+        """Check whether stored bytes use the current storage version."""
         return stored.startswith(b'{"apiVersion":"%b",' % self.storage.api_version.encode())
 
     async def value(self, obj: Object, stored: bytes = b"") -> bytes:
-        """Return the bytes to store for an object at the version that was asked for.
+        """Convert an object from the requested version to the bytes to store.
 
-        It is worked on aside if it is ``heavy`` or what was ``stored`` is. Raises ``StatusError``
-        500 when a custom kind's webhook does not convert it.
+        This runs in the worker thread if the body or ``stored`` is large. Raises ``StatusError``
+        500 if a custom resource's conversion webhook fails.
         """
         if self.conversion is not None:
             return await self.conversion.to_stored(obj)
@@ -143,11 +143,11 @@ class Call:
         )
 
     def answer(self, stored: Stored, status: int = 200) -> ApiServerResponse:
-        """Answer with one stored object in the caller's form."""
+        """Return a response with one stored object in the requested format."""
         return self.answer_body(self.form().encode(stored.value, stored.revision), status)
 
     def answer_body(self, body: bytes, status: int = 200) -> ApiServerResponse:
-        """Answer JSON bytes; the pipeline makes YAML of them if that was asked for."""
+        """Return a response with a JSON body; the pipeline converts it to YAML if requested."""
         return ApiServerResponse(status, body, warnings=recorded(self.warnings))
 
     async def aside(self, work: Callable[[], T], stored: bytes = b"") -> T:

@@ -90,7 +90,7 @@ class ApiServerConfig:
     relocates: bool = False
     """Move stored objects into ``service_cidr`` if they were written with another range."""
     pod_cidrs: Mapping[str, str] = attrs.field(factory=dict)
-    """The block of pod addresses that each Node gets by that move, by its name."""
+    """The pod CIDR that each Node gets when ``relocates`` moves objects, by node name."""
 
     def __attrs_post_init__(self) -> None:
         if "" in self.static_tokens:

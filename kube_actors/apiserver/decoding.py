@@ -30,7 +30,7 @@ _VALIDATIONS = ("Ignore", "Strict", "Warn")
 
 
 def media_type(content_type: str) -> str:
-    """Cut a Content-Type's parameters off; lower case, for media types are compared without it."""
+    """Return a Content-Type's media type in lower case, without parameters."""
     return content_type.partition(";")[0].strip().lower()
 
 
@@ -41,7 +41,7 @@ def check_size(request: Request, limit: int) -> None:
 
 
 def check_small(request: Request, name: str) -> None:
-    """Raise ``StatusError`` 413 when the body is too large for a small thing called ``name``."""
+    """Raise ``StatusError`` 413 if the body exceeds the limit for small types like ``name``."""
     if len(request.body) > HEAVY_BYTES:
         raise errors.too_large(f"limit is {HEAVY_BYTES} for a {name}")
 
@@ -59,7 +59,7 @@ def is_heavy_body(request: Request) -> bool:
 
 
 def options_of(request: Request) -> errors.Resource:
-    """Return what the query's options are called in an error."""
+    """Return the request's options kind, such as ``UpdateOptions``, for error messages."""
     kinds = {"PUT": "UpdateOptions", "PATCH": "PatchOptions", "DELETE": "DeleteOptions"}
     return errors.Resource("meta.k8s.io", "", kinds.get(request.method, "CreateOptions"))
 
@@ -76,10 +76,10 @@ def field_validation(request: Request) -> str:
 
 
 def decode_body(request: Request) -> Decoded:
-    """Return the body's tree; raises ``StatusError`` 400 or 415."""
+    """Decode the request body by its media type; raises ``StatusError`` 400 or 415."""
     kind = media_type(request.content_type) or JSON
     if kind == JSON:
-        # Finding duplicates costs a second parse: it is done for those who asked.
+        # Finding duplicate fields costs a second parse, so it is done only on request.
         wanted = request.query.get("fieldValidation") in ("Warn", "Strict")
         return decode_json_body(request.body, find_duplicates=wanted)
     if kind in _YAML_TYPES:
@@ -97,7 +97,7 @@ def _decode_protobuf(body: bytes) -> Decoded:
 
 
 def decode_object(request: Request, kind: Kind, warnings: list[str]) -> Object:
-    """Return the body as a clean object of ``kind``; adds field ``warnings``.
+    """Decode the body as a pruned and defaulted object of ``kind``; append to ``warnings``.
 
     Raises ``StatusError`` 400 or 415.
     """
@@ -109,7 +109,7 @@ def decode_object(request: Request, kind: Kind, warnings: list[str]) -> Object:
 def decode_part(request: Request, kind: Kind, warnings: list[str]) -> Object:
     """Return the body of a subresource with a ``kind`` of its own, such as Scale.
 
-    Raises as ``decode_definition``; unknown fields are treated as those of any object.
+    Raises like ``decode_definition``. Unknown fields are handled according to ``fieldValidation``.
     """
     found = _small(request, kind.schema, validation := field_validation(request))
     if validation == "Strict" and (error := strict_error(kind, found.unknown, ())):
@@ -120,10 +120,10 @@ def decode_part(request: Request, kind: Kind, warnings: list[str]) -> Object:
 
 
 def decode_definition(request: Request, definition: str) -> Object:
-    """Return the body as a clean object of a schema that is no kind, such as ``DeleteOptions``.
+    """Decode and prune a body whose schema is not a resource, such as ``DeleteOptions``.
 
-    An empty body is an empty object; no body of use is large. Raises ``StatusError`` 400, 413 or
-    415.
+    An empty body gives an empty object, and a large one is rejected. Raises ``StatusError`` 400,
+    413 or 415.
     """
     obj: Object = _small(request, definition, "Ignore").obj
     return obj
@@ -182,7 +182,7 @@ def _owned_twice(owners: Iterable[Object]) -> list[str]:
 
 
 def typed(obj: Any, kind: Kind) -> Object:
-    """Return the object with apiVersion and kind, which only built-in ones may lack.
+    """Check an object's apiVersion and kind; for built-in kinds, fill them in if missing.
 
     Raises ``StatusError`` 400.
     """

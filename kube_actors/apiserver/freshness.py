@@ -1,4 +1,4 @@
-"""resourceVersion semantics of reads: wait until the cache is current, at least at N, or not."""
+"""resourceVersion semantics of reads: most recent (""), any ("0") or not older than N."""
 
 import anyio
 
@@ -20,7 +20,7 @@ def parse_revision(text: str) -> int:
 
 
 async def catch_up(server: Server, version: str) -> tuple[str, ...]:
-    """Wait as ``version`` ("", "0" or N) demands; returns warnings, said when reads are stale.
+    """Wait until the cache satisfies ``version`` ("", "0" or N); return stale-read warnings.
 
     Raises ``StatusError`` 504 for a revision that is not reached in time.
     """
@@ -42,7 +42,7 @@ async def catch_up(server: Server, version: str) -> tuple[str, ...]:
 
 
 def stale_text(error: Exception) -> str:
-    """Word the warning that goes with a read from a cache that could not be brought up to date."""
+    """Return the warning for a read from a cache that could not be brought up to date."""
     if isinstance(error, NoQuorum):
         return (
             "this read may be stale: the cluster is read-only, "

@@ -19,7 +19,7 @@ async def run_bookmarks(server: Server) -> None:
 
 
 async def run_compaction(server: Server) -> None:
-    """Let the store forget what is older than one interval."""
+    """Periodically compact the store, dropping revisions older than one interval."""
     before, warned = 0, False
     while True:
         await anyio.sleep(server.config.compact_interval_s)

@@ -87,7 +87,7 @@ _VERBS: dict[str, Handler] = {
     "delete": delete,
     "deletecollection": delete_collection,
 }
-# Kinds of which nothing is stored.
+# Handlers of virtual resources, which are not stored.
 _MADE_UP: dict[tuple[str, str, str], Handler] = {
     ("", "bindings", "create"): bind,
     ("", "componentstatuses", "get"): get_component,
@@ -97,7 +97,7 @@ _MADE_UP: dict[tuple[str, str, str], Handler] = {
     ("metrics.k8s.io", "pods", "get"): get_usage,
     ("metrics.k8s.io", "pods", "list"): list_usage,
 }
-# Subresources that take and answer the whole object; the strategy says which part may change.
+# Subresources that accept and return the whole object; the strategy limits which part may change.
 _OWN_OBJECT = frozenset(("status", "approval", "ephemeralcontainers", "resize"))
 
 
@@ -166,14 +166,14 @@ def _tell(request: Request, target: Target, error: Exception) -> None:
     if not is_secret(target):
         _log.exception("%s %s failed", request.method, request.path)
         return
-    # The error's text may quote what was secret: where it happened must do.
+    # The error message may contain secrets, so log only the traceback.
     where = "".join(traceback.format_tb(error.__traceback__))
     name = type(error).__name__
     _log.error("%s %s failed: %s\n%s", request.method, request.path, name, where)
 
 
 def _refusal(request: Request, error: errors.StatusError) -> ApiServerResponse:
-    """Return the Status, in JSON for those who understand nothing else."""
+    """Return an error response in a media type that the client accepts, by default JSON."""
     answer = error_response(error)
     body, written = encode(plain_type(request.accept), answer.body)
     return attrs.evolve(answer, body=body, content_type=written)
@@ -213,13 +213,13 @@ async def _serve(
     remote = server.api_services.find(target.path)
     if remote is not None:
         if not remote.available:
-            # Only who checks it waits for it to answer again.
+            # Fail at once: only the availability check waits for an unavailable API service.
             raise errors.service_unavailable("service unavailable")
         return await server.forwarder.forward(remote, request, target, user)
     if not target.is_resource:
         return await routes.answer(server, request, target, user)
     if target.kind is None:
-        # Another master may have acknowledged the kind a moment ago.
+        # The CRD may have just been created through another master.
         await server.read_index.wait()
         target = _target(server, request)
     for _ in range(_KIND_ATTEMPTS):
@@ -243,10 +243,10 @@ async def _act(
     """Run an authorized request's handler; raises ``KindChanged`` if it must be retried."""
     kind = check_served(target, request.method)
     restrict_subresource(user, kind, target.name, target.subresource, target.verb)
-    # What a proxied request accepts and asks is for who is behind the proxy.
+    # A proxied request's Accept header and query are meant for the backend.
     proxied = target.subresource == "proxy"
     asked = attrs.evolve(request, accept=JSON, query=Query()) if proxied else request
-    # What it means is remembered by it.
+    # Truncated because it becomes part of a cache key.
     include = asked.query.get("includeObject")[:_INCLUDE_CHARS_MAX]
     custom = kind.custom
     warnings = list(custom.warnings) if custom else []
@@ -291,7 +291,7 @@ async def _in_time(handler: Handler, call: Call, limit_s: float) -> AnyAnswer:
 
 
 async def _written(call: Call, answer: AnyAnswer) -> AnyAnswer:
-    """Return an answer that is JSON as YAML or protobuf, as the caller wants it."""
+    """Convert a JSON response to YAML or protobuf, as the client requested."""
     if isinstance(answer, ChunkedResponse) and answer.content_type == JSON:
         answer = await answer.whole()
     if not isinstance(answer, ApiServerResponse) or answer.content_type != JSON:
@@ -322,10 +322,10 @@ def attributes(target: Target, query: Query) -> Attributes:
         return Attributes(target.verb, path=target.path)
     fields = _NO_FIELDS
     if target.verb in _COLLECTIVE and query.has("fieldSelector"):
-        # What cannot be read selects nothing, and is refused by the verb.
+        # An invalid selector is ignored here; the verb handler rejects it.
         with contextlib.suppress(errors.StatusError):
             fields = parse_field_selector(query.get("fieldSelector"))
-    # A right to delete the collection is not had by way of one name.
+    # Permission for a single name must not authorize deletecollection.
     named = "" if target.verb == "deletecollection" else fields.required("metadata.name")
     name = target.name or named or ""
     return Attributes(

@@ -26,11 +26,11 @@ YAML = "application/yaml"
 PARAMETERS_MAX = 1000
 _ACCEPT_CHARS_MAX, _CHOICES_MAX = 1024, 32
 PIECES_PER_STEP = 16
-"""Pieces of a long answer that are made in one step: a megabyte."""
+"""Chunks of a long response generated between yields to the event loop: a megabyte."""
 
 
 Extra = tuple[tuple[str, tuple[str, ...]], ...]
-"""What else is known of a user: keys in order, each with its values."""
+"""A user's extra attributes: ordered pairs of a key and its values."""
 
 _NODE_PREFIX, _NODES = "system:node:", "system:nodes"
 
@@ -42,13 +42,13 @@ class User:
     name: str
     groups: tuple[str, ...] = ()
     uid: str = ""
-    # No rule asks for it, and a token's number is in it: what is kept per user must not be kept
-    # per token.
+    # Excluded from equality: no rule uses it, and it contains the token's ID, which would turn
+    # per-user caches into per-token caches.
     extra: Extra = attrs.field(default=(), eq=False)
 
     @property
     def node(self) -> str | None:
-        """The node whose kubelet this is, None for anybody else; "" is one that has no name."""
+        """The node name if this user is a kubelet (possibly ""), otherwise None."""
         if _NODES not in self.groups or not self.name.startswith(_NODE_PREFIX):
             return None
         return self.name.removeprefix(_NODE_PREFIX)
@@ -81,7 +81,7 @@ class Query:
 
     @classmethod
     def parse(cls, text: str) -> "Query":
-        """Read a query string; a parameter without a value is an empty one.
+        """Parse a query string; a parameter without a value gets an empty one.
 
         Raises ``StatusError`` 400 for more than ``PARAMETERS_MAX`` parameters.
         """
@@ -105,15 +105,15 @@ class Query:
         return tuple(self._values.get(name, ()))
 
     def text(self) -> str:
-        """Write the parameters as a query string."""
+        """Encode the parameters as a query string."""
         return urlencode(self._values, doseq=True)
 
     def has(self, name: str) -> bool:
-        """Say whether a parameter is there, with a value or without."""
+        """Check whether a parameter is present, with or without a value."""
         return name in self._values
 
     def flag(self, name: str) -> bool | None:
-        """Return a boolean, None when absent; only ``0`` and ``false`` mean no."""
+        """Return a boolean parameter, or None if absent; only ``0`` and ``false`` are false."""
         if name not in self._values:
             return None
         return self.get(name).lower() not in ("0", "false")
@@ -135,14 +135,12 @@ class Query:
 
 def _plain(text: str) -> str:
     text = text.replace("+", " ")
-    # As bytes: the library's way for texts takes twenty times as long for each escape.
+    # Unquote as bytes: the string version is twenty times slower per escape.
     return unquote_to_bytes(text).decode("utf-8", "replace") if "%" in text else text
 
 
 def _first_choices(accept: str) -> str:
-    """Truncate an Accept header: it is cached, even for anonymous clients, at 100 times
-    its size.
-    """
+    """Truncate an Accept header: even an anonymous client's is cached, at 100 times its size."""
     if len(accept) <= _ACCEPT_CHARS_MAX and accept.count(",") < _CHOICES_MAX:
         return accept
     return ",".join(accept[:_ACCEPT_CHARS_MAX].split(",")[:_CHOICES_MAX])
@@ -173,7 +171,7 @@ class Request:
 
 @readonly
 class ApiServerResponse:
-    """A whole response."""
+    """A response with a complete body."""
 
     status: int
     body: bytes = attrs.field(repr=False)
@@ -198,7 +196,7 @@ class ChunkedResponse:
     rewrite: Callable[[bytes], Awaitable[bytes]] | None = None
 
     async def whole(self) -> ApiServerResponse:
-        """Return it in one piece, for who takes nothing else; others run while it is made."""
+        """Join all chunks into one response, yielding to the event loop in between."""
         pieces = []
         for piece in self.pieces:
             pieces.append(await self.rewrite(piece) if self.rewrite else piece)
@@ -237,7 +235,7 @@ class WatchResponse:
 
 @attrs.frozen
 class StreamResponse:
-    """Bytes as they come, from a stream that is opened by entering ``chunks``."""
+    """A streamed response, such as a log; entering ``chunks`` opens the stream."""
 
     chunks: AbstractAsyncContextManager[AsyncIterator[bytes]]
     content_type: str = "text/plain"
@@ -248,22 +246,20 @@ class StreamingSession(Protocol):
     """An exec, attach or port-forward session with a process in a pod."""
 
     def output(self) -> AsyncGenerator[tuple[str, bytes], None]:
-        """Give ``stdout`` or ``stderr`` with bytes of it until the program ends; raises
-        ``StatusError``.
-        """
+        """Yield ``(stream name, bytes)`` until the process exits; raises ``StatusError``."""
 
     @property
     def result(self) -> Object:
-        """The ``Status`` that tells how it ended, once ``output`` has."""
+        """The final ``Status``, available once ``output`` has ended."""
 
     async def write(self, data: bytes) -> None:
-        """Wait until the program has taken it, or is gone."""
+        """Write to stdin, waiting until the process accepts the data or exits."""
 
     async def end_input(self) -> None:
-        """Say that nothing more will come."""
+        """Close the process's stdin."""
 
     async def resize(self, columns: int, rows: int) -> None:
-        """Tell the program's terminal its size."""
+        """Resize the process's terminal."""
 
 
 @attrs.frozen
@@ -300,9 +296,7 @@ class Relayed:
 
 @attrs.frozen
 class ProxyResponse:
-    """A response from a backend, fetched by entering ``relayed``, which may raise
-    ``StatusError``.
-    """
+    """A backend's response; entering ``relayed`` fetches it and may raise ``StatusError``."""
 
     relayed: AbstractAsyncContextManager[Relayed]
     content_type: str = JSON
@@ -321,7 +315,7 @@ AnyAnswer = (
 
 
 def object_response(obj: Any, status: int = 200) -> ApiServerResponse:
-    """Answer with a JSON tree."""
+    """Return a response with ``obj`` encoded as JSON."""
     return ApiServerResponse(status, orjson.dumps(obj))
 
 
@@ -334,7 +328,7 @@ def error_response(error: errors.StatusError) -> ApiServerResponse:
 
 
 def success_response(details: dict[str, Any] | None = None, *, code: int = 0) -> ApiServerResponse:
-    """Answer with a Status that says Success, and ``details`` or a ``code``."""
+    """Return a response with a Success ``Status`` and optional ``details`` or ``code``."""
     status: dict[str, Any] = {
         "kind": "Status",
         "apiVersion": "v1",

@@ -89,12 +89,12 @@ class Server:
         return self.kinds.storage(kind)
 
     def conversion(self, kind: Kind, warnings: list[str] | None = None) -> Conversion:
-        """Return how one request, or one watch, sees the stored objects of a custom kind."""
+        """Return a converter of a custom kind's stored objects, for one request or watch."""
         since = self.served.clean_since(kind)
         warnings = [] if warnings is None else warnings
         return Conversion(kind, self.storage_kind(kind), since, self.webhooks, self.uid, warnings)
 
     def cached(self, kind: Kind) -> ResourceCache:
-        """Return the watch cache of a kind, whichever version of it is meant."""
+        """Return the watch cache of a kind; all its versions share one."""
         stored = self.storage_kind(kind)
         return self.cache.resource(stored.group, stored.plural)

@@ -1,4 +1,4 @@
-"""The lookup behind the connection guard: which simulated pod, node or Service has an address."""
+"""Find the simulated pod, node or Service that has an IP address, for the connection guard."""
 
 from collections.abc import Iterator
 from contextlib import suppress
@@ -12,9 +12,9 @@ _Block = IPv4Network | IPv6Network
 
 
 class SimulatedAddresses:
-    """Reads the watch cache on demand, so a cluster that never connects anywhere pays nothing.
+    """Address lookup that reads the watch cache on demand, so it costs nothing until used.
 
-    A pod is found through the block of its node: the cost does not grow with the number of pods.
+    A pod is found through its node's pod CIDR, so the cost does not grow with the number of pods.
     """
 
     def __init__(self, cache: WatchCache) -> None:
@@ -26,7 +26,7 @@ class SimulatedAddresses:
         self._prefixes: set[tuple[int, int]] = set()
 
     def owner(self, address: str) -> str | None:
-        """Name the object whose made-up address this is; ``address`` is in canonical form."""
+        """Describe the object with this simulated ``address`` (in canonical form), or None."""
         self._index_nodes()
         if address in self._node_at:
             return f"simulated node {self._node_at[address]}"
@@ -72,7 +72,7 @@ class SimulatedAddresses:
 
 
 def _made_up(entry: Entry) -> tuple[list[str], list[_Block]]:
-    """Return a node's made-up addresses, and the blocks in which its pods' made-up ones lie."""
+    """Return a node's simulated addresses and the CIDRs of its simulated pod addresses."""
     node = entry.decode()
     addresses = (each["address"] for each in (node.get("status") or {}).get("addresses") or ())
     blocks = []
@@ -83,6 +83,6 @@ def _made_up(entry: Entry) -> tuple[list[str], list[_Block]]:
 
 
 def _mentioning(entries: list[Entry], address: str) -> Iterator[Entry]:
-    """Select by the stored bytes, which is far cheaper than decoding every object."""
+    """Filter entries whose stored bytes contain ``address``; far cheaper than decoding."""
     quoted = f'"{address}"'.encode()
     return (entry for entry in entries if quoted in entry.value)

@@ -16,14 +16,13 @@ _NON_RESOURCE_VERBS = {
 VERBS = frozenset(
     ("watch", *_VERBS_ONE.values(), *_VERBS_MANY.values(), *_NON_RESOURCE_VERBS.values())
 )
-"""What a method that is known can mean."""
+"""All verbs that a known HTTP method can map to."""
 _LONG_RUNNING = frozenset(("log", "proxy", "exec", "attach", "portforward"))
 
 
 @readonly
 class Target:
-    """A parsed request. For a non-resource URL, ``kind`` is None and ``verb`` the lower-case
-    method.
+    """A parsed request. A non-resource URL has no ``kind``; ``verb`` is its lower-case method.
 
     ``group`` and ``resource`` are set even if the resource is not served. The path after ``proxy``
     is not part of ``subresource``.
@@ -46,12 +45,12 @@ class Target:
 
     @property
     def is_long_running(self) -> bool:
-        """Whether the answer may go on for as long as the client listens."""
+        """True if the response may stream for as long as the client stays connected."""
         return self.verb == "watch" or self.subresource in _LONG_RUNNING
 
 
 def parse_target(kinds: Kinds, method: str, path: str, *, watching: bool = False) -> Target:
-    """Read a request line. What is not served has no ``kind``; nothing is refused here."""
+    """Parse a method and path. Never raises: an unserved resource gets ``kind`` None."""
     parts = path.strip("/").split("/")
     if parts[0] == "api" and len(parts) > 2:
         group, version, rest = "", parts[1], parts[2:]
@@ -80,24 +79,25 @@ def parse_target(kinds: Kinds, method: str, path: str, *, watching: bool = False
         verb = "watch"
     kind = kinds.by_resource(group, version, resource)
     if kind is not None and not kind.namespaced and inside:
-        # A right within a namespace would reach what lives in none.
+        # Otherwise a namespaced permission would reach a cluster-scoped resource.
         kind = None
     if (by_path and subresource) or (below and subresource != "proxy"):
         kind = None
     if path.startswith(("//", "/apis//")):
-        # Authorized as what it would be without the gap, as in Kubernetes, and served by nobody.
+        # As in Kubernetes: authorized as if the extra slash were absent, but not served.
         kind = None
     return Target(verb, path, kind, group, version, resource, namespace, name, subresource)
 
 
 def check_served(target: Target, method: str) -> Kind:
-    """Return the kind; raises ``StatusError`` 400, 404 or 405 for what is not served."""
+    """Return the target's kind; raises ``StatusError`` 400, 404 or 405 if it is not served."""
     kind = target.kind
     if kind is None:
         raise errors.no_such_path()
     unsaid = kind.namespaced and not target.namespace and "/namespaces//" in target.path
     if unsaid and (target.name or method not in ("GET", "HEAD")):
-        # Who lists so means all namespaces; who deletes so has a variable that was not set.
+        # An empty namespace means all namespaces in a list; in a delete it suggests an unset
+        # variable.
         raise errors.bad_request("Namespace parameter required.")
     if target.subresource:
         sub = kind.subresource(target.subresource)

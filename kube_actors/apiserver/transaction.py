@@ -32,9 +32,9 @@ from kube_actors.store.messages import (
 )
 
 _ATTEMPTS, _ATTEMPTS_IN_TURN = 3, 256
-"""The first are out of turn: a webhook that is asked by one writer may write the same object."""
+"""Attempts without and with the per-object lock; a webhook may write the same object."""
 GUARDS_MAX = 8
-"""The most guards of one sort in a transaction. Unlike operations, guards cannot be nested."""
+"""The most guards of one type per transaction. Unlike operations, guards cannot be nested."""
 TOO_MANY_OPERATIONS = "too many operations in txn request"
 _FAN_OUT = 4
 """The store adds up the widths along a path of nested transactions; narrow trees cost least."""
@@ -49,7 +49,7 @@ class Stored:
     revision: int
 
     def decode(self) -> Object:
-        """Return a fresh tree with its resourceVersion."""
+        """Decode the bytes into a new object, with its resourceVersion."""
         return decode_value(self.value, self.revision)
 
 
@@ -78,17 +78,17 @@ class Plan:
 
 
 def unchanged(key: bytes, revision: int) -> Compare:
-    """Guard: ``key`` was last written at ``revision`` (0: it does not exist)."""
+    """Return a guard that ``key`` was last written at ``revision`` (0: it does not exist)."""
     return Compare(key, CompareTarget.MOD, CompareResult.EQUAL, revision)
 
 
 def absent(key: bytes) -> Compare:
-    """Return the guard of a creation: nothing lies at the key."""
+    """Return a guard that ``key`` does not exist, for a creation."""
     return Compare(key, CompareTarget.CREATE, CompareResult.EQUAL, 0)
 
 
 def none_since(first: bytes, end: bytes, revision: int) -> Compare:
-    """Guard: no key from ``first`` up to ``end`` that exists was written after ``revision``."""
+    """Return a guard that no existing key in [first, end) was written after ``revision``."""
     return Compare(first, CompareTarget.MOD, CompareResult.LESS, revision + 1, range_end=end)
 
 
@@ -98,7 +98,7 @@ def is_too_large(error: InvalidRequest) -> bool:
 
 
 def without_managed_fields(value: bytes, error: InvalidRequest) -> bytes:
-    """Return a smaller value to try after ``error``, as kube-apiserver does; or raise it again."""
+    """Drop ``managedFields`` if ``error`` is a size error, as kube-apiserver does; else raise."""
     if is_too_large(error):
         obj = decode_value(value, 0)
         if obj["metadata"].pop("managedFields", None):
@@ -107,12 +107,12 @@ def without_managed_fields(value: bytes, error: InvalidRequest) -> bytes:
 
 
 def pinned(pins: tuple[Compare, ...]) -> tuple[Range, ...]:
-    """Return what to read when a transaction fails, to know whether a pin did."""
+    """Return the reads that show whether a failed transaction failed on one of ``pins``."""
     return tuple(Range(pin.key, keys_only=True) for pin in pins)
 
 
 def check_pins(pins: tuple[Compare, ...], done: TxnDone) -> None:
-    """Raise ``KindChanged`` if a failed transaction's last answers say that a pin failed."""
+    """Raise ``KindChanged`` if a failed transaction's last responses show that a pin failed."""
     for pin, found in zip(pins, done.responses[len(done.responses) - len(pins) :], strict=True):
         assert isinstance(found, Ranged)
         if not found.kvs or unchanged(pin.key, found.kvs[0].mod_revision) != pin:
@@ -120,10 +120,11 @@ def check_pins(pins: tuple[Compare, ...], done: TxnDone) -> None:
 
 
 async def transact(server: Server, txn: Txn) -> TxnDone:
-    """Apply a transaction that nests none, however many operations it has.
+    """Run a flat transaction with any number of operations.
 
-    The store limits the length of each list (etcd's ``--max-txn-ops``), not their total. One that
-    is rejected for that is sent again as a tree, and stays one atomic revision.
+    The store limits the length of each operation list (etcd's ``--max-txn-ops``), not their total.
+    A transaction rejected for that is resent as nested ones, and still commits as one atomic
+    revision.
     """
     try:
         return await server.store.txn(txn)
@@ -183,7 +184,7 @@ async def change(
     attempt = partial(_attempt, server, kind, namespace, name, decide, dry_run)
     done = await attempt(known or cached, _ATTEMPTS)
     if done is None:
-        # Of many at once only one wins each round: in a row they need one attempt each.
+        # Only one concurrent writer wins each round; serialized, each needs just one attempt.
         async with server.turns.of(f"{kind.plural}.{kind.group}/{namespace}/{name}"):
             done = await attempt(None, _ATTEMPTS_IN_TURN)
     if done is None:
@@ -239,7 +240,7 @@ async def _attempt(
 async def _commit(
     server: Server, key: bytes, current: Stored, plan: Plan
 ) -> tuple[Stored | None, Stored | None, bool]:
-    """Return (the new state, None, _) or (None, the state that was found, True)."""
+    """Commit a plan; return (new state, None, True), or (None, current state, True) on conflict."""
     write = DeleteRange(key) if plan.delete else Put(key, Blob(plan.value))
     done = await transact(
         server,
@@ -253,7 +254,7 @@ async def _commit(
         return Stored(plan.value or current.value, done.revision), None, True
     check_pins(plan.pins, done)
     if plan.guards:
-        # Whatever else was read for the decision came from the cache, which may be behind.
+        # The decision's other inputs came from the cache, so let it catch up before retrying.
         with anyio.move_on_after(server.config.read_timeout_s):
             await server.cache.wait_revision(done.revision)
     found = done.responses[0]

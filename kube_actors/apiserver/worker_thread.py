@@ -19,11 +19,11 @@ from kube_actors.actor.loop import has_room, run_aside
 
 T = TypeVar("T")
 
-# A value may take 15 µs to default, to check and to complain of (empty containers do): a heavy one
-# begins at 15 ms. What is lighter is done sooner than it is handed over, several times for a write.
+# Defaulting and validating one value can take 15 µs (empty containers do), so "heavy" starts at 15
+# ms. Lighter work costs less than handing it to the thread, which a write does several times.
 HEAVY_VALUES = 1000
 HEAVY_BYTES = 32 * 1024
-# So short a text has 1400 values at most. Nearly all are shorter: counting is spared them.
+# JSON this short has at most 1400 values. Nearly all bodies are shorter and skip the counting.
 LIGHT_BYTES = 4 * 1024
 _MARKS = b",{["
 
@@ -35,26 +35,24 @@ def is_heavy(data: bytes) -> bool:
     return len(data) > HEAVY_BYTES or _values(data) > HEAVY_VALUES
 
 
-# One write asks several times about the object that it found.
+# Cached because one write checks the same stored object several times.
 @lru_cache(maxsize=16)
 def _values(data: bytes) -> int:
     return len(data) - len(data.translate(None, _MARKS))
 
 
 class WorkerThread:
-    """An apiserver's worker thread; create it in the event loop's thread. Jobs run one at
-    a time.
-    """
+    """An apiserver's worker thread, running one job at a time. Create it on the event loop."""
 
     def __init__(self) -> None:
         self._limiter: anyio.CapacityLimiter | None = None
         self._loop_thread = threading.get_ident()
 
     async def run(self, work: Callable[[], T]) -> T:
-        """Do ``work`` in the thread; raises what it raises, MemoryError if there is no room for it.
+        """Run ``work`` in the thread; raises its exceptions, or MemoryError if memory is short.
 
-        It must touch nothing that the loop changes meanwhile, but may ``ask``. A cancelled caller
-        waits for its end.
+        ``work`` must not touch state that the event loop changes, except through ``ask``. A
+        cancelled caller waits for it to finish.
         """
         if self._limiter is None:
             self._limiter = anyio.CapacityLimiter(1)

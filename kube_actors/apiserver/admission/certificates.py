@@ -52,7 +52,7 @@ def _organizations(kind: Kind, obj: Object) -> list[str]:
 
 
 def subject_asked(obj: Object) -> x509.Name:
-    """Return the subject that a request asks for; raises ValueError for one that is unreadable."""
+    """Return the subject of a CSR; raises ValueError if the CSR cannot be parsed."""
     try:
         pem = base64.b64decode((obj.get("spec") or {}).get("request") or "")
     except binascii.Error as error:

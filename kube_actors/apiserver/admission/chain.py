@@ -155,7 +155,7 @@ CHAIN: tuple[Plugin, ...] = (
     Plugin("RuntimeClass", _runtime_class, _PODS),
     Plugin("CertificateSubjectRestriction", _certificate_subject, _REQUESTS),
     Plugin("PodTopologyLabels", _topology_labels, _PODS),
-    # Upstream's registry asks this, not a plugin.
+    # Upstream checks this in the registry, not in an admission plugin.
     Plugin("DRAAdminAccess", _admin_access, "resourceclaims.resource.k8s.io", updates=("status",)),
     Plugin("DRAAdminAccess", _admin_access, "resourceclaimtemplates.resource.k8s.io"),
 )

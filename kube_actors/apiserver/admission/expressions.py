@@ -36,7 +36,7 @@ def values_of(
 
 
 def review_of(request: AdmissionRequest, matched: Kind) -> Object:
-    """Return the ``AdmissionRequest`` of the API, without uid and objects."""
+    """Build the ``AdmissionRequest`` API object, without its uid and objects."""
     user = request.user
     info: Object = {"username": user.name}
     if user.uid:
@@ -104,9 +104,7 @@ class Conditions:
         )
 
     def match(self, values: Mapping[str, Any]) -> bool:
-        """Check whether all are true; raises ``MatchConditionError`` if some fail and none is
-        false.
-        """
+        """Check that all hold; raises ``MatchConditionError`` if some fail and none is false."""
         left, failures = CONDITIONS_COST_MAX, []
         for each in self.conditions:
             if each.program is None:

@@ -23,7 +23,7 @@ def _ranges(cache: WatchCache, namespace: str) -> Iterator[list[dict[str, Any]]]
 
 
 def admit(cache: WatchCache, namespace: str, pod: Object) -> None:
-    """Give each container the defaults that it lacks, and say so in an annotation."""
+    """Add missing default requests and limits to each container; list them in an annotation."""
     for limits in _ranges(cache, namespace):
         defaults: dict[str, dict[str, str]] = {"requests": {}, "limits": {}}
         for limit in limits:

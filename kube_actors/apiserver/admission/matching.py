@@ -57,7 +57,7 @@ class AdmissionRequest:
 
 @frozen
 class ResourceRule:
-    """One ``RuleWithOperations``; ``names`` are those of single objects, empty for all."""
+    """One ``RuleWithOperations``; ``names`` are its ``resourceNames``, empty for all objects."""
 
     operations: frozenset[str]
     groups: frozenset[str]
@@ -68,7 +68,7 @@ class ResourceRule:
 
     @classmethod
     def of(cls, rule: Mapping[str, Any]) -> "ResourceRule":
-        """Read a rule as it is stored."""
+        """Parse a stored rule."""
         return cls(
             frozenset(rule.get("operations") or ()),
             frozenset(rule.get("apiGroups") or ()),
@@ -114,7 +114,7 @@ class MatchCriteria:
 
     @classmethod
     def of_policy(cls, resources: Mapping[str, Any]) -> "MatchCriteria":
-        """Read the ``MatchResources`` of a policy or a binding."""
+        """Parse the ``MatchResources`` of a policy or a binding."""
         rules = _rules(resources.get("resourceRules"))
         return cls(
             rules or None, _rules(resources.get("excludeResourceRules")), *_others(resources)
@@ -122,7 +122,7 @@ class MatchCriteria:
 
     @classmethod
     def of_webhook(cls, webhook: Mapping[str, Any]) -> "MatchCriteria":
-        """Read one webhook of a configuration."""
+        """Parse the rules and selectors of one webhook."""
         return cls(_rules(webhook.get("rules")), (), *_others(webhook))
 
     def match(self, request: AdmissionRequest, kinds: Kinds, cache: WatchCache) -> Kind | None:
@@ -164,7 +164,7 @@ def _rules(rules: Iterable[Mapping[str, Any]] | None) -> tuple[ResourceRule, ...
 
 
 def _others(given: Mapping[str, Any]) -> tuple[LabelSelector, LabelSelector, bool]:
-    # A selector that is left out selects everything here, and nothing elsewhere.
+    # Unlike elsewhere in the API, an omitted selector matches everything here.
     return (
         from_label_selector(given.get("namespaceSelector") or {}),
         from_label_selector(given.get("objectSelector") or {}),

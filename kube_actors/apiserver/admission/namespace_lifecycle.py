@@ -8,7 +8,7 @@ IMMORTAL = ("default", "kube-system", "kube-public")
 
 
 def admit(cache: WatchCache, kind: Kind, namespace: str, obj: Object) -> None:
-    """Raise ``StatusError`` 404 without the namespace, 403 while it terminates."""
+    """Raise ``StatusError`` 404 if the namespace is missing, or 403 if it is terminating."""
     entry = cache.resource("", "namespaces").get("", namespace)
     if entry is None:
         raise errors.not_found(_NAMESPACES, namespace)

@@ -18,11 +18,11 @@ DEFAULT = "default"
 MOUNT_PATH = "/var/run/secrets/kubernetes.io/serviceaccount"
 _VOLUME = "kube-api-access-"
 _NAMESPACE = {"apiVersion": "v1", "fieldPath": "metadata.namespace"}
-# Nothing that goes into a pod is changed in place, so all of them share this.
+# Shared by all pods, which is safe because pod fields are never modified in place.
 _SOURCE = {
     "defaultMode": 0o644,
     "sources": [
-        # Clients renew it well before an hour is over, and who reads it can tell it by its seconds.
+        # Clients renew the token well within the hour; the odd lifetime identifies it as this one.
         {"serviceAccountToken": {"expirationSeconds": 3607, "path": "token"}},
         {
             "configMap": {
@@ -67,7 +67,7 @@ def _account(cache: WatchCache, namespace: str, name: str, pod: Object) -> Objec
     if entry is not None:
         return entry.decode()
     if name == DEFAULT:
-        # It is made by a controller; a pod need not lose the race against it.
+        # A controller creates the default account; do not reject a pod that gets there first.
         return {}
     text = f'service account {namespace}/{name}: serviceaccount "{name}" not found'
     raise _refused(pod, f"error looking up {text}")
@@ -86,7 +86,7 @@ def _mounts_token(account: Object, spec: Object) -> bool:
 
 
 def _mount_token(spec: Object, random: Random) -> None:
-    """Mount the token in every container that has nothing else in its place."""
+    """Mount the token in every container that has no other mount at its path."""
     volumes = spec.get("volumes") or []
     given = (each["name"] for each in volumes if each.get("name", "").startswith(_VOLUME))
     known = next(given, "")
@@ -107,7 +107,7 @@ def _mount_token(spec: Object, random: Random) -> None:
 
 
 def _check_mirror(pod: Object) -> None:
-    # It shows what a kubelet runs by itself: nothing of the API is handed to it.
+    # A mirror pod represents a static pod, which gets no credentials from the API.
     spec = pod["spec"]
     if spec.get("serviceAccountName") or spec.get("serviceAccount"):
         what = "reference service accounts"

@@ -9,7 +9,7 @@ PROTECTED = {
     "persistentvolumes": "kubernetes.io/pv-protection",
     "volumeattributesclasses.storage.k8s.io": "kubernetes.io/vac-protection",
 }
-"""The finalizer of each resource."""
+"""The in-use protection finalizer of each storage resource."""
 _DEFAULT = "storageclass.kubernetes.io/is-default-class"
 
 
@@ -41,7 +41,7 @@ def admit_growth(cache: WatchCache, kind: Kind, claim: Object, old: Object) -> N
 
 
 def protect(finalizer: str, obj: Object) -> None:
-    """Add StorageObjectInUseProtection's finalizer, which a controller takes away in due time."""
+    """Add the StorageObjectInUseProtection finalizer, which a controller removes later."""
     finalizers = obj["metadata"].get("finalizers") or []
     if finalizer not in finalizers:
         obj["metadata"]["finalizers"] = [*finalizers, finalizer]

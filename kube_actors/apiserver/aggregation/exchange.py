@@ -31,9 +31,7 @@ class Response:
         self.fields = connection.fields
 
     async def pieces(self) -> AsyncGenerator[bytes, None]:
-        """Yield the body in chunks; raises EndOfStream if it is truncated, and
-        ``BackendUnreachable``.
-        """
+        """Yield the body's chunks; raises EndOfStream if truncated, or ``BackendUnreachable``."""
         try:
             while piece := await self._connection.read():
                 yield piece
@@ -42,7 +40,7 @@ class Response:
 
     @asynccontextmanager
     async def relayed(self, method: str) -> AsyncIterator[Relayed]:
-        """Yield this response to a ``method`` request in the form that is relayed to the client."""
+        """Yield this response as a ``Relayed``, without hop-by-hop headers; HEAD has no body."""
         headers = [e for e in self.fields if e[0] not in OF_ONE_HOP or e[0] == b"content-length"]
         async with aclosing(self._body()) as pieces:
             body = None if method == "HEAD" else pieces
@@ -83,8 +81,7 @@ def forwarded_headers(request: Request) -> Headers:
 async def exchange(
     host: str, port: int, name: str, context: ssl.SSLContext | None, request: bytes
 ) -> AsyncIterator[Response]:
-    """Send a complete request to the server ``name`` and yield the response; raises
-    ``BackendUnreachable``.
+    """Send a request to the server ``name``; yield its response or raise ``BackendUnreachable``.
 
     Without a ``context`` the connection is not encrypted.
     """

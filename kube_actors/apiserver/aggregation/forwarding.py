@@ -76,7 +76,7 @@ class Forwarder:
         return await self.fetch(remote, request, user)
 
     async def fetch(self, remote: Remote, request: Request, user: User) -> ApiServerResponse:
-        """Return a whole answer; raises ``StatusError`` 503 or 504."""
+        """Fetch the backend's complete response; raises ``StatusError`` 503 or 504."""
         with anyio.move_on_after(ANSWER_S):
             async with self._asked(remote, request, user) as response:
                 return await _whole(response)
@@ -119,7 +119,7 @@ class Forwarder:
                 raise _refusal(await _whole(response))
 
             async def pieces() -> AsyncIterator[bytes]:
-                # The head leaves at once: a client waits for it.
+                # Flush the headers at once, since the client waits for them.
                 yield b""
                 async for piece in response.pieces():
                     yield piece

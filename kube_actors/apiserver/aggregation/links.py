@@ -32,7 +32,7 @@ _TEXT_ENDS = {
     tag: re.compile(rb"</%b|\Z" % tag, re.IGNORECASE)
     for tag in (b"script", b"style", b"textarea", b"title")
 }
-# Whatever begins to match does match, closed or not: nothing is read twice.
+# These patterns also match unclosed markup, so they never backtrack.
 _MARKUP = re.compile(rb"<!--.*?(?:-->|\Z)|<([a-zA-Z][^\s/>]*+)", re.DOTALL)
 _ATTRIBUTE = re.compile(
     rb"""[\s/=]*+([^\s=/>]++)(?:\s*+=\s*+(?:"([^"]*+)"?|'([^']*+)'?|([^\s>]*+)))?"""

@@ -39,7 +39,7 @@ class Remote:
 
     @classmethod
     def of(cls, entry: Entry) -> "Remote | None":
-        """Read an APIService; None for a local one."""
+        """Parse an APIService; return None for a local one."""
         obj = entry.decode()
         spec, conditions = obj["spec"], (obj.get("status") or {}).get("conditions") or ()
         service = spec.get("service")
@@ -65,11 +65,11 @@ class OpenApiCache:
 
 
 class ApiServices:
-    """Follows the APIServices; ``openapi_v2`` is an empty one after every change of them.
+    """Tracks the APIServices in the watch cache; every change clears the ``openapi_v2`` cache.
 
-    A group version behind simulated pods is never stale in discovery, which would stop namespace
-    deletion and garbage collection for good. It has the built-in kinds of that group version, if
-    there are any (``metrics.k8s.io``), and no others.
+    A group version backed by simulated pods is never marked stale in discovery, since that would
+    block namespace deletion and garbage collection forever. It lists only the built-in kinds of
+    that group version, if any (``metrics.k8s.io``).
     """
 
     def __init__(self, cache: WatchCache) -> None:
@@ -82,7 +82,7 @@ class ApiServices:
 
     @property
     def remotes(self) -> tuple[Remote, ...]:
-        """Every group version that is served elsewhere, by pods that are not simulated."""
+        """The group versions served by real (not simulated) extension API servers."""
         return tuple(each for each in self._remotes.values() if not each.simulated)
 
     @property
@@ -146,7 +146,7 @@ class ApiServices:
             taken = {(each.group, each.version) for each in self.remotes}
             own = (k for k in local.all() if (k.group, k.version) not in taken)
             others = (kind for each in self.remotes for kind in self._listed.get(each, ()))
-            # An adapter of custom metrics has subresources alone, or nothing yet.
+            # A custom metrics adapter may list only subresources, or nothing yet.
             served = (at for at, e in self._remotes.items() if e.simulated or e in self._listed)
             self._known = (local, Kinds((*own, *others), served))
         return self._known[1]

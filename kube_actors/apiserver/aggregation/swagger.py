@@ -16,12 +16,12 @@ _DEFINITIONS, _PARAMETERS = "#/definitions/", "#/parameters/"
 def part_below(root: str, body: bytes) -> Document:
     """Return the ``paths`` at and below ``root``, and their ``definitions``.
 
-    Raises ValueError, LookupError, TypeError or AttributeError for what is no such document.
+    Raises ValueError, LookupError, TypeError or AttributeError for a malformed document.
     """
     whole = orjson.loads(body)
     paths = {path: told for path, told in whole["paths"].items() if f"{path}/".startswith(root)}
     for item in paths.values():
-        # The names of shared parameters mean nothing in another document.
+        # Inline shared parameters, since their references would not resolve in the merged document.
         for holder in (item, *(each for each in item.values() if isinstance(each, dict))):
             for place, each in enumerate(holder.get("parameters", ())):
                 if "$ref" in each:

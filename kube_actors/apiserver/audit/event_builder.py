@@ -36,12 +36,12 @@ class AuditEventBuilder:
 
     @property
     def wants_request(self) -> bool:
-        """Whether the request's body is logged."""
+        """True if the audit level includes the request body."""
         return self.decision.level in ("Request", "RequestResponse")
 
     @property
     def wants_response(self) -> bool:
-        """Whether the answer's body is logged."""
+        """True if the audit level includes the response body."""
         return self.decision.level == "RequestResponse"
 
     def impersonates(self, user: dict[str, Any]) -> None:
@@ -80,7 +80,7 @@ class AuditEventBuilder:
         return "responseStatus" in self._event
 
     def line(self, stage: Stage, at: str) -> bytes | None:
-        """Return the stage's line, None where the policy omits it; ``at`` is a ``MicroTime``."""
+        """Return the JSON line for ``stage`` at ``at`` (a MicroTime), or None if it is omitted."""
         if stage in self.decision.omit_stages:
             return None
         event = {**self._event, "stage": stage, "stageTimestamp": at}

@@ -14,8 +14,9 @@ from kube_actors.apiserver.audit.writer import AuditConfig
 
 @attrs.frozen(kw_only=True)
 class AuditFlags:
-    """Audit flags. ``maxsize`` is in MB (0 means 100); ``maxage`` (days) or ``maxbackup`` 0 keeps
-    all.
+    """The audit log flags.
+
+    ``maxsize`` is in MB (0 means 100). A ``maxage`` (days) or ``maxbackup`` of 0 means no limit.
     """
 
     policy_file: Path
@@ -26,7 +27,7 @@ class AuditFlags:
     mode: Literal["blocking", "batch"] = "blocking"
 
     def open(self) -> AuditConfig:
-        """Read the policy and begin the log; raises InvalidConfiguration, OSError for the log."""
+        """Load the policy and open the log; raises InvalidConfiguration or OSError."""
         if str(self.log_path) == "-":
             raise InvalidConfiguration(
                 "the audit log is a file: name one instead of - (/dev/stdout is one)"
@@ -36,6 +37,6 @@ class AuditFlags:
             size_bytes=(self.maxsize or 100) << 20, backups=self.maxbackup, age_days=self.maxage
         )
         log = LogFile(self.log_path, limits)
-        # A log that cannot be written is better known now than by its gaps.
+        # Fail at startup if the log is not writable, rather than losing events later.
         log.write_now([], 0.0)
         return AuditConfig(policy=policy, sink=log, blocking=self.mode == "blocking")

@@ -45,7 +45,7 @@ class LogFile:
         self._descriptor: int | None = None
         self._size = 0
         self._regular = True
-        # Worker threads of several apiservers of one process write it.
+        # The worker threads of several apiservers in one process may write concurrently.
         self._lock = threading.Lock()
 
     async def write(self, lines: list[bytes], now_s: float) -> None:

@@ -16,8 +16,9 @@ _SECRETIVE = frozenset(
 
 @attrs.frozen(kw_only=True)
 class AuditAttributes:
-    """The request attributes that a policy matches. ``user`` "" is unauthenticated; ``resource`` ""
-    is a non-resource URL.
+    """The request attributes that an audit policy matches.
+
+    ``user`` is "" if unauthenticated; ``resource`` is "" for a non-resource URL.
     """
 
     verb: str

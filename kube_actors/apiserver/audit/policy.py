@@ -57,7 +57,7 @@ _POLICY = StrictConverter(camel=True, spelled={"non_resource_urls": "nonResource
 
 
 def load_policy(path: Path) -> Policy:
-    """Read a policy file; raises InvalidConfiguration naming the file and the place in it."""
+    """Read a policy file; raises InvalidConfiguration with the file name and field path."""
     return load_configuration(path, _policy)
 
 
@@ -68,7 +68,7 @@ def read_policy(text: bytes) -> Policy:
 
 def _policy(value: Any) -> Policy:
     if isinstance(value, dict) and isinstance(value.get("metadata"), dict):
-        # Only a name for people, and no part of what is decided.
+        # Metadata is informational and does not affect auditing.
         value = {name: each for name, each in value.items() if name != "metadata"}
     policy = _POLICY.read(Policy, value)
     _check(policy)

@@ -44,17 +44,17 @@ class Sink(Protocol):
 
 
 class MemoryLog:
-    """A sink that keeps its lines: for tests and simulated worlds, which have no threads."""
+    """An in-memory audit sink for tests and simulations, which have no threads."""
 
     def __init__(self) -> None:
         self.lines: list[bytes] = []
 
     async def write(self, lines: list[bytes], now_s: float) -> None:
-        """Keep the lines."""
+        """Store the lines in memory."""
         self.lines += lines
 
     def write_now(self, lines: list[bytes], now_s: float) -> None:
-        """Keep the lines."""
+        """Store the lines in memory."""
         self.lines += lines
 
     def close(self) -> None:
@@ -87,7 +87,7 @@ class AuditWriter:
         self._trouble = ""
 
     async def add(self, line: bytes) -> None:
-        """Log a line; while blocking, return when it is written or could not be."""
+        """Log a line; in blocking mode, wait until it is written or the write has failed."""
         while self._config.blocking and self._is_full and not self._ended:
             await self._written.wait()
         self.add_now(line)
@@ -107,7 +107,7 @@ class AuditWriter:
             self._waiting.set()
 
     async def run(self) -> None:
-        """Write what is added until cancelled, and then the rest."""
+        """Write queued lines until cancelled, then flush the remainder."""
         try:
             while True:
                 await self._waiting.wait()
@@ -122,7 +122,7 @@ class AuditWriter:
                 finally:
                     written.set()
         finally:
-            # What still runs is about to end: its lines are written as they come.
+            # Shutting down: from now on, lines are written synchronously.
             self._ended = True
             self._write_now(self._queue)
             self._written.set()
@@ -138,7 +138,7 @@ class AuditWriter:
         except OSError as error:
             self._failed(lines, error)
         finally:
-            # The last one leaves nothing open; another apiserver that writes opens it again.
+            # Leave no file open after shutdown; another apiserver's next write reopens it.
             self._config.sink.close()
 
     def _failed(self, lines: list[bytes], error: OSError) -> None:

@@ -40,7 +40,7 @@ from kube_actors.store.messages import DeleteRange, Put, Txn
 
 GROUP, PLURAL = "apiregistration.k8s.io", "apiservices"
 CHECK_S = 5.0
-"""How often other servers are asked; a change of an APIService or its endpoints counts at once."""
+"""The probe interval for extension API servers; APIService or endpoint changes probe at once."""
 _REST_S = 0.2
 _MANAGED = "kube-aggregator.kubernetes.io/automanaged"
 _HERE, _DEFINED = "onstart", "true"
@@ -53,7 +53,7 @@ _US = User("system:kube-aggregator", ("system:masters",))
 
 
 def local_services(kinds: Kinds, timestamp: str) -> list[Object]:
-    """Return the APIServices of built-in kinds, the group that is asked first on top. Pure."""
+    """Return the APIServices of built-in kinds, with priorities in discovery order. Pure."""
     return [
         local_service(group.name, version, _TOP - _STEP * place, 100 - rank, _HERE, timestamp)
         for place, group in enumerate(kinds.groups())
@@ -93,7 +93,7 @@ def _condition(kind: str, status: str, reason: str, message: str, timestamp: str
 
 @attrs.frozen
 class _Backends:
-    """Passes on changes of the EndpointSlices behind APIServices, and of no others."""
+    """Notifies only about changes to EndpointSlices that back an APIService."""
 
     server: Server
     news: ChangeNotifier
@@ -124,7 +124,7 @@ async def run_api_services(server: Server) -> None:
                 else:
                     await _tell(server, entry.name, await _conditions(server, remote))
         except (ActorError, errors.StatusError) as error:
-            # No majority, or somebody changes them all the time: the next round tries again.
+            # No quorum, or repeated conflicts: the next round retries.
             _log.debug("API services wait: %r", error)
             failed = True
         await anyio.sleep(_REST_S)
@@ -138,7 +138,7 @@ def _is_obsolete(entry: Entry) -> bool:
 
 
 async def _follow_definitions(server: Server) -> None:
-    """Have an APIService for each group version of custom kinds, and none for those that went."""
+    """Create an APIService for each custom group version, and delete those whose CRDs are gone."""
     cached = server.cache.resource(GROUP, PLURAL)
     kind = BUILTIN.find(f"{PLURAL}.{GROUP}")
     timestamp = server.clock.timestamp()
@@ -184,7 +184,7 @@ async def _tell(server: Server, name: str, found: dict[str, Found | None]) -> No
 async def _conditions(server: Server, remote: Remote | None) -> dict[str, Found | None]:
     """Return the conditions to set or remove.
 
-    Without endpoints ``Simulated`` stays as it was, so that the namespace of the pods can go too.
+    Without endpoints, ``Simulated`` is left unchanged, so that the pods' namespace can be deleted.
     """
     if remote is None:
         return {"Available": _LOCAL, SIMULATED: None}

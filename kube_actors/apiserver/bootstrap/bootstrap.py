@@ -57,7 +57,7 @@ async def run_bootstrap(server: Server) -> None:
 
 
 async def run_bootstrap_after_relists(server: Server) -> None:
-    """Store what is missing whenever the cache has listed anew: the store may have been wiped."""
+    """Run bootstrap again after every relist, since the store may have been wiped."""
     while True:
         await server.cache.wait_refilled()
         await run_bootstrap(server)
@@ -88,14 +88,15 @@ async def _point_to_here(server: Server) -> None:
 
 
 async def _create_missing(server: Server) -> bool:
-    """Store what is not there; say whether anything was missing.
+    """Create the missing default objects; return whether any were missing.
 
-    The namespaces come last: an apiserver that sees them serves, and must refuse no component for
-    want of a role.
+    Namespaces are written last: an apiserver that sees them starts serving, and by then all
+    components' roles must exist.
     """
     missing = _missing(server)
     first = list(islice(missing, 1))
-    # The first object says who founds: the rest is large, and need not be made and sent thrice.
+    # The apiserver that writes the first object writes the rest, so that the large batch is not
+    # built and sent by every master.
     if first and not await _write(server, first):
         with anyio.move_on_after(_FOUNDER_S):
             while not is_bootstrapped(server):
@@ -106,7 +107,7 @@ async def _create_missing(server: Server) -> bool:
 
 
 def _missing(server: Server) -> Iterator[tuple[bytes, bytes]]:
-    """Give key and value of every object that is not there."""
+    """Yield the key and value of every missing default object."""
     timestamp = server.clock.timestamp()
     there = _access_entries(server)
     for template in policy_templates():
@@ -155,7 +156,7 @@ async def _write_chunk(server: Server, chunk: list[tuple[bytes, bytes]]) -> tupl
     done = await server.store.txn(Txn(guards, puts))
     if done.succeeded:
         return True, done.revision
-    # One nested transaction per object: who is there already stays as it is.
+    # One nested transaction per object, so that existing ones are left unchanged.
     each = (Txn((guard,), (put,)) for guard, put in zip(guards, puts, strict=True))
     return False, (await server.store.txn(Txn((), tuple(each)))).revision
 
@@ -172,7 +173,7 @@ def _completion(stored: Stored, wanted: Object) -> Plan | None:
 
 
 async def _complete_policy(server: Server) -> bool:
-    """Add to default roles and bindings what they lack; say whether one has to be made again."""
+    """Reconcile the default roles and bindings; return whether another pass is needed."""
     gone = False
     there = _access_entries(server)
     for template in policy_templates():
@@ -189,7 +190,7 @@ async def _complete_policy(server: Server) -> bool:
         try:
             done = await change(server, template.kind, template.namespace, template.name, decide)
         except errors.StatusError as error:
-            # Somebody takes it away, or changes it all the time: look at everything again.
+            # It was deleted or keeps changing: start another pass.
             _log.debug("bootstrap looks again: %s", error)
             return True
         await server.cache.wait_revision(done.revision)

@@ -39,7 +39,7 @@ def _told(obj: Object, timestamp: str) -> Object:
 
 
 def missing_flow_control(server: Server) -> list[tuple[bytes, bytes]]:
-    """Return key and value of every mandatory or suggested object that is not there."""
+    """Return the key and value of every missing mandatory or suggested flow control object."""
     timestamp = server.clock.timestamp()
     return [
         (template.key, template.value(server.uid(), timestamp))
@@ -57,7 +57,7 @@ async def run_flow_control(server: Server) -> None:
             await _put_right(server)
             await _tell(server)
         except (ActorError, errors.StatusError) as error:
-            # No majority, or somebody changes them all the time: the next round tries again.
+            # No quorum, or repeated conflicts: the next round retries.
             _log.debug("priority and fairness waits: %r", error)
         await anyio.sleep(_REST_S)
         with anyio.move_on_after(INTERVAL_S):

@@ -14,7 +14,7 @@ from attrs import field, frozen
 from kube_actors.api import Object, ip_family, ipv6_counterpart, stacked, untwinned
 
 _BLOCKS = (IPv4Network("127.0.0.0/8"), IPv4Network("240.0.0.0/8"))
-"""Every cluster of real pods has a /16 in one of these."""
+"""A cluster with real pods takes its addresses from a /16 within one of these networks."""
 _SIMULATED = (IPv4Network("10.1.0.0/16"), IPv4Network("10.64.0.0/10"))
 """The addresses of simulated nodes and of their pods."""
 _STATIC = 16
@@ -23,9 +23,9 @@ _STATIC = 16
 
 @frozen
 class Move:
-    """The primary Service range as it was stored, and the ranges of this cluster by family.
+    """A move between IP ranges: the ``former`` Service CIDR and this cluster's ``ranges``.
 
-    ``added`` are the ranges of the user's own ServiceCIDRs, ``pod_cidrs`` those of its nodes.
+    ``added`` are the ranges of user-created ServiceCIDRs; ``pod_cidrs`` are the nodes' new CIDRs.
     """
 
     former: str
@@ -41,12 +41,12 @@ class Move:
         """Return whether a Service may keep its cluster IP."""
         if not (own := self.range_of(ip_family(ip))):
             return False
-        # On loopback, the other cluster listens at an address from an added range too.
+        # Added loopback ranges are not kept: the former cluster may still listen on them.
         added = () if ip.startswith("127.") else self.added
         return any(ip_network(ip)[0] in ip_network(each) for each in (own, *added))
 
     def is_stale(self, address: str) -> bool:
-        """Return whether a kubelet of the former cluster gave out this address or block."""
+        """Check whether a kubelet of the former cluster assigned this address or CIDR."""
         if (found := _ipv4(address)) is None:
             return False
         if _block(address) is None:
@@ -54,7 +54,7 @@ class Move:
         return _block(address) != _block(self.ranges[0]) or not self.range_of(ip_family(address))
 
     def translated(self, address: str) -> str:
-        """Move an address that a user wrote from the former cluster's block into this one's."""
+        """Translate a user-written address from the former cluster's /16 to this cluster's."""
         former, own, found = _block(self.former), _block(self.ranges[0]), _ipv4(address)
         if former is None or own is None or found is None or found not in former:
             return address
@@ -79,12 +79,12 @@ def _block(address: str) -> IPv4Network | None:
 
 
 def cluster_ips(service: Object) -> list[str]:
-    """Return the addresses that a Service holds."""
+    """Return a Service's cluster IPs; a headless Service has none."""
     return [ip for ip in service["spec"].get("clusterIPs") or () if ip != "None"]
 
 
 def _same_offset(ip: str, cidr: str) -> str:
-    """Return the address of a range with the offset that ``ip`` had in its own; "" if too far."""
+    """Return the address in ``cidr`` at ``ip``'s offset in its /16; "" if out of range."""
     network, offset = ip_network(cidr), int(ip_network(ip)[0]) & 0xFFFF
     return str(network[offset]) if 0 < offset < network.num_addresses - 1 else ""
 
@@ -101,7 +101,7 @@ def _new_ip(ip: str, cidr: str, taken: Container[str]) -> str:
 
 
 def moved_service(service: Object, move: Move, taken: Container[str]) -> Object | None:
-    """Give a Service addresses of this cluster, none of them ``taken``; raises ValueError."""
+    """Give a Service cluster IPs in the new ranges, avoiding ``taken``; raises ValueError."""
     spec, old = dict(service["spec"]), cluster_ips(service)
     if old or spec.get("selector"):
         asked = spec.get("ipFamilies") or []
@@ -135,7 +135,7 @@ def _any_stale(move: Move, entries: Iterable[Any] | None, key: str) -> bool:
 
 
 def cleared_node(node: Object, move: Move) -> Object | None:
-    """Give a Node its new block, if it has one; its kubelet reports address and readiness."""
+    """Replace a Node's pod CIDRs and clear its addresses and readiness for the kubelet to set."""
     spec, status = node.get("spec") or {}, node.get("status") or {}
     own = move.pod_cidrs.get(node["metadata"]["name"])
     old, new = spec.get("podCIDRs") or [], list(stacked(own, len(move.ranges) > 1)) if own else []
@@ -150,7 +150,7 @@ def cleared_node(node: Object, move: Move) -> Object | None:
 
 
 def cleared_pod(pod: Object, move: Move, timestamp: str) -> Object | None:
-    """Take its addresses and its readiness from a pod, until a kubelet runs it here."""
+    """Clear a pod's stale IPs and mark it not ready, until a kubelet runs it here."""
     status = pod.get("status") or {}
     if not _any_stale(move, (*status.get("podIPs", ()), *status.get("hostIPs", ())), "ip"):
         return None
@@ -170,7 +170,7 @@ def _remains(endpoint: Object, addresses: Sequence[str], move: Move) -> bool:
 
 
 def moved_slice(endpoint_slice: Object, move: Move) -> Object | None:
-    """Drop the former pods from an EndpointSlice, and translate what a user has put there."""
+    """Drop the former cluster's pods from an EndpointSlice; translate user-written addresses."""
     old = endpoint_slice.get("endpoints") or []
     new = [
         {**each, "addresses": list(map(move.translated, each["addresses"]))}
@@ -181,7 +181,7 @@ def moved_slice(endpoint_slice: Object, move: Move) -> Object | None:
 
 
 def moved_endpoints(endpoints: Object, move: Move) -> Object | None:
-    """Drop the former pods from an Endpoints object, and translate what a user has put there."""
+    """Drop the former cluster's pods from an Endpoints object; translate other addresses."""
     old, new, keys = endpoints.get("subsets") or [], [], ("addresses", "notReadyAddresses")
     for subset in old:
         moved = {

@@ -1,7 +1,4 @@
-"""The objects of a new cluster: namespaces, classes of priority and storage, the API's addresses.
-
-Pure.
-"""
+"""Default objects of a new cluster: namespaces, classes and the ``kubernetes`` Service. Pure."""
 
 import hashlib
 import ipaddress
@@ -16,7 +13,7 @@ _SERVING = "kubernetes.io/kube-apiserver-serving"
 
 
 def initial_objects(config: ApiServerConfig) -> list[Object]:
-    """Return all but roles and bindings, each with type and name, to be created where missing."""
+    """Return the default namespaces, classes, ServiceCIDR, trust objects and API Service."""
     found = [*_namespaces(), *_priority_classes(), _storage_class(), _service_cidr(config)]
     found += _trust(config)
     if config.advertise_address:
@@ -130,7 +127,7 @@ def ip_address_of(namespace: str, name: str, ip: str) -> Object:
 
 
 def kubernetes_service(config: ApiServerConfig) -> list[Object]:
-    """Return the Service that leads to the API, its endpoints and its address."""
+    """Return the ``kubernetes`` Service with its IPAddress, Endpoints and EndpointSlice."""
     ip = first_service_ip(config)
     return [
         {

@@ -33,14 +33,14 @@ from kube_actors.store.messages import DeleteRange, Put, Txn
 _NETWORKING = "networking.k8s.io"
 _UNDER_WAY = "kube-actors.dev/relocating"
 _REMADE = (("default", "kubernetes"), ("kube-system", "kube-dns"))
-"""Services whose endpoints every cluster writes for itself when they are missing."""
+"""Services whose endpoints each cluster recreates when they are missing."""
 _OBJECTS_PER_TXN, _BYTES_PER_TXN = 16, 256 << 10
 _RETRY_S = 0.5
 _log = logging.getLogger(__name__)
 
 
 async def relocate(server: Server) -> bool:
-    """Move what is stored into the configured Service range; return whether it was elsewhere.
+    """Move stored objects into the configured Service range; return whether a move was needed.
 
     Retries while there is no quorum. Raises ValueError if the Services do not fit.
     """
@@ -81,7 +81,7 @@ def _move(server: Server, former: str, ranges: tuple[str, ...]) -> Move:
 
 
 async def _rewrite(server: Server, marker: Entry, move: Move) -> bool:
-    """Go over all objects once; return whether any had to change."""
+    """Make one pass over all objects, rewriting addresses; return whether any had to change."""
     batch: list[Txn] = []
     size, changed = 0, False
     for count, (entry, write) in enumerate(_writes(server, move), 1):
@@ -132,7 +132,7 @@ def _writes(server: Server, move: Move) -> Iterator[tuple[Entry, Txn | None]]:
 
 
 def _service_write(server: Server, entry: Entry, move: Move, taken: set[str]) -> Txn | None:
-    """Move a Service together with its IPAddresses; ``taken`` gains the new ones."""
+    """Return the txn that moves a Service and its IPAddresses; add the new IPs to ``taken``."""
     old = entry.decode()
     if (new := moved_service(old, move, taken)) is None:
         return None

@@ -31,7 +31,7 @@ class Form:
 
 SERVED = Form("", splice)
 STORED = Form("stored", lambda value, _: value, splice)
-"""The store's own bytes, by reference, for who knows their revision from the event."""
+"""The stored bytes, uncopied, for clients that take the revision from the event."""
 
 
 class Change:
@@ -43,19 +43,19 @@ class Change:
         self.revision = revision
         self.before = before
         self.after = after
-        # Events with the names of their forms: one or two, for which a dict is too large.
+        # (form name, event) pairs: usually one or two, so a dict would waste memory.
         self._memo: tuple[tuple[str, WatchEvent], ...] = ()
 
     @property
     def subject(self) -> Entry:
-        """The object that changed: as it is now, or as it was last."""
+        """The changed object: its new state, or its last state if deleted."""
         subject = self.after or self.before
         assert subject is not None
         return subject
 
     @property
     def size(self) -> int:
-        """The bytes of the object that it shows."""
+        """The size of the changed object in bytes."""
         return len(self.subject.value)
 
     @property
@@ -64,13 +64,13 @@ class Change:
         return DELETED if self.after is None else ADDED if self.before is None else MODIFIED
 
     def shown(self, kind: str) -> Entry:
-        """Return the state that an event shows; a DELETED one shows the last."""
+        """Return the object for an event of type ``kind``; for DELETED, its last state."""
         entry = self.before if kind == DELETED else self.after
         assert entry is not None
         return entry
 
     def event(self, kind: str, form: Form) -> WatchEvent:
-        """Return the event to deliver; a DELETED one shows the last state, newly numbered."""
+        """Return the encoded event; DELETED has the last state with the deletion's revision."""
         for name, event in self._memo:
             if name == form.name and event.type == kind:
                 return event
@@ -80,13 +80,13 @@ class Change:
         return event
 
     def forget(self) -> None:
-        """Drop the encoded bytes; they are made again if somebody still asks."""
+        """Drop the cached encodings; they are recomputed on demand."""
         self._memo = ()
 
 
 @attrs.frozen
 class Bookmark:
-    """Everything up to ``revision`` was delivered; ``initial`` ends the initial events."""
+    """A watch bookmark at ``revision``; ``initial`` marks the end of the initial events."""
 
     api_version: str
     kind: str
@@ -95,7 +95,7 @@ class Bookmark:
     size: ClassVar[int] = 64
 
     def event(self, kind: str, form: Form) -> WatchEvent:
-        """Encode a BOOKMARK: a resourceVersion alone, and whether it ends the initial events."""
+        """Encode the BOOKMARK event, with the initial-events-end annotation if ``initial``."""
         metadata: dict[str, object] = {}
         if self.initial:
             metadata["annotations"] = {INITIAL_EVENTS_END: "true"}

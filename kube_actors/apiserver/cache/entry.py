@@ -1,4 +1,4 @@
-"""One stored object in the cache: the store's own bytes, and what selectors need, lazily."""
+"""Watch cache entry: an object's stored bytes, with lazily decoded labels and fields."""
 
 import sys
 from collections.abc import Mapping
@@ -13,14 +13,14 @@ from kube_actors.apiserver.objects import splice
 from kube_actors.store.messages import KeyValue
 
 SHARED_BYTES_MAX = 8192
-"""Beside a larger value its entry weighs nothing, and it would be kept after its caches."""
+"""Larger entries are not shared: that saves little and would keep them alive after their caches."""
 
 
 class Entry:
-    """Immutable in meaning; ``labels`` and ``fields`` are decoded at first use and kept.
+    """One cached object, logically immutable; ``labels`` and ``fields`` are decoded on first use.
 
-    Of a superseded entry, which lives on among the recent changes, only the labels, the node and
-    the phase are kept.
+    A superseded entry stays in the change history, and keeps only its labels, node and phase
+    decoded.
     """
 
     __slots__ = (
@@ -66,7 +66,7 @@ class Entry:
 
     @property
     def fields(self) -> Mapping[str, str]:
-        """What field selectors of its kind may ask for, decoded when one first asks."""
+        """The fields that field selectors can use for this kind, decoded on first use."""
         if self._fields is None:
             self._fields = fields_of(self.kind, self.decode())
         return self._fields
@@ -81,13 +81,13 @@ class Entry:
 
     @property
     def phase(self) -> str:
-        """Its ``status.phase``, "" for none."""
+        """The object's ``status.phase``, or ""."""
         if self._node is None:
             self._project()
         return self._phase
 
     def superseded_by(self, newer: "Entry") -> None:
-        """Share with ``newer`` what is equal, and drop what can be decoded again."""
+        """Share the key with ``newer`` and drop the decoded fields, to save memory."""
         newer.key = self.key
         self._fields = None
 
@@ -96,7 +96,7 @@ class Entry:
         return splice(self.value, self.revision)
 
     def decode(self) -> dict[str, Any]:
-        """Return a fresh tree without resourceVersion; its ``managedFields`` are packed still."""
+        """Decode a new copy, without resourceVersion and with ``managedFields`` still packed."""
         obj: dict[str, Any] = orjson.loads(self.value)
         return obj
 
@@ -109,11 +109,11 @@ class Entry:
 
 _SAID = attrgetter("key", "value", "kind")
 _recent: list[Entry | None] = [None] * 1024
-"""A ring by revision, of which nearly each has one object: a cache's keys would weigh more."""
+"""Recent entries by revision, which mostly has one object; a keyed cache would use more memory."""
 
 
 def shared_entry(kind: errors.Named, namespace: str, name: str, kv: KeyValue) -> Entry:
-    """Return an entry, the same to all masters of a process that hear of it at about one time."""
+    """Return an entry for ``kv``, reusing a recent one from another master in this process."""
     revision = kv.mod_revision
     known = _recent[at := revision % len(_recent)]
     if known and known.revision == revision and _SAID(known) == (kv.key, kv.value, kind):

@@ -29,7 +29,7 @@ _log = logging.getLogger(__name__)
 
 
 async def run_feed(store: Store, cache: WatchCache, filled: anyio.Event) -> None:
-    """Keep ``cache`` current for ever; ``filled`` is set when the first listing is in."""
+    """Keep ``cache`` current until cancelled; set ``filled`` after the first list."""
     pause_s = _BACKOFF_S[0]
     revision = 0
     refused = ""
@@ -38,7 +38,7 @@ async def run_feed(store: Store, cache: WatchCache, filled: anyio.Event) -> None
             if not revision:
                 revision, kvs = await _list(store)
                 await cache.refill(revision, kvs)
-                # Or every object would be held for ever as it is now.
+                # Otherwise this frame would keep the initial version of every object in memory.
                 del kvs
                 filled.set()
             # Every key is watched, not the registry alone, so that the cache's revision never
@@ -53,7 +53,7 @@ async def run_feed(store: Store, cache: WatchCache, filled: anyio.Event) -> None
             _log.warning("the watch cache starts over: %r", error)
             revision = 0
         except InvalidRequest as error:
-            # A wrong password, a permission that is missing: no waiting mends it.
+            # For example a wrong password or a missing permission, which retrying does not fix.
             if error.text != refused:
                 refused = error.text
                 _log.warning("the store refuses this apiserver: %s", refused)
@@ -81,7 +81,7 @@ async def _list(store: Store) -> tuple[int, list[KeyValue]]:
     try:
         return await _list_pages(store, serializable=False)
     except NoQuorum:
-        # Stale reads are better than none, and every answer made of them will say so.
+        # Stale reads are better than none, and every response based on them carries a warning.
         return await _list_pages(store, serializable=True)
 
 

@@ -20,7 +20,7 @@ def revision_before(cache: ResourceCache, changes: int, oldest: int = 0) -> int 
 
 
 def as_of(cache: ResourceCache, revision: int) -> ResourceCache:
-    """Return the resource at ``revision``; raises ``StatusError`` 410 when that is forgotten."""
+    """Return the resource as of ``revision``; raises ``StatusError`` 410 if it is too old."""
     entries = SortedDict({entry.key: entry for entry in cache.entries()})
     for change in reversed(cache.since(revision)):
         if change.before is None:

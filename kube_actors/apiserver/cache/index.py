@@ -32,7 +32,7 @@ class Index:
             self._unfiled[after.key] = None
 
     def candidates(self, values: Iterable[str], fewer_than: int) -> list[Entry] | None:
-        """Return in key order all that may have one of the values, None if they are too many."""
+        """Return entries that may have one of ``values``, in key order; None if too many."""
         for _ in range(min(LOOKED_INTO, len(self._unfiled))):
             key, _none = self._unfiled.popitem()
             if (value := self._value_of(self._entries[key])) is not None:

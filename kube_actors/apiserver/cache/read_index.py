@@ -19,9 +19,9 @@ class _Round:
 
 
 class ReadIndex:
-    """``wait`` returns when the cache holds all that was acknowledged before the call.
+    """Consistent-read barrier: ``wait`` returns once the cache has all earlier writes.
 
-    It returns the error instead when the store has no quorum: the cache may then be stale.
+    If the store has no quorum, it returns the error instead, and the cache may be stale.
     """
 
     def __init__(
@@ -39,9 +39,7 @@ class ReadIndex:
         self._wanted = 0, 0.0
 
     async def wait(self) -> ActorError | None:
-        """Wait until the cache has reached a read index taken after this call; return why if it
-        could not.
-        """
+        """Wait until the cache reaches a new read index; return the error if it could not."""
         joined = self._next
         if not joined.wanted:
             joined.wanted = True
@@ -52,7 +50,8 @@ class ReadIndex:
     def stalled(self, store_revision: int) -> ActorError | None:
         """Return an error if the cache has lagged for longer than a read would wait for it.
 
-        Each call reports the store's revision; the time counts from the first that was ahead.
+        Call it repeatedly with the store's revision; the lag is timed from the first call in which
+        the store was ahead.
         """
         now_s, (wanted, since_s) = anyio.current_time(), self._wanted
         if self._cache.revision >= wanted:
@@ -62,7 +61,7 @@ class ReadIndex:
         return None
 
     async def run(self) -> None:
-        """Serve rounds, one at a time; those who come meanwhile share the next."""
+        """Request one read index at a time; readers that arrive meanwhile share the next."""
         while True:
             await self._wake.wait()
             self._wake = anyio.Event()

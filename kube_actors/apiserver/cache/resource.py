@@ -87,7 +87,7 @@ class ResourceCache:
         return map(self._entries.__getitem__, keys)
 
     def count(self, namespace: str) -> int:
-        """Say how many objects are in a namespace, "" meaning all."""
+        """Return the number of objects in a namespace; "" means all namespaces."""
         if not namespace:
             return len(self._entries)
         start = namespace_prefix(self.kind.group, self.kind.plural, namespace)
@@ -121,7 +121,7 @@ class ResourceCache:
         return self._indexes[label]
 
     def reset(self, revision: int, entries: SortedDict) -> None:
-        """Start over with entries by key; every watcher ends and must list again."""
+        """Replace all entries after a relist; every watch ends and its client must list again."""
         self._entries = entries
         self._indexes.clear()
         self._ring.clear()
@@ -133,7 +133,7 @@ class ResourceCache:
         self.end_watches()
 
     def end_watches(self) -> None:
-        """Have every watcher read what it holds and then watch anew."""
+        """End every watch after its buffered events, so that clients reconnect."""
         for audience in self._everybody():
             audience.dismiss()
 
@@ -141,7 +141,7 @@ class ResourceCache:
         return [each for bucket in self._audiences.values() for each in bucket.values()]
 
     def follow(self, follower: CacheEventHandler) -> None:
-        """Tell ``follower`` of every change from now on."""
+        """Register ``follower`` to be called on every later change."""
         self._followers.append(follower)
 
     def put(self, entry: Entry, woken: dict[Listener, None]) -> None:
@@ -196,7 +196,7 @@ class ResourceCache:
         return buckets
 
     def since(self, revision: int) -> list[Change]:
-        """Return the changes after ``revision``; raises ``StatusError`` 410 when forgotten."""
+        """Return the changes after ``revision``; raises ``StatusError`` 410 if it is too old."""
         if revision < self.ring_start:
             raise errors.too_old(revision, self.ring_start)
         changes: list[Change] = []
@@ -219,20 +219,21 @@ class ResourceCache:
     ) -> Watcher:
         """Open a watch: from the present state (``since`` None) or after a revision.
 
-        Raises ``StatusError`` 410. ``initial_end`` follows the initial events; these are of
-        ``then``, if that is given, which is the state at ``since``.
+        Raises ``StatusError`` 410. ``initial_end`` is sent after the initial events. If ``then`` is
+        given, it is the state at ``since`` and supplies the initial events.
         """
         changes = self.since(since) if since is not None else []
         late = None
         if form.prepare is not None and selection.read is not None:
-            # A change is offered at once; what a webhook makes of its fields is known later.
+            # Changes are offered to watchers at once, but fields are known only after webhook
+            # conversion, so they are filtered later.
             late, selection = selection, selection.without_fields()
         audience = WatcherGroup(
             selection, bookmarks=bookmarks, buffer_max=self._buffer_max, bytes_max=self._bytes_max
         )
         initial: list[News] = []
         for change in changes:
-            # Those that come later are from its bucket; these are from everywhere.
+            # Later changes are prefiltered by bucket; these come from the whole history.
             kind = selection.kind_of(change) if selection.covers(change.subject) else None
             if kind is not None:
                 initial.append((kind, change))

@@ -33,7 +33,7 @@ class Selection:
 
     @cached_property
     def everything(self) -> bool:
-        """Whether nothing but the namespace and name restricts it."""
+        """True if there is no label or field selector."""
         return self.labels.empty and self.fields.empty
 
     def without_fields(self) -> "Selection":
@@ -50,7 +50,7 @@ class Selection:
         return DELETED if was else None
 
     def bucket(self) -> Bucket:
-        """Return the narrowest group of changes that can concern it."""
+        """Return the narrowest dispatch bucket that fits: by name, node, namespace or all."""
         name = self.name or self.fields.required("metadata.name") or ""
         namespace = self.namespace or self.fields.required("metadata.namespace") or ""
         if name:
@@ -67,9 +67,7 @@ class Selection:
         return not self.name or entry.name == self.name
 
     def matches(self, entry: Entry) -> bool:
-        """Check whether an object matches; namespace and name come first, as they need no
-        decoding.
-        """
+        """Check whether an object matches, testing namespace and name first to avoid decoding."""
         if not self.covers(entry):
             return False
         if not self.labels.empty and not self.labels.matches(entry.labels):

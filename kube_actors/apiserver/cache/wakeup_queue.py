@@ -12,9 +12,7 @@ AT_ONCE = 48
 
 
 class WakeQueue:
-    """The wake-up queue. Each watcher waits on its own ``WaitQueue`` and, once woken, wakes
-    the next.
-    """
+    """The wake-up queue. Each watcher waits on its own ``WaitQueue``, then wakes the next."""
 
     def __init__(self) -> None:
         self._asleep: set[WaitQueue] = set()
@@ -22,7 +20,7 @@ class WakeQueue:
         self._woken: set[WaitQueue] = set()
 
     async def sleep(self, sleeper: WaitQueue) -> None:
-        """Wait for ``wake``, and then for one's turn."""
+        """Wait until ``wake`` is called and this watcher reaches the head of the queue."""
         self._asleep.add(sleeper)
         try:
             await sleeper.wait()

@@ -21,9 +21,7 @@ KindOf = Callable[[str, str], errors.Named]
 
 
 class WatchCache:
-    """All resource caches. Every event up to ``revision`` is applied; it is 0 until the
-    first list.
-    """
+    """The caches of all resources, complete up to ``revision`` (0 before the first list)."""
 
     def __init__(
         self,
@@ -47,7 +45,7 @@ class WatchCache:
         self._refilled: anyio.Event | None = None
 
     def resource(self, group: str, plural: str) -> ResourceCache:
-        """Return the cache of a resource, made empty when it is first asked for."""
+        """Return the cache of a resource, creating an empty one on first use."""
         found = self._resources.get((group, plural))
         if found is None:
             found = ResourceCache(
@@ -61,13 +59,13 @@ class WatchCache:
         return found
 
     def resources(self) -> list[ResourceCache]:
-        """Return every resource's cache that has been asked for."""
+        """Return all resource caches created so far."""
         return list(self._resources.values())
 
     async def refill(self, revision: int, kvs: Sequence[KeyValue]) -> None:
-        """Replace everything by what the store holds at ``revision``, in order of keys.
+        """Replace the contents with ``kvs``, the store's state at ``revision`` in key order.
 
-        It is made ready beside what is served meanwhile, and takes its place at once.
+        The old contents are served while the new ones are built, then swapped atomically.
         """
         listed: dict[tuple[str, str], SortedDict] = defaultdict(SortedDict)
         for first in range(0, len(kvs), ENTRIES_PER_STEP):
@@ -86,7 +84,7 @@ class WatchCache:
             self._refilled.set()
 
     async def wait_refilled(self) -> None:
-        """Wait for a listing after the first that no earlier call has returned for."""
+        """Wait for a relist that no earlier call has reported; the initial list does not count."""
         assert self._refilled is not None
         await self._refilled.wait()
         self._refilled = anyio.Event()
@@ -132,7 +130,7 @@ class WatchCache:
                 event.set()
 
     async def wait_revision(self, revision: int) -> None:
-        """Return once everything up to ``revision`` is in."""
+        """Wait until the cache has reached ``revision``."""
         if self.revision >= revision:
             return
         event = anyio.Event()

@@ -24,7 +24,7 @@ from kube_actors.client import WatchEvent
 
 _BATCH_MAX = 256
 _BATCH_BYTES_MAX = 256 * 1024
-"""Of the initial events, which nobody shares: a slow reader keeps one batch of them."""
+"""The size limit of a batch of initial events; each slow reader holds its own batch."""
 
 
 def _nobody() -> None: ...
@@ -62,7 +62,7 @@ class Watcher:
         self._own = initial
 
     def end(self) -> None:
-        """Let the reader have what is buffered, then end the watch."""
+        """End the watch; already buffered events can still be read."""
         if not self.closed:
             self.closed = True
             self._own = [*self._own, *self._audience.leave(self)]
@@ -74,7 +74,7 @@ class Watcher:
         """Return the next events in order, [] when there are none now."""
         while True:
             if self._present:
-                # Whoever sends them waits for nobody while its reader is quick.
+                # Sending to a fast reader never blocks, so yield to other tasks.
                 await anyio.lowlevel.checkpoint()
                 news: Sequence[News] = self._next_present()
             elif self._own:
@@ -138,7 +138,7 @@ class ErrorWatcher:
         return events
 
     def end(self) -> None:
-        """Do nothing: it has ended."""
+        """Do nothing, since this watch has already ended."""
 
 
 def _error(error: StatusError) -> WatchEvent:

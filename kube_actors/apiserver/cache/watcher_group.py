@@ -18,11 +18,11 @@ from kube_actors.apiserver.cache.selection import Selection
 from kube_actors.client import WatchEvent
 
 News = tuple[str, Change | Bookmark]
-"""The type of an event, and what it is about."""
+"""An event type and its change or bookmark."""
 
 
 class Listener(Protocol):
-    """The interface that an ``WatcherGroup`` needs from a watcher."""
+    """The interface that a ``WatcherGroup`` needs from a watcher."""
 
     def wake(self) -> None:
         """Called when new events arrive after the watcher had read all earlier ones."""
@@ -57,7 +57,7 @@ class WatcherGroup:
         self.selection, self.bookmarks = selection, bookmarks
         self._buffer_max, self._bytes_max = buffer_max, bytes_max
         self._news: list[News] = []
-        # How many bytes came before each of them, and after the last.
+        # Cumulative byte offsets: one before each buffered event, and one after the last.
         self._offsets = [0]
         self._first = 0
         self._places: dict[Listener, int] = {}
@@ -80,7 +80,7 @@ class WatcherGroup:
         return rest
 
     def dismiss(self) -> None:
-        """End all listeners."""
+        """End all watchers of the group."""
         for listener in list(self._places):
             listener.end()
 
@@ -90,7 +90,7 @@ class WatcherGroup:
             self._keep((kind, change), woken)
 
     def offer_bookmark(self, bookmark: Bookmark, woken: dict[Listener, None]) -> None:
-        """Keep a bookmark if they asked for them; as ``offer``."""
+        """Buffer a bookmark like ``offer``, if the group's watchers requested bookmarks."""
         if self.bookmarks:
             self._keep((BOOKMARK, bookmark), woken)
 

@@ -120,7 +120,7 @@ async def _lifespan(receive: Receive, send: Send) -> None:
 
 
 def _first(pairs: Iterable[tuple[bytes, bytes]]) -> dict[bytes, bytes]:
-    """Return the headers by name; of a repeated one the first counts, as for Go's servers."""
+    """Return the headers by name; for a repeated header the first value wins, as in Go."""
     headers: dict[bytes, bytes] = {}
     for name, value in pairs:
         headers.setdefault(name, value)
@@ -148,7 +148,7 @@ def _read(scope: Scope, headers: Mapping[bytes, bytes]) -> Request:
 
 
 def _source_ips(scope: Scope, headers: Mapping[bytes, bytes]) -> tuple[str, ...]:
-    """Return the client's address behind those that proxies name; the last alone is certain."""
+    """Return the forwarded addresses, then the peer's; only the last can be trusted."""
     client = scope.get("client")
     said = b"%b,%b" % (headers.get(b"x-forwarded-for", b""), headers.get(b"x-real-ip", b""))
     read = _addresses if len(said) < 256 else _addresses.__wrapped__
@@ -213,7 +213,7 @@ async def _give(
             body = await answer.rewrite(piece) if answer.rewrite else piece
             await send({"type": "http.response.body", "body": body, "more_body": True})
             if number % PIECES_PER_STEP == 0:
-                # A quick reader makes nobody wait.
+                # Sending to a fast reader never blocks, so yield to other tasks.
                 await anyio.lowlevel.checkpoint()
         await send({"type": "http.response.body", "body": b""})
 
@@ -248,11 +248,12 @@ async def _send_watch(
     watcher, whole, sleeper = answer.watcher, True, running_library().parking()
     watcher.wake = partial(rota.wake, sleeper)
     try:
-        # The head leaves at once: a client waits for it before it believes that it watches.
+        # Flush the headers at once: clients wait for them before they consider the watch open.
         await _start(send, answer, visit)
         await send({"type": "http.response.body", "body": b"", "more_body": True})
         async with gone as cancel_scope:
-            # One scope for both ends of a watch: there are thousands of them.
+            # One cancel scope for both timeout and disconnect, since there are thousands of
+            # watches.
             cancel_scope.deadline = anyio.current_time() + answer.timeout_s
             while (events := await watcher.next_batch()) or not watcher.closed:
                 if not events:
@@ -266,7 +267,7 @@ async def _send_watch(
                     ended = await _take_steps(steps, answer.content_type, send, trace)
                 else:
                     await _send_pieces(pieces.of(events, answer.content_type), send)
-                # An idle watch would keep them.
+                # Otherwise an idle watch would keep the events in memory.
                 del events
                 whole = True
                 if ended:

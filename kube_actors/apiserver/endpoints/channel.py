@@ -42,7 +42,7 @@ PROXY_USER = "system:kube-proxy"
 AUTHENTICATED = "system:authenticated"
 NODE_GROUPS = frozenset({"system:nodes", AUTHENTICATED})
 
-# They are the managers of the fields that these actors write.
+# User agents by actor name; they become the field managers of these actors' writes.
 _PROGRAMS = {
     "controller": "kube-controller-manager",
     "controllers": "kube-controller-manager",
@@ -78,12 +78,12 @@ class ChannelServer:
         actor.spawn(self._watches.run, name="watches")
 
     def dispatch(self, delivery: Delivery) -> None:
-        """Answer ``delivery`` in a task of the actor, or refuse it at once when too many are."""
+        """Serve ``delivery`` in a task of the actor, or reject it at once if overloaded."""
         if not isinstance(delivery.message, ApiRequest) or delivery.expects == "nothing":
             if isinstance(delivery.message, SessionInput | SessionSize):
                 self._actor.spawn(self._talks.take, delivery)
             else:
-                # What is not answered is kept for as long as its sender likes.
+                # An unanswered message would stay in memory for as long as its sender likes.
                 delivery.fail(
                     MalformedMessage(f"{type(delivery.message).__name__} is not a request")
                 )
@@ -98,7 +98,7 @@ class ChannelServer:
         return node_of(delivery.source) if node_of is not None else ""
 
     def _takes_call(self, node: str) -> bool:
-        """Admit and count a call if there is capacity; no node gets more than it leaves free."""
+        """Admit and count a call if there is capacity; a node may hold only as many as are free."""
         if self._in_flight + self._calls_of.get(node, 0) >= self._server.config.in_flight_max:
             return False
         self._in_flight += 1
@@ -142,7 +142,7 @@ class ChannelServer:
         answer = await handle(self._server, to_request(message, delivery.source))
         if isinstance(answer, SessionResponse) and answer.dial and len(answer.ports) != 1:
             return error_response(_ONE_PORT)
-        # A message is whole.
+        # A channel reply cannot be chunked.
         return await answer.whole() if isinstance(answer, ChunkedResponse) else answer
 
     async def _answer_stream(self, delivery: Delivery) -> None:
@@ -228,7 +228,7 @@ async def _whole(answer: StreamResponse) -> ApiServerResponse:
 
 
 def _is_of_node(message: ApiRequest, node: str) -> bool:
-    """Say whether a node's process may make a request as the user that it names."""
+    """Check whether a node's process may make a request as the user that it names."""
     if message.user == f"{NODE_USER_PREFIX}{node}":
         return set(message.groups) <= NODE_GROUPS
     return message.user in ("", PROXY_USER) and set(message.groups) <= {AUTHENTICATED}

@@ -21,12 +21,12 @@ _HEADERS = (("content-encoding", "gzip"), ("vary", "Accept-Encoding"))
 
 
 def takes_gzip(accept_encoding: bytes) -> bool:
-    """Whether a client's Accept-Encoding names gzip, without a weight."""
+    """Check whether an Accept-Encoding header lists gzip without a quality value."""
     return b"gzip" in map(bytes.strip, accept_encoding.split(b","))
 
 
 def compressed(answer: AnyAnswer) -> AnyAnswer:
-    """Return an answer that is compressed while it is sent, or the same if it is short."""
+    """Wrap a response so that it is gzipped while sent; a short one stays uncompressed."""
     if (
         isinstance(answer, ApiServerResponse)
         and answer.status == 200
@@ -52,6 +52,6 @@ def compressed(answer: AnyAnswer) -> AnyAnswer:
 def _gzip(pieces: Iterable[bytes | memoryview]) -> Iterator[bytes]:
     packer = zlib.compressobj(_QUICKEST, wbits=_GZIP_WINDOW)
     for piece in pieces:
-        # Nothing may come of a piece, but each is a step for which nobody else has to wait.
+        # Yield even empty output, so that other tasks can run between chunks.
         yield packer.compress(piece)
     yield packer.flush()

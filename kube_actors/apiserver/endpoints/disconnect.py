@@ -19,9 +19,9 @@ def _at_once(receiving: Callable[[], None] | None) -> None:
 
 
 class DisconnectScope:
-    """Cancels its scope on disconnect: ``async with Departure(scope, receive) as cancel_scope:``.
+    """An async context manager that returns a cancel scope and cancels it on disconnect.
 
-    It raises as a task group does.
+    Exceptions propagate as from a task group.
     """
 
     __slots__ = ("_put_off", "_receive", "_tasks")

@@ -8,13 +8,11 @@ from kube_actors.apiserver import protobuf
 from kube_actors.client import WatchEvent
 
 PIECE_BYTES = 64 * 1024
-"""About how many bytes of events are put together; a single event may be longer."""
+"""The approximate size of a chunk of events; a single event may be longer."""
 
 
 def watch_pieces(events: Iterable[WatchEvent], media_type: str) -> Iterator[bytes]:
-    """Give the events as newline-delimited JSON, or as protobuf behind their lengths, in pieces of
-    whole events.
-    """
+    """Yield chunks of whole events, as newline-delimited JSON or length-prefixed protobuf."""
     frame = _line if media_type == "application/json" else _frame
     return _joined(map(frame, events))
 
@@ -27,7 +25,7 @@ class WatchChunkCache:
         self._pieces: tuple[bytes, ...] = ()
 
     def of(self, events: Sequence[WatchEvent], media_type: str) -> Iterable[bytes]:
-        """Give their pieces; only a short batch is kept."""
+        """Return the encoded chunks of ``events``; only small batches are cached."""
         if (events, media_type) != self._asked:
             if sum([len(event.object) for event in events]) > PIECE_BYTES:
                 return watch_pieces(events, media_type)

@@ -15,11 +15,11 @@ _EXTRA = b"impersonate-extra-"
 
 
 def impersonated(headers: Iterable[tuple[bytes, bytes]]) -> User | None:
-    """Return the user that ``headers`` (lower-case names) ask for, None for the sender's own.
+    """Return the user to impersonate, or None; ``headers`` have lower-case names.
 
-    Keys of Impersonate-Extra- are percent-decoded, values and names are taken as they are. Raises
-    ``StatusError`` 400 for anything else without a user, for bytes that are no UTF-8 and for a
-    header of that family that means nothing.
+    Impersonate-Extra- keys are percent-decoded; values and names are not. Raises ``StatusError``
+    400 for impersonation headers without a user, for invalid UTF-8 and for an unknown Impersonate-
+    header.
     """
     name = uid = ""
     groups: list[str] = []

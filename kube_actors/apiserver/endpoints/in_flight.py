@@ -63,7 +63,7 @@ class InFlightRequest:
     ) -> None:
         self._traffic = traffic
         self._method = method
-        # Not the headers: a watch keeps its visit for long.
+        # Keep only this header, since a watch holds this object for a long time.
         self._length = headers.get(b"content-length", b"")
         self._receive = receive
         self.who = ""
@@ -72,7 +72,7 @@ class InFlightRequest:
         self._body = 0
         self._answer = 0
         self._lasts = False
-        # What every answer to it says.
+        # Headers added to every response to this request.
         self.headers: tuple[tuple[bytes, bytes], ...] = ()
 
     async def bring(self, request: Request, user: User, target: Target) -> Request:
@@ -90,7 +90,7 @@ class InFlightRequest:
             if user.name == ANONYMOUS.name:
                 limit = min(limit, traffic.config.anonymous_body_bytes_max)
             request.body = await self._read(limit)
-            # Its level may be gone by now.
+            # Classify again: the priority level may have been deleted meanwhile.
             flow = traffic.reception.flow(user, target)
         self._turn = await traffic.reception.enter(flow, target)
         await traffic.pace.begin(flow.key, exempt=flow.level == EXEMPT)
@@ -144,7 +144,7 @@ class InFlightRequest:
         self._answer = size
 
     def leave(self) -> None:
-        """Give back whatever is still held."""
+        """Release all remaining reservations."""
         self.answered()
         if self._lasts:
             self._traffic.lasting.give_back(self.who)

@@ -35,7 +35,7 @@ def laid_out(answer: AnyAnswer, request: Request) -> AnyAnswer:
     asked = request.query.get("pretty")
     is_read = asked in _TRUE if asked else request.user_agent.startswith(_OF_PEOPLE)
     if is_read and len(body) <= PLAIN_BYTES_MAX:
-        # Another server's answer may be anything.
+        # An extension API server's response may not be valid JSON.
         with suppress(orjson.JSONDecodeError, orjson.JSONEncodeError):
             indented = orjson.dumps(orjson.loads(body), option=orjson.OPT_INDENT_2)
             body = indented if len(indented) <= INDENTED_BYTES_MAX else body

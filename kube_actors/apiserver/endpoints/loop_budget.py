@@ -23,7 +23,7 @@ LATELY_S = 0.1
 
 
 class _Busy:
-    """A flow's requests: ``asked`` includes those in ``line``, whose head counts iterations."""
+    """One flow's requests: ``asked`` counts running and waiting ones, ``line`` has the waiting."""
 
     __slots__ = ("asked", "line")
 
@@ -45,7 +45,7 @@ class FlowPacer:
         self._last_s = self._other_s = -math.inf
 
     async def begin(self, flow: str, *, exempt: bool = False) -> None:
-        """Return when a request of this flow may begin; at once if it is ``exempt``."""
+        """Wait until a request of this flow may start; an ``exempt`` one never waits."""
         busy = self._flows.get(flow)
         if busy is None:
             busy = self._flows[flow] = _Busy()
@@ -70,7 +70,7 @@ class FlowPacer:
             self._call(flow, busy)
 
     def end(self, flow: str) -> None:
-        """Say that a request is answered."""
+        """Record that a request of this flow has finished."""
         busy = self._flows[flow]
         busy.asked -= 1
         if not busy.asked:

@@ -21,7 +21,7 @@ _BEARER = "base64url.bearer.authorization.k8s.io."
 
 
 def offered_token(scope: dict[str, Any]) -> str | None:
-    """Return the token among the subprotocols: a browser can set no header. "" is a broken one."""
+    """Return the bearer token sent as a subprotocol, as browsers do; "" if it is malformed."""
     for each in scope.get("subprotocols", ()):
         if each.startswith(_BEARER):
             try:
@@ -53,7 +53,7 @@ def as_messages(scope: dict[str, Any], answer: AnyAnswer, send: Send) -> Send:
                 piece = body[at : at + size]
                 yield {"text": b64encode(piece).decode()} if as_text else {"bytes": piece}
         elif answer.content_type == JSON:
-            # Of an event that a fault has cut nothing comes: a message is whole or not there.
+            # Drop an event truncated by an injected fault: messages are never partial.
             yield from ({"text": f"{line.decode()}\n"} for line in body.split(b"\n")[:-1])
         else:
             while (end := 4 + int.from_bytes(body[:4])) <= len(body):

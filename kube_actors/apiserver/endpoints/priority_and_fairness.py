@@ -95,11 +95,11 @@ class FlowController:
             metrics.gauge("apiserver_flowcontrol_current_inqueue_requests", waiting, of_level)
 
     def leave(self, turn: QueueTicket) -> None:
-        """Give back the seats of a request."""
+        """Release a request's seats."""
         self._seats.leave(turn)
 
     def _width(self, target: Target) -> int:
-        """Say how many seats a request takes: a list one for each hundred objects there are."""
+        """Return a request's seat count: one, or for a list one per hundred cached objects."""
         if target.verb != "list" or target.kind is None:
             return 1
         return max(1, -(-len(self._server.cached(target.kind)) // _OBJECTS_PER_SEAT))

@@ -26,7 +26,8 @@ async def relay(answer: ProxyResponse, kind: str, receive: Receive, send: Send) 
     try:
         async with anyio.create_task_group() as tasks:
             heed = partial(tasks.start_soon, _cancel_when_gone, receive, tasks.cancel_scope)
-            # A pod may never answer. What the client of a WebSocket says is for the tunnel.
+            # A pod may never respond, so watch for a disconnect. For a WebSocket, the tunnel must
+            # read the client's messages.
             if kind != "websocket":
                 heed()
             async with answer.relayed as there:
@@ -55,8 +56,8 @@ async def _pass_on(there: Relayed, answer: ProxyResponse, send: Send) -> bool:
 
 
 async def _copy(pieces: AsyncIterator[bytes] | None, send: Send) -> bool:
-    """Send the body, and say whether it was whole."""
-    # The head leaves at once: there may be long silence before the first event.
+    """Send the body; return whether it was complete."""
+    # Flush the headers at once: the first event may take a long time.
     await send({"type": "http.response.body", "body": b"", "more_body": pieces is not None})
     if pieces is None:
         return True

@@ -32,7 +32,8 @@ class ChannelWatches:
     """All channel watches. They end on timeout, when ``sweep`` finds no reader, or with ``run``."""
 
     def __init__(self, actor: Actor) -> None:
-        # Not the system's: these die with the actor, and what they raise is its crash.
+        # Separate from the actor system's timers: these stop with the actor, and their exceptions
+        # crash it.
         self._timers = Timers(running_library())
         self._senders = Workers(actor, self._work_off)
         self._open: dict[_Watch, None] = {}
@@ -40,7 +41,7 @@ class ChannelWatches:
         self._called = False
 
     async def run(self) -> None:
-        """End watches when their time is up, and all of them when cancelled."""
+        """Run the watches' timeouts; end all watches when cancelled."""
         try:
             await self._timers.run()
         finally:
@@ -48,7 +49,7 @@ class ChannelWatches:
                 self._end(watch)
 
     def open(self, answer: WatchResponse, delivery: Delivery) -> None:
-        """Answer a stream with the events of a watch, from now on."""
+        """Start sending a watch's events on the stream of ``delivery``."""
         watch = _Watch(answer, delivery)
         self._open[watch] = None
         delivery.open()
@@ -58,7 +59,7 @@ class ChannelWatches:
         self._wake(watch)
 
     def sweep(self) -> None:
-        """End those whose readers have left."""
+        """End the watches whose readers have left."""
         for watch in [each for each in self._open if each.delivery.cancelled]:
             self._end(watch)
 

@@ -32,14 +32,14 @@ def _may_answer(code: int, verb: str, query: Query) -> bool:
 
 
 def stale_revision(rule: FaultRule, target: Target, query: Query, server: Server) -> int | None:
-    """Return the revision for a stale read; None if the read must be current, or would be."""
+    """Return the revision for a stale read; None if none is allowed or nothing has changed."""
     version = query.get("resourceVersion")
     if target.kind is None or target.verb in WRITES or target.subresource or query.has("continue"):
         return None
     if target.verb == "watch" and version not in ("", "0") and not query.flag("sendInitialEvents"):
         return None
     if not version.isascii() or (version and not version.isdigit()):
-        # The verb refuses it.
+        # The verb handler rejects this resourceVersion.
         return None
     paged = query.get("limit") not in ("", "0")
     if query.get("resourceVersionMatch") == "Exact" or (paged and version not in ("", "0")):

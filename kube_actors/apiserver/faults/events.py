@@ -21,9 +21,9 @@ _EXPIRED = errors.expired(f"too old resource version ({INJECTED})")
 
 @attrs.frozen
 class Step:
-    """Send these events once ``held`` lets them go, and then perhaps end.
+    """One step of a watch fault plan: wait for ``held``, send ``events``, close if ``ends``.
 
-    ``cut``: the connection closes in the middle of them.
+    With ``cut``, the connection is closed in the middle of the events.
     """
 
     events: tuple[WatchEvent, ...]
@@ -39,7 +39,7 @@ def watched(request: Request, user: str) -> Subject:
 
 
 def plan(book: FaultRuleSet, watch: Subject, events: Sequence[WatchEvent]) -> list[Step]:
-    """Say what happens to the events that are next for ``watch``; without faults it is one step."""
+    """Return the steps that send ``events`` with faults injected; one step if none apply."""
     if not any(each.of_events for each in book.standing.values()):
         return [Step(tuple(events))]
     steps: list[Step] = []
@@ -88,7 +88,7 @@ def trace_events(
 
 def _possible(event: WatchEvent, last: bool, rule: FaultRule) -> bool:
     if rule.fault == "drop-bookmark":
-        # The one that ends the initial events is promised.
+        # The bookmark that ends the initial events is guaranteed by the API, so never drop it.
         return event.type == "BOOKMARK" and INITIAL_EVENTS_END.encode() not in bytes(event.object)
     if rule.fault == "coalesce-event" and (last or event.type != "MODIFIED"):
         return False

@@ -28,7 +28,8 @@ Bring = Callable[[Request, User, Target], Awaitable[Request]]
 Send = Callable[[dict[str, Any]], Awaitable[None]]
 
 INJECTED = "a fault was injected here"
-# Made anew each time: an error keeps the frames of all who have raised it, and so their clusters.
+# Factories, not instances: a raised error keeps its traceback's frames, and so their clusters,
+# alive.
 _STATUSES: Mapping[int, Callable[[str], StatusError]] = {
     403: partial(errors.forbidden, None, ""),
     410: lambda why: errors.expired(f"too old resource version ({why})"),
@@ -81,13 +82,13 @@ class Injector:
         return subject_of(request, user.name, target, name=name, labels=labels)
 
     async def _brought(self, request: Request) -> tuple[str, Mapping[str, str] | None]:
-        """Return the name and the labels of the object that a body brings, as far as it has."""
+        """Return the name and labels of the object in a request body, if it has them."""
         work = partial(decode_body, request)
         try:
             heavy = is_heavy_body(request)
             found = (await self._server.side_thread.run(work) if heavy else work()).value
         except StatusError:
-            # The verb refuses it in its own words.
+            # The verb handler reports the decoding error.
             return "", None
         return named(found)
 
@@ -117,7 +118,7 @@ class Injector:
                 self._slow = standing
 
     def answered(self, request: Request, answer: AnyAnswer, send: Send) -> Send:
-        """Return how the answer is to be sent; raises ``ConnectionAbortedError`` if not at all."""
+        """Wrap ``send`` with the response faults; raises ``ConnectionAbortedError`` if lost."""
         if self._book.listeners:
             self._trace(request, answer)
         if self._lost:
@@ -151,7 +152,7 @@ def _refused(server: Server, request: Request) -> Subject:
 
 
 def metadata_in(body: bytes) -> Mapping[str, Any]:
-    """Return the metadata of the one object in an answer or an event, as JSON or protobuf."""
+    """Return the metadata of the single object in a JSON or protobuf response or event."""
     try:
         obj: Any = protobuf.decode(body) if body.startswith(b"k8s\0") else orjson.loads(body)
         if obj.get("kind") == "Table" and obj.get("rows"):
@@ -171,13 +172,13 @@ async def _slowly(slow: ActiveRule, send: Send, message: dict[str, Any]) -> None
 
 async def _cut_head(send: Send, message: dict[str, Any]) -> None:
     await send(message)
-    # Another server than ours refuses this, and closes behind the head.
+    # Other ASGI servers reject this message type and close the connection after the headers.
     await send({"type": HALF_A_HEAD})
     raise ConnectionAbortedError(INJECTED)
 
 
 async def cut_short(send: Send, message: dict[str, Any]) -> None:
-    """Send the head and half of the first part of a body."""
+    """Send the headers and half of the first body chunk, then abort the connection."""
     body = message.get("body", b"")
     if message["type"] == "http.response.start":
         await send(message)
@@ -190,7 +191,7 @@ async def cut_short(send: Send, message: dict[str, Any]) -> None:
 def subject_of(
     request: Request, user: str, target: Target, *, name: str, labels: Mapping[str, str] | None
 ) -> Subject:
-    """Return a request's ``Subject``, with the nearest address, the only trustworthy one."""
+    """Return a request's ``Subject``; its address is the peer's, the only trustworthy one."""
     resource, shown = target.resource, request.credentials.user
     if target.subresource:
         resource = f"{resource}/{target.subresource}"
@@ -209,7 +210,7 @@ def subject_of(
 
 
 def named(obj: Any) -> tuple[str, Mapping[str, str] | None]:
-    """Return an object's name and labels, whatever it may be."""
+    """Return the name and labels of a decoded body, tolerating malformed input."""
     metadata = obj.get("metadata") if isinstance(obj, dict) else None
     if not isinstance(metadata, dict):
         return "", None

@@ -166,7 +166,7 @@ class FaultRuleSet:
                 return name
 
     def heal(self, names: Iterable[str]) -> None:
-        """End rules by their names; raises ValueError, and heals none, if one is not there."""
+        """Remove rules by name; raises ValueError, and removes none, if one does not exist."""
         wanted = tuple(dict.fromkeys(names))
         for name in wanted:
             if name not in self.standing:
@@ -176,7 +176,7 @@ class FaultRuleSet:
             self.standing.pop(name).heal()
 
     def heal_all(self) -> None:
-        """End every rule; what they struck stays known."""
+        """Remove all rules; their recorded hits are kept."""
         self.heal(tuple(self.standing))
 
     def striking(
@@ -197,7 +197,7 @@ class FaultRuleSet:
                 yield each
 
     def trace(self, subject: Subject, **what: Any) -> None:
-        """Tell the listeners; ``what`` are further fields of ``Traced``."""
+        """Send a trace record to the listeners; ``what`` has further fields of ``Traced``."""
         if self.listeners:
             line = Traced(at_s=round(self._now(), 3), **{**_who_and_what(subject), **what})
             for listener in tuple(self.listeners):
@@ -209,7 +209,7 @@ class FaultRuleSet:
         return tuple(self._hits)
 
     def describe(self) -> ApiFaults:
-        """Return all there is to know, as data."""
+        """Return the active rules with their counters, and the recent hits."""
         rules = [StandingRule(s.rule, s.matched, s.struck) for s in self.standing.values()]
         return ApiFaults(tuple(rules), self.hits)
 

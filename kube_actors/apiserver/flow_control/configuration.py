@@ -33,7 +33,7 @@ class FlowControlConfig:
         self._flows: dict[tuple[object, ...], Flow] = {}
 
     def flow(self, user: User, target: Target) -> Flow:
-        """Return the flow of the first schema that matches, else of the last one."""
+        """Return the flow from the first matching FlowSchema, or from the last if none matches."""
         key = (
             user.name,
             user.groups,
@@ -70,8 +70,9 @@ class FlowControlConfig:
 def configured(
     levels: Iterable[Object], schemas: Iterable[Object], seats: int
 ) -> FlowControlConfig:
-    """Divide ``seats`` among levels. Schemas whose level is not there are left out; mandatory
-    objects are there in any case.
+    """Compile the configuration, dividing ``seats`` among the priority levels.
+
+    FlowSchemas whose level does not exist are skipped; mandatory objects are always included.
     """
     found = {"PriorityLevelConfiguration": _named(levels), "FlowSchema": _named(schemas)}
     for obj in flow_control_objects():
@@ -112,7 +113,8 @@ def _limits(levels: Mapping[str, Object], seats: int) -> dict[str, Limits]:
         limit = spec.get("borrowingLimitPercent")
         most = nominal + (seats if limit is None else _part(nominal, limit))
         queuing = _queuing(levels[name])
-        # As wide as leaves a flow's other queues something, in small servers too.
+        # Cap a request's seats so that the flow's other queues still get some, even on a small
+        # server.
         widest = min(
             _WIDEST,
             math.ceil(nominal * _WIDEST_PART),

@@ -33,7 +33,7 @@ def _spec(existing: Object, wanted: Object) -> Object:
     spec: Object = wanted["spec"]
     kept = (existing.get("spec") or {}).get("exempt")
     if wanted["metadata"]["name"] == EXEMPT and "exempt" in spec and kept:
-        # Its shares are the administrator's, unlike the rest.
+        # The administrator may set the exempt level's shares, so keep them.
         return {**spec, "exempt": kept}
     return spec
 

@@ -14,7 +14,7 @@ LEAST_S = 0.001
 
 
 class QueueTicket:
-    """One request's queue ticket. It is ``seated``, or waits until ``called`` is invoked."""
+    """A request's queue ticket. It is ``seated``, or waits until the ``called`` callback runs."""
 
     __slots__ = ("called", "level", "queue", "seated", "since_s", "width")
 
@@ -47,19 +47,17 @@ class QueueSet:
         self._joined = 0
 
     def __bool__(self) -> bool:
-        """Whether anybody waits."""
+        """True if any request is waiting."""
         return bool(self._busy)
 
     @property
     def waiting(self) -> int:
-        """How many wait."""
+        """The number of waiting requests."""
         return sum(len(queue.waiting) for queue in self._busy)
 
     def join(self, turn: QueueTicket, hand: tuple[int, ...], length: int) -> bool:
-        """Add a request to the shortest queue of its shuffle-sharding hand; False if that
-        is full.
-        """
-        # Where several are as short, each has its turn.
+        """Add a request to the shortest of the queues in ``hand``; return False if it is full."""
+        # Break ties between equally short queues round-robin.
         self._joined += 1
         first = self._joined % len(hand)
         number = min(hand[first:] + hand[:first], key=self._length)
@@ -69,7 +67,7 @@ class QueueSet:
         if queue is None:
             queue = self._queues[number] = _Queue(number, self._virtual)
         if not queue.waiting:
-            # Who was away has saved nothing up.
+            # An idle queue accumulates no credit.
             queue.start = max(queue.start, self._virtual)
             self._busy[queue] = None
         queue.waiting.append(turn)

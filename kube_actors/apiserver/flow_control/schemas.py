@@ -29,14 +29,14 @@ class Flow:
 
 
 def in_order(schemas: Iterable[Object]) -> list[Object]:
-    """Sort FlowSchemas as they are asked: by precedence, then by name."""
+    """Sort FlowSchemas in matching order: by precedence, then by name."""
     return sorted(
         schemas, key=lambda one: (one["spec"]["matchingPrecedence"], one["metadata"]["name"])
     )
 
 
 def matches(schema: Object, user: User, target: Target) -> bool:
-    """Say whether one of the schema's rules is about this user and this request."""
+    """Check whether any rule of a FlowSchema matches this user and request."""
     return any(
         any(_is_subject(subject, user) for subject in rule.get("subjects") or ())
         and _is_about(rule, target)
@@ -45,21 +45,19 @@ def matches(schema: Object, user: User, target: Target) -> bool:
 
 
 def distinguisher(schema: Object, user: User, target: Target) -> str:
-    """Return what tells the flows of a schema apart."""
+    """Return the flow distinguisher: the user name, the namespace or ""."""
     method = (schema["spec"].get("distinguisherMethod") or {}).get("type", "")
     return {"ByUser": user.name, "ByNamespace": target.namespace}.get(method, "")
 
 
 def shuffle_shard(schema: str, distinguished: str, queues: int, hand: int) -> tuple[int, ...]:
-    """Shuffle sharding: choose ``hand`` distinct queues of ``queues``, deterministically
-    per flow.
-    """
+    """Deal a flow its shuffle-sharding hand: ``hand`` distinct queues, deterministically."""
     digest = hashlib.sha256(f"{schema}\0{distinguished}".encode()).digest()
     chance = int.from_bytes(digest, "big")
     taken: list[int] = []
     for left in range(queues, queues - hand, -1):
         chance, card = divmod(chance, left)
-        # The card-th of those that are left, without a list of what may be millions.
+        # Pick the card-th remaining queue without listing them; there may be millions.
         for other in sorted(taken):
             card += card >= other
         taken.append(card)

@@ -39,7 +39,7 @@ class _Level:
 
     @property
     def is_owed(self) -> bool:
-        """Whether somebody waits for a seat that is this level's own."""
+        """True if requests are waiting while the level is below its nominal share."""
         return bool(self.queues) and self.used < self.limits.nominal
 
 
@@ -51,12 +51,12 @@ class Seats:
         self._levels: dict[str, _Level] = {}
         self._total = 0
         self._used = 0
-        # Of the seats that nobody uses, those that are kept for the level they belong to.
+        # Unused seats that are reserved for their own level and cannot be lent.
         self._kept = 0
         self._waiting = 0
 
     def configure(self, limits: Mapping[str, Limits]) -> None:
-        """Change the levels. One that is gone lives on until its last request is served."""
+        """Set the levels' limits. A removed level remains until its last request is served."""
         self._total = sum(each.nominal for each in limits.values())
         leaving = Limits(0, 0, self._total)
         for name, level in list(self._levels.items()):
@@ -82,7 +82,8 @@ class Seats:
     def enter(self, flow: Flow, width: int = 1) -> QueueTicket | None:
         """Seat or queue a request; return None if it is rejected.
 
-        For a queued request the caller sets ``called`` at once. Every turn ends with ``leave``.
+        For a queued request the caller must set ``called`` at once. Every ticket must be passed to
+        ``leave``.
         """
         level = self._levels[flow.level]
         limits = level.limits
@@ -97,7 +98,7 @@ class Seats:
         return turn
 
     def leave(self, turn: QueueTicket) -> None:
-        """End a turn, seated or not, and dispatch waiting requests that now fit."""
+        """Release a ticket, seated or not, and dispatch waiting requests that now fit."""
         level: _Level = turn.level
         if not turn.seated:
             level.queues.give_up(turn)

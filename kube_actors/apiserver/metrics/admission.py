@@ -1,4 +1,4 @@
-"""How long admission takes, under the names of ``k8s.io/apiserver/pkg/admission/metrics``."""
+"""Admission latency metrics, named as in ``k8s.io/apiserver/pkg/admission/metrics``."""
 
 from kube_actors.actor import Metrics
 from kube_actors.actor.loop import loop_time
@@ -9,9 +9,9 @@ _SECONDS = (0.005, 0.025, 0.1, 0.5, 1.0, 2.5)
 
 
 class AdmissionTimer:
-    """Times what happens within ``with``: a whole step, or the part of the plugin ``name`` in it.
+    """A context manager that times an admission step, or the plugin ``name`` within one.
 
-    ``step`` is "admit" or "validate". It counts as rejected if it raises.
+    ``step`` is "admit" or "validate". The request counts as rejected if the block raises.
     """
 
     __slots__ = ("_began_s", "_metrics", "_name", "_operation", "_step")

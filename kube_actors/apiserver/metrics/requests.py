@@ -53,7 +53,7 @@ _READING = frozenset(("get", "list", "watch", "head"))
 
 @attrs.define(eq=False)
 class WaitTimer:
-    """Accumulates the seconds that a request waits for others: those spent inside ``with``."""
+    """A context manager that sums the seconds a request waits for webhooks, seats or its client."""
 
     seconds: float = 0.0
 
@@ -85,14 +85,14 @@ class RequestCounts:
         metrics.before["requests"] = self._collect
 
     def begin(self, target: Target) -> None:
-        """A request has come; ``end`` must follow."""
+        """Count a request as in flight; ``end`` must follow."""
         if target.verb in _READING:
             self.reading += 1
         else:
             self.writing += 1
 
     def end(self, target: Target) -> None:
-        """A request has been answered or given up."""
+        """Stop counting a finished or abandoned request as in flight."""
         if target.verb in _READING:
             self.reading -= 1
         else:
@@ -112,7 +112,8 @@ class RequestCounts:
 
     def _find(self, target: Target, dry_run: bool) -> _Alike:
         kind, one, inside = target.kind, bool(target.name), bool(target.namespace)
-        # A series for each name that a stranger thinks of would fill the memory.
+        # Bound the label values: a series for every name that a client invents would exhaust
+        # memory.
         verb = target.verb if target.verb in VERBS else "other"
         subresource = target.subresource if kind and target.subresource in kind.subresources else ""
         key = (verb, kind, subresource, one, inside, dry_run)
@@ -146,7 +147,7 @@ class RequestCounts:
         return found
 
     def _collect(self) -> None:
-        """Put the counts into the metrics."""
+        """Publish the request counts as metrics."""
         metrics = self._metrics
         for kind, requests in (("readOnly", self.reading), ("mutating", self.writing)):
             labels = (("request_kind", kind),)

@@ -24,7 +24,7 @@ _BORN = (CompareTarget.CREATE, CompareTarget.MOD)
 
 
 class MeasuredStore:
-    """Keeps the ``Store`` protocol; reads and transactions are counted by operation and kind."""
+    """A ``Store`` wrapper that times reads and transactions by operation and resource."""
 
     def __init__(self, store: Store, metrics: Metrics) -> None:
         self._store = store
@@ -43,11 +43,11 @@ class MeasuredStore:
         return await self._timed(operation, request.key, self._store.range(request))
 
     async def txn(self, request: Txn) -> TxnDone:
-        """Apply one transaction; it counts as what its first write does."""
+        """Run a transaction; its first write determines the operation label."""
         return await self._timed(*operation_of(request), self._store.txn(request))
 
     async def _timed(self, operation: str, key: bytes, answer: Awaitable[T]) -> T:
-        # Of "/registry/<group>/<plural>/<namespace>/<name>" the kind alone.
+        # Keep only group and plural of "/registry/<group>/<plural>/<namespace>/<name>".
         place = (operation, *(key.split(b"/", 4)[2:4] if key.startswith(PREFIX) else ()))
         if place not in self._series:
             group, plural, *_ = split_key(key) or ("", "")
@@ -70,7 +70,7 @@ class MeasuredStore:
 
 
 def operation_of(request: Txn) -> tuple[str, bytes]:
-    """Say whether a transaction creates, updates or deletes, and which key. Pure."""
+    """Return a transaction's operation (create, update, delete or get) and its key. Pure."""
     for each in request.success:
         if isinstance(each, DeleteRange):
             return "delete", each.key

@@ -21,13 +21,13 @@ from kube_actors.apiserver.webhooks.simulated import SimulatedBackend
 from kube_actors.network import HttpConnection, MalformedResponse, StaleConnection
 
 ANSWER_BYTES_MAX = 32 * 1024 * 1024
-"""Room for the conversion of a long list; an admission answer is some hundred bytes."""
+"""Large enough for the conversion of a long list; admission responses are far smaller."""
 IDLE_S = 90.0
 IDLE_MAX = 25
-"""Of one webhook, as client-go keeps."""
+"""The maximum number of idle connections per webhook, as in client-go."""
 _STATUS_BYTES_MAX = 1 << 16
 _YAML_BYTES_MAX = 1 << 14
-"""So much is read within a step of the loop."""
+"""The most YAML that is parsed without yielding to the event loop."""
 _REDIRECTS_MAX = 10
 _REDIRECTS_WITH_BODY = (307, 308)
 _REDIRECTS = (301, 302, 303, *_REDIRECTS_WITH_BODY)
@@ -63,10 +63,10 @@ class WebhookClient:
         self._random = random
         self._bytes_max = bytes_max
         self._idle: dict[_Place, list[tuple[HttpConnection, float]]] = {}
-        """Kept connections, each with the time since which it has been idle."""
+        """Pooled connections, each with the time at which it became idle."""
 
     async def run(self) -> None:
-        """Sweep for ever."""
+        """Close idle connections periodically, and all of them when cancelled."""
         try:
             while True:
                 await anyio.sleep(IDLE_S / 2)
@@ -75,10 +75,10 @@ class WebhookClient:
             await self._close_idle(float("inf"))
 
     async def post(self, hook: Hook, body: bytes, *, timeout_s: float, query: str = "") -> bytes:
-        """Post JSON and return the JSON of a successful answer; raises ``WebhookFailed``.
+        """Post JSON and return the JSON body of a successful response; raises ``WebhookFailed``.
 
-        ``timeout_s`` bounds all of it, looking up and connecting included. ``query`` is appended to
-        the path. A body may arrive twice when a kept connection turns out to be closed.
+        ``timeout_s`` covers the whole call, including lookup and connecting. ``query`` is appended
+        to the path. The body may be sent twice if a pooled connection turns out to be closed.
         """
         path = f"{hook.path}?{query}" if query else hook.path
         try:
@@ -98,7 +98,7 @@ class WebhookClient:
         return _from_yaml(reply.body) if reply.media_type == "application/yaml" else reply.body
 
     async def _follow(self, hook: Hook, path: str, body: bytes | None) -> Reply:
-        """Ask, and go where redirects lead within the webhook, as Go's ``http.Client`` does."""
+        """Send the request and follow same-server redirects, like Go's ``http.Client``."""
         for _ in range(_REDIRECTS_MAX):
             reply = await self._exchange(hook, _request(hook, path, body))
             if reply.status not in _REDIRECTS or not reply.location:
@@ -118,7 +118,8 @@ class WebhookClient:
                 try:
                     return await self._ask(connection, request)
                 except StaleConnection:
-                    # Each ends one kept connection, and a new one does not say it.
+                    # This terminates: each retry discards a pooled connection, and a new one is
+                    # never stale.
                     continue
                 finally:
                     await self._give_back(place, connection)
@@ -180,7 +181,7 @@ class WebhookClient:
 
 
 def _refusal(reply: Reply) -> str:
-    """Return what an answer that is no success says: a Status its own message."""
+    """Return the error message for a failed response; for a ``Status``, its own message."""
     with suppress(ValueError, KeyError, TypeError):
         status = orjson.loads(reply.body[:_STATUS_BYTES_MAX])
         if (status["kind"], status["status"]) == ("Status", "Failure"):

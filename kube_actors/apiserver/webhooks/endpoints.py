@@ -1,7 +1,7 @@
-"""Which address a Service leads to now, read from the watch cache.
+"""Resolve a Service to a ready endpoint, using the watch cache.
 
-The rules and words are those of kube-apiserver's endpoint routing (``pkg/util/proxy``). A virtual
-address would need a node's proxy on this machine, and for port 443 its root as well.
+Rules and messages are those of kube-apiserver's endpoint routing (``pkg/util/proxy``). Connecting
+to the cluster IP would need a node's proxy on this machine, and root privileges for port 443.
 """
 
 from collections.abc import Iterator
@@ -64,7 +64,8 @@ def choose_endpoint(
 def is_simulated(cache: WatchCache, namespace: str, endpoint: Object) -> bool | None:
     """Return whether an endpoint is a simulated pod, or None if the pod's node is gone.
 
-    Such a pod may have been either: it must neither be dialled nor be taken to admit everything.
+    In that case the pod could be real or simulated, so it must neither be dialled nor be assumed to
+    admit everything.
     """
     address = endpoint["addresses"][0]
     if (endpoint.get("targetRef") or {}).get("kind") != "Pod" or not is_remote(address):
@@ -88,7 +89,7 @@ def slices_of(cache: WatchCache, wanted: ServiceReference) -> list[Object]:
 
 
 def endpoints(slices: list[Object], port_name: str) -> list[tuple[str, int]]:
-    """Return address and port of what is ready behind a port of a Service."""
+    """Return the address and port of each ready endpoint for a Service port."""
     return [(endpoint["addresses"][0], port) for endpoint, port in _ready(slices, port_name)]
 
 

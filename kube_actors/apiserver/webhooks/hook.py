@@ -25,7 +25,7 @@ class ServiceReference:
 
     @property
     def host(self) -> str:
-        """What its certificate must be for."""
+        """The DNS name that the Service's certificate must be valid for."""
         return f"{self.name}.{self.namespace}.svc"
 
 
@@ -39,12 +39,12 @@ class Hook:
 
     @classmethod
     def of(cls, config: Mapping[str, Any]) -> "Hook":
-        """Read a valid ``clientConfig``; raises ``WebhookFailed`` for one that names no place."""
+        """Parse a valid ``clientConfig``; raises ``WebhookFailed`` without a URL or Service."""
         try:
             bundle = base64.b64decode(config.get("caBundle") or "")
         except binascii.Error:
             bundle = b""
-        # A bundle of white space is none.
+        # A bundle of only white space counts as empty.
         bundle = bundle if bundle.strip() else b""
         service = config.get("service")
         if service is not None:
@@ -61,29 +61,30 @@ class Hook:
 
     @property
     def host(self) -> str:
-        """The name that is asked for, and that the certificate must have."""
+        """The host name to request, which the certificate must be valid for."""
         return self.service.host if self.service else urlsplit(self.url).hostname or ""
 
     @property
     def port(self) -> int:
-        """The port as the hook names it; a Service's leads to another one."""
+        """The configured port; for a Service, the endpoint's port may differ."""
         return self.service.port if self.service else urlsplit(self.url).port or DEFAULT_PORT
 
     @property
     def path(self) -> str:
-        """The path to post to, cleaned as client-go cleans it: no slash ends it."""
+        """The path to post to, normalized as in client-go, without a trailing slash."""
         path = self.service.path if self.service else unquote(urlsplit(self.url).path)
         return quote(posixpath.normpath("/" + path.lstrip("/")), safe="/$&+,:;=@")
 
     @property
     def authority(self) -> str:
-        """``host:port`` as errors and the Host header spell it; a URL's own where it is one."""
+        """The Host header, also used in errors: a Service's ``host:port`` or the URL's netloc."""
         return f"{self.host}:{self.port}" if self.service else urlsplit(self.url).netloc
 
     def redirected(self, path: str, location: str) -> str:
-        """Return the path, with its query, that a redirect of ``path`` to ``location`` means.
+        """Return the path and query to request after a redirect from ``path`` to ``location``.
 
-        Raises ``WebhookFailed`` if it leads elsewhere: objects go only where they are meant to.
+        Raises ``WebhookFailed`` for a redirect to another server, which must not receive the
+        objects.
         """
         try:
             url = urlsplit(urljoin(f"https://{self.authority}{path}", location))

@@ -41,7 +41,7 @@ class WebhookScript:
 
     @classmethod
     def of(cls, annotations: Mapping[str, str]) -> "WebhookScript":
-        """Read a script. As in the scripts of pods, an invalid value is ignored."""
+        """Parse a script from annotations; invalid values are ignored, as in pod scripts."""
         outcome, remark = annotations.get(_OUTCOME, "allow"), ""
         if outcome not in _OUTCOMES:
             remark = f"; {_OUTCOME} must be allow, deny or fail, not {quote(outcome[:40])}"
@@ -55,7 +55,7 @@ class WebhookScript:
         return cls(outcome, message, 0.0 if math.isnan(delay_s) else delay_s, remark)
 
     async def play(self, timeout_s: float) -> bool:
-        """Take the scripted time and return whether the request is allowed.
+        """Sleep for the scripted delay, then return whether the request is allowed.
 
         Raises:
             WebhookFailed: The script fails the call, or takes ``timeout_s`` or longer.

@@ -11,12 +11,12 @@ from kube_actors.apiserver.admission.node.errors import NodeRestrictionError
 _LEASES = "kube-node-lease"
 _KUBELET_SIGNERS = ("kubernetes.io/kubelet-serving", "kubernetes.io/kube-apiserver-client-kubelet")
 _NODE_USER = "system:node:"
-# What the kubelet finds out when it grows a volume.
+# The status fields that a kubelet updates when it expands a volume.
 _CLAIM_STATUS = ("allocatedResourceStatuses", "allocatedResources", "capacity", "conditions")
 
 
 def check_node(node: str, obj: Object) -> None:
-    """Reject a write to another node's Node."""
+    """Reject a write to any Node object but the kubelet's own."""
     name = obj["metadata"].get("name", "")
     if name != node:
         raise NodeRestrictionError(f'node "{node}" is not allowed to modify node "{name}"')
@@ -43,7 +43,7 @@ def check_changed_node(node: str, new: Object, old: Object) -> None:
     if (becomes.get("taints") or []) != (was.get("taints") or []):
         raise NodeRestrictionError(f'node "{node}" is not allowed to modify taints')
     if _owners(new) != _owners(old):
-        # The garbage collector would delete it for the sake of an owner that never was.
+        # Otherwise a nonexistent owner would make the garbage collector delete the Node.
         raise NodeRestrictionError(f'node "{node}" is not allowed to modify ownerReferences')
     before, after = _labels(old), _labels(new)
     changed = (key for key in {**before, **after} if before.get(key) != after.get(key))
@@ -93,7 +93,7 @@ def check_signing_request(user: str, obj: Object) -> None:
 
 
 def check_changed_claim(node: str, subresource: str, new: Object, old: Object) -> None:
-    """Reject any claim update but the status fields that report volume expansion."""
+    """Reject a PVC update unless it changes only the status fields for volume expansion."""
     if subresource != "status":
         raise NodeRestrictionError("may only update PVC status")
     if _without_growth(new) != _without_growth(old):

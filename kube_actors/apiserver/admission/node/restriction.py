@@ -11,7 +11,7 @@ from kube_actors.apiserver.request import User
 
 _NODES, _PODS, _CLAIMS = ("", "nodes"), ("", "pods"), ("", "persistentvolumeclaims")
 _WRITES = ("create", "update", "patch", "delete")
-# What bears its node's name, and where it lies.
+# Resources of which a node may write only the object that is named after it.
 _OWN: dict[tuple[str, str], Callable[[str, Object], None]] = {
     _NODES: own_objects.check_node,
     ("coordination.k8s.io", "leases"): own_objects.check_lease,
@@ -20,7 +20,7 @@ _OWN: dict[tuple[str, str], Callable[[str, Object], None]] = {
 
 
 def restrict_create(user: User, cache: WatchCache, kind: Kind, obj: Object) -> None:
-    """Raise ``StatusError`` 403 for what a node may not create."""
+    """Raise ``StatusError`` 403 if the user is a node that may not create ``obj``."""
     if user.node is None:
         return
     with _restricted(user, kind, obj) as (node, resource):
@@ -54,7 +54,7 @@ def restrict_update(user: User, kind: Kind, subresource: str, new: Object, old: 
 
 
 def restrict_delete(user: User, kind: Kind, old: Object, subresource: str = "") -> None:
-    """Raise ``StatusError`` 403 for what a node may not delete, or evict by ``subresource``."""
+    """Raise ``StatusError`` 403 if the user is a node that may not delete or evict ``old``."""
     if user.node is None:
         return
     with _restricted(user, kind, old) as (node, resource):
@@ -67,7 +67,7 @@ def restrict_delete(user: User, kind: Kind, old: Object, subresource: str = "") 
 
 
 def restrict_subresource(user: User, kind: Kind, name: str, subresource: str, verb: str) -> None:
-    """Raise ``StatusError`` 403 if a node writes a pod subresource but status or eviction."""
+    """Raise a 403 if a node writes a pod subresource other than status or eviction."""
     known = subresource in ("", "status", "eviction")
     if user.node is None or (kind.group, kind.plural) != _PODS or known or verb not in _WRITES:
         return

@@ -21,8 +21,9 @@ def restrict_token(
 ) -> None:
     """Raise ``StatusError`` 403 or 404 for a token that a node may not have.
 
-    ``account`` is its namespace and name, ``spec`` a TokenRequest's; ``may_ask`` says whether roles
-    let the node ask for an audience that no volume of the pod names.
+    ``account`` is the service account's namespace and name, and ``spec`` the TokenRequest's.
+    ``may_ask`` checks whether RBAC lets the node request an audience that no volume of the pod
+    uses.
     """
     if user.node is None:
         return

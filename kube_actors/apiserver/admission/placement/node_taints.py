@@ -10,7 +10,7 @@ _TAINT = {"key": NOT_READY, "effect": "NoSchedule"}
 
 
 def admit(node: Object) -> None:
-    """Add the taint unless it is there, or the node says that it is ready."""
+    """Add the not-ready taint, unless the node already has it or reports Ready."""
     conditions = (node.get("status") or {}).get("conditions") or ()
     if any(each.get("type") == "Ready" and each.get("status") == "True" for each in conditions):
         return

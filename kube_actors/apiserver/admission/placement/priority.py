@@ -60,7 +60,7 @@ def _chosen(cache: WatchCache, pod: Object) -> dict[str, Any] | None:
                 f"no PriorityClass with name {name} was found",
             )
         return entry.decode()
-    # Every pod comes by here: only what can be a default is decoded.
+    # This runs for every pod, so decode only the classes that could be the default.
     likely = [entry.decode() for entry in classes.entries() if _DEFAULT in entry.value]
     defaults = [found for found in likely if found.get("globalDefault")]
     return min(defaults, key=lambda found: int(found["value"])) if defaults else None

@@ -12,7 +12,7 @@ _PODS = errors.Resource("", "pods", "Pod")
 
 
 def judge(cache: WatchCache, pod: Object, old: Object) -> None:
-    """Raise ``StatusError`` 403 if the node is not there, not of Linux, or too small."""
+    """Raise ``StatusError`` 403 if the pod's node is missing, not Linux, or too small."""
     spec = pod["spec"]
     name = spec.get("nodeName")
     if not name or spec == old["spec"]:

@@ -15,7 +15,7 @@ _PODS = errors.Resource("", "pods", "Pod")
 def admit(cache: WatchCache, pod: Object) -> None:
     """Set the overhead, and merge the class' node selector and tolerations into the pod's.
 
-    Raises ``StatusError`` 403 for a class that is not there or contradicts the pod.
+    Raises ``StatusError`` 403 if the class does not exist or conflicts with the pod.
     """
     spec = pod.setdefault("spec", {})
     name, given = spec.get("runtimeClassName"), spec.get("overhead")
@@ -58,7 +58,7 @@ def _schedule(pod: Object, scheduling: dict[str, Any]) -> None:
 
 
 def merged_tolerations(given: Sequence[dict[str, Any]]) -> list[dict[str, Any]]:
-    """Leave out each toleration that another covers; of equal ones the first stays."""
+    """Drop each toleration that another one covers; of duplicates, keep the first."""
     kept: list[dict[str, Any]] = []
     for index, each in enumerate(given):
         later = (other for other in given[index + 1 :] if other != each)

@@ -10,9 +10,9 @@ _LABELS = ("topology.kubernetes.io/zone", "topology.kubernetes.io/region")
 
 
 def labelled(cache: WatchCache, metadata: Object, node: str) -> Object:
-    """Return a pod's or a binding's ``metadata`` with the node's labels over its own.
+    """Return a pod's or binding's ``metadata`` with the node's topology labels added.
 
-    A node that is not there has none.
+    They override existing labels. Nothing is added if the node does not exist.
     """
     entry = cache.resource("", "nodes").get("", node)
     labels = entry.labels if entry is not None else {}

@@ -36,7 +36,7 @@ def evaluate_pod(labels: Mapping[str, str], pod: Object, old: Object | None) -> 
     if policy.enforce.level == "privileged" and policy.only_enforces:
         return _PRIVILEGED
     if old is not None and _images(pod) == _images(old):
-        # Nothing else that matters here can change.
+        # No other field that the controls check can change in an update.
         return _NOTHING
     return _judged(labels, pod["metadata"], pod["spec"], enforces=True)
 
@@ -79,7 +79,7 @@ def _judged(
 def _images(pod: Object) -> list[list[str]]:
     spec = pod["spec"]
     found = [[each.get("image", "") for each in spec.get(kind) or ()] for kind in _CONTAINERS]
-    # One for debugging is only ever added, and keeps its name.
+    # Ephemeral containers can only be added and are never renamed, so compare them by name.
     more = spec.get("ephemeralContainers") or ()
     return [*found, sorted(f"{each['name']} {each.get('image', '')}" for each in more)]
 

@@ -10,7 +10,7 @@ from kube_actors.api import Cause
 
 PREFIX = "pod-security.kubernetes.io/"
 LEVELS = ("privileged", "baseline", "restricted")
-"""The laxest first."""
+"""The Pod Security levels, from least to most strict."""
 LATEST = 1 << 30
 _MODES = ("enforce", "audit", "warn")
 _LABELS = tuple(f"{PREFIX}{mode}{part}" for mode in _MODES for part in ("", "-version"))
@@ -55,7 +55,7 @@ PRIVILEGED = Policy()
 
 
 def policy_of(labels: Mapping[str, str]) -> Policy:
-    """Read the labels of a namespace."""
+    """Parse a namespace's labels into its Pod Security policy."""
     for key in labels:
         if key.startswith(PREFIX):
             return _policy(tuple(map(labels.get, _LABELS)))
@@ -84,7 +84,7 @@ def _policy(values: tuple[str | None, ...]) -> Policy:
     enforce, audit, warn = found
     enforced, (level, version) = values[0], values[4:]
     if level is None and enforced in LEVELS and enforce.is_stricter(warn):
-        # Who enforces a level is warned of it for workloads, which are not refused.
+        # Warn at the enforced level by default, since workloads are never rejected.
         warn = enforce if version is None else evolve(warn, level=enforce.level)
     return Policy(enforce, audit, warn, tuple(faults))
 

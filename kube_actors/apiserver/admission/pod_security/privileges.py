@@ -69,7 +69,7 @@ def few_capabilities(_metadata: Object, spec: Object) -> Finding | None:
 
 
 def not_root(_metadata: Object, spec: Object) -> Finding | None:
-    """Demand ``runAsNonRoot`` of the pod or of every container."""
+    """Require ``runAsNonRoot`` on the pod or on every container."""
     key, reason = "runAsNonRoot", "runAsNonRoot != true"
     found = in_contexts(spec, lambda context: () if context.get(key) is False else None)
     if found:
@@ -82,7 +82,7 @@ def not_root(_metadata: Object, spec: Object) -> Finding | None:
 
 
 def not_user_zero(_metadata: Object, spec: Object) -> Finding | None:
-    """Forbid the user 0."""
+    """Forbid ``runAsUser: 0``."""
     found = in_contexts(spec, lambda context: () if context.get("runAsUser") == 0 else None)
     return Finding("runAsUser=0", f"{found} must not set runAsUser=0") if found else None
 

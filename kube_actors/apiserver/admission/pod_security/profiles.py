@@ -39,7 +39,7 @@ Check = Callable[[Object, Object], Finding | None]
 
 
 def app_armor(metadata: Object, spec: Object) -> Finding | None:
-    """Forbid that the runtime's profile is switched off, by field or by annotation."""
+    """Forbid disabling AppArmor, whether by field or by annotation."""
     found = in_contexts(spec, _other_kind("appArmorProfile"))
     given = _annotations(metadata).items()
     annotations = sorted(
@@ -75,14 +75,14 @@ def seccomp_annotations(metadata: Object, spec: Object) -> Finding | None:
 
 
 def seccomp(_metadata: Object, spec: Object) -> Finding | None:
-    """Forbid that seccomp is switched off."""
+    """Forbid disabling seccomp."""
     found = in_contexts(spec, _other_kind("seccompProfile"))
     text = f"{found} must not set securityContext.seccompProfile.type to {quoted(found.values)}"
     return Finding("seccompProfile", text) if found else None
 
 
 def seccomp_set(metadata: Object, spec: Object) -> Finding | None:
-    """Demand a seccomp profile of the pod or of every container."""
+    """Require a seccomp profile on the pod or on every container."""
     found = seccomp(metadata, spec)
     if found is not None or (spec.get("securityContext") or {}).get("seccompProfile"):
         return found
@@ -116,7 +116,7 @@ def _selinux(types: Collection[str]) -> Check:
             options = context.get("seLinuxOptions") or {}
             wrong = [key for key in ("user", "role") if options.get(key)]
             kind = options.get("type") or ""
-            # A type sorts before what is said of users and roles.
+            # In the message, types come before users and roles.
             return [f"type {kind}"] * (kind not in types) + wrong or None
 
         found = in_contexts(spec, look)

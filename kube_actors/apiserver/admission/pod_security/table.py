@@ -1,4 +1,4 @@
-"""Every control of the Pod Security Standards, since which version, and at which level."""
+"""Table of the Pod Security Standards' controls, by level and version."""
 
 from collections.abc import Callable
 from functools import lru_cache
@@ -14,7 +14,7 @@ Check = Callable[[Object, Object], Finding | None]
 
 
 def _but_windows(check: Check) -> Check:
-    """Spare pods that say they run on Windows, where the API lets nobody set the field."""
+    """Exempt Windows pods, for which the API does not allow setting the field."""
 
     def checked(metadata: Object, spec: Object) -> Finding | None:
         return None if (spec.get("os") or {}).get("name") == "windows" else check(metadata, spec)
@@ -33,14 +33,17 @@ def _but_own_users(check: Check) -> Check:
 
 @frozen
 class Control:
-    """``since`` gives the check from each minor version on; ``instead_of`` names a weaker one."""
+    """A Pod Security control; ``since`` maps minor versions to the check used from then on.
+
+    ``instead_of`` names the baseline control that this one replaces.
+    """
 
     name: str
     since: dict[int, Check]
     instead_of: str = ""
 
     def at(self, minor: int) -> Check | None:
-        """Return the check that a version of the standards has, if any."""
+        """Return this control's check for a minor version of the standards, or None."""
         found = [check for first, check in self.since.items() if first <= minor]
         return found[-1] if found else None
 

@@ -68,7 +68,7 @@ def in_contexts(spec: Object, look: Look) -> Offenders:
 
 
 def quoted(names: Iterable[str]) -> str:
-    """Return ``"a", "b"``."""
+    """Format names as a quoted, comma-separated list: ``"a", "b"``."""
     return ", ".join(f'"{name}"' for name in names)
 
 

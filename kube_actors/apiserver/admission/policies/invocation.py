@@ -42,7 +42,7 @@ class Binding:
 
     @classmethod
     def of(cls, obj: Object) -> "Binding":
-        """Read a binding of either kind as it is stored."""
+        """Parse a stored validating or mutating policy binding."""
         spec = obj["spec"]
         resources = spec.get("matchResources")
         return cls(
@@ -56,7 +56,7 @@ class Binding:
 
 @frozen
 class Bound(Generic[P]):
-    """A policy with its bindings; it has no effect without."""
+    """A policy with its bindings; a policy without bindings has no effect."""
 
     policy: P
     bindings: tuple[Binding, ...]
@@ -145,7 +145,7 @@ def _bound(
 def _params(
     kind: Kind, stored: Kind, ref: Mapping[str, Any], namespace: str, cache: WatchCache
 ) -> list[Entry]:
-    """Return the objects that a binding refers to."""
+    """Return the param objects that a binding's ``paramRef`` selects."""
     given = ref.get("namespace") or ""
     if not kind.namespaced:
         if given:

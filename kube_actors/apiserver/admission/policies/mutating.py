@@ -61,7 +61,7 @@ class MutatingPolicy:
 
     @classmethod
     def of(cls, obj: Object) -> "MutatingPolicy":
-        """Compile a policy as it is stored."""
+        """Compile a stored MutatingAdmissionPolicy."""
         spec = obj["spec"]
         base = POLICY if spec.get("paramKind") is None else POLICY_WITH_PARAMS
         environment, variables = with_variables(base, spec.get("variables") or ())
@@ -136,10 +136,10 @@ class Mutated:
 def mutate(
     invocation: Invocation[MutatingPolicy], obj: Object, values: Mapping[str, Any]
 ) -> Mutated:
-    """Apply a policy's mutations, one after the other, to ``obj``, which is of the kind it matched.
+    """Apply a policy's mutations in order to ``obj``, which is at the matched version.
 
-    ``values`` are the variables, of which ``object`` follows what is done. Raises ``StatusError``
-    500 for a patch that leaves no object of its kind.
+    ``values`` are the CEL variables; ``object`` is updated after each mutation. Raises
+    ``StatusError`` 500 if a patch does not produce an object of this kind.
     """
     policy = invocation.policy
     try:
@@ -181,7 +181,7 @@ def _patched(kind: Kind, obj: Object, operations: Any) -> Object:
     except errors.StatusError as error:
         why = next((cause.message for cause in error.causes), error.message)
         if why.endswith(_UNTESTED):
-            # A patch whose test fails is not meant for this object.
+            # A failed ``test`` operation means that the patch does not apply to this object.
             return obj
         raise Failed(f"JSON Patch: {why}") from None
     found = validate_structure(kind, made, strict="Strict")

@@ -11,7 +11,7 @@ _GROUP = "admissionregistration.k8s.io"
 
 
 class PolicySource(Generic[P]):
-    """The policies of one kind, as an apiserver's cache has them."""
+    """The compiled validating or mutating policies, kept in sync with the watch cache."""
 
     def __init__(self, policies: str, bindings: str, compile_policy: Callable[[Object], P]) -> None:
         self._policies, self._bindings = policies, bindings

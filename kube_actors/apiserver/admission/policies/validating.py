@@ -40,7 +40,7 @@ _FAILURES = "validation.policy.admission.k8s.io/validation_failure"
 _CODES = {"Forbidden": 403, "RequestEntityTooLarge": 413}
 
 Values = Callable[[Invocation[Any]], Mapping[str, Any]]
-"""Gives the variables of an invocation."""
+"""Returns the CEL variables for an invocation."""
 
 
 @frozen
@@ -68,7 +68,7 @@ class ValidatingPolicy:
 
     @classmethod
     def of(cls, obj: Object) -> "ValidatingPolicy":
-        """Compile a policy as it is stored."""
+        """Compile a stored ValidatingAdmissionPolicy."""
         spec = obj["spec"]
         base = POLICY if spec.get("paramKind") is None else POLICY_WITH_PARAMS
         environment, variables = with_variables(base, spec.get("variables") or ())
@@ -101,7 +101,7 @@ class ValidatingPolicy:
 
 @frozen
 class Denial:
-    """A policy's denial; ``index`` is that of the failed validation."""
+    """A policy's denial; ``index`` is the position of the failed validation."""
 
     message: str
     reason: str = "Invalid"
@@ -121,16 +121,16 @@ class Verdict:
 
     @property
     def denies(self) -> bool:
-        """Whether the request is refused."""
+        """True if the request is denied."""
         return bool(self._denied)
 
     def check(self) -> None:
-        """Raise the ``StatusError`` of the first refusal."""
+        """Raise the ``StatusError`` of the first denial, if there is one."""
         if self._denied:
             raise _refusal(self.request, *self._denied[0])
 
     def deny(self, policy: str, binding: Binding | None, denial: Denial) -> None:
-        """Refuse the request."""
+        """Record that a policy denies the request."""
         by = f" with binding '{binding.name}'" if binding else ""
         text = f"ValidatingAdmissionPolicy '{policy}'{by} denied request: {denial.message}"
         self._denied.append((text, denial.reason))
@@ -188,7 +188,7 @@ def judge(
             continue
         evaluation = Evaluation(policy.variables, values(each))
         try:
-            # Upstream gives conditions no namespace.
+            # As upstream, match conditions cannot see ``namespaceObject``.
             if not policy.conditions.match({**evaluation.values, "namespaceObject": None}):
                 continue
             for denial in _denials(policy, evaluation):
@@ -220,7 +220,7 @@ def _denials(policy: ValidatingPolicy, evaluation: Evaluation) -> list[Denial]:
 
 
 def _message(rule: Validation, evaluation: Evaluation) -> str:
-    """Return the rule's own message, its fixed one if that fails, or its expression."""
+    """Return the ``messageExpression`` result, else ``message``, else a default message."""
     text = ""
     if rule.told is not None:
         try:

@@ -40,7 +40,7 @@ class Webhook:
         hook: Mapping[str, Any],
         annotations: Mapping[str, str] | None = None,
     ) -> "Webhook":
-        """Read one as it is stored."""
+        """Parse one webhook of a stored configuration."""
         failure = hook.get("failurePolicy") or "Fail"
         return cls(
             configuration=configuration,
@@ -58,7 +58,7 @@ class Webhook:
 
 
 class _Registered:
-    """The webhooks of one kind of configuration, as an apiserver's cache has them."""
+    """The compiled mutating or validating webhooks, kept in sync with the watch cache."""
 
     def __init__(self, plural: str) -> None:
         self._plural = plural
@@ -67,7 +67,7 @@ class _Registered:
         self._all: tuple[Webhook, ...] = ()
 
     def current(self, cache: WatchCache) -> tuple[Webhook, ...]:
-        """Return them in the order of their configurations' names."""
+        """Return the webhooks, ordered by the names of their configurations."""
         configurations = cache.resource(_GROUP, self._plural)
         if configurations.version != self._version:
             known, self._compiled = self._compiled, {}

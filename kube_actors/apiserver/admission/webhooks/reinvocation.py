@@ -9,7 +9,7 @@ from kube_actors.apiserver.admission.webhooks.registered import Webhook
 
 
 class ReinvocationContext:
-    """The two rounds of one request through its mutating webhooks, as in kube-apiserver."""
+    """Tracks which mutating webhooks a request calls in its second round, as in kube-apiserver."""
 
     def __init__(self) -> None:
         self.is_second = False
@@ -22,14 +22,14 @@ class ReinvocationContext:
         return self.is_second and webhook not in self._again
 
     def asked(self, webhook: Webhook, *, changed: bool) -> None:
-        """Note that a webhook was asked, and whether it changed the object."""
+        """Record that a webhook was called, and whether it changed the object."""
         if changed:
             self._ask_again()
         if webhook.asked_again:
             self._asked.add(webhook)
 
     def end(self, obj: Object | None) -> None:
-        """End the first round; ``obj`` is what it made."""
+        """End the first round; ``obj`` is the resulting object."""
         self._left = obj
 
     def begin_second(self, obj: Object | None) -> None:

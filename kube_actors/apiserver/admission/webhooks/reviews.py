@@ -54,7 +54,7 @@ class Verdict:
         told = said.get("message") or said.get("reason")
         code = said.get("code") or 0
         return errors.StatusError(
-            # Nobody can answer with what is no HTTP status.
+            # Replace a code that is not a valid HTTP error status.
             code if 400 <= code <= 999 else 400,
             said.get("reason") or "",
             f"{message}: {told}" if told else f"{message} without explanation",
@@ -63,9 +63,9 @@ class Verdict:
 
 
 def review(webhook: Webhook, request: AdmissionRequest, matched: Kind, uid: str) -> Review:
-    """Write the review that asks ``webhook`` about ``request``, whose objects are as ``matched``.
+    """Build the AdmissionReview for ``request``, whose objects are at the ``matched`` version.
 
-    Raises ``InvalidWebhookResponse`` if it knows none of our versions.
+    Raises ``InvalidWebhookResponse`` if the webhook accepts none of our AdmissionReview versions.
     """
     version = next((each for each in webhook.versions if each in _KNOWN), None)
     if version is None:
@@ -91,7 +91,7 @@ def parse_review_response(asked: Review, text: bytes, *, mutating: bool) -> Verd
         raise _invalid("webhook response was absent")
     verdict = _verdict(response)
     if asked.version == "v1beta1":
-        # Which was never strict: neither uid nor kind count, and there is one type of patch.
+        # v1beta1 is lenient: uid and kind are not checked, and the patch type is always JSONPatch.
         patch = verdict.patch if mutating else b""
         return Verdict(
             verdict.allowed,
@@ -157,7 +157,7 @@ def _verdict(response: Object) -> Verdict:
 
 
 def _field(obj: Mapping[str, Any], path: str, name: str, wanted: type) -> Any:
-    """Return a field that is absent, null or of the type that is wanted."""
+    """Return a field's value, raising if it is neither null, absent nor of type ``wanted``."""
     value = obj.get(name)
     if value is not None and type(value) is not wanted:
         raise _undecodable(_mismatch(value, f"{path}.{name}".lstrip("."), wanted))

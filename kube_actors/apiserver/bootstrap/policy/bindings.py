@@ -19,7 +19,7 @@ CLUSTER_BINDINGS: dict[str, tuple[str, ...]] = {
     "system:service-account-issuer-discovery": ("Group system:serviceaccounts",),
     "system:volume-scheduler": ("User system:kube-scheduler",),
 }
-"""By binding, which has its role's name unless ``OTHER_ROLES`` says another."""
+"""Subjects by binding name; the role has the same name unless ``OTHER_ROLES`` maps it."""
 
 NAMESPACE_BINDINGS: dict[str, dict[str, tuple[str, ...]]] = {
     "kube-public": {"system:controller:bootstrap-signer": ("ServiceAccount bootstrap-signer",)},
@@ -42,7 +42,7 @@ NAMESPACE_BINDINGS: dict[str, dict[str, tuple[str, ...]]] = {
         "system:controller:token-cleaner": ("ServiceAccount token-cleaner",),
     },
 }
-"""By namespace and binding."""
+"""The subjects of each RoleBinding, by namespace and binding name."""
 
 OTHER_ROLES = {
     "system::extension-apiserver-authentication-reader": (

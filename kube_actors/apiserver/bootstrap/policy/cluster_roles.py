@@ -1,8 +1,8 @@
-"""The roles of users, nodes and components, as tables of one rule a line (see ``table.py``).
+"""Default ClusterRoles for users, nodes and components, in the format of ``table.py``.
 
-Facts of Kubernetes 1.36 with its default feature gates. Source:
-plugin/pkg/auth/authorizer/rbac/bootstrappolicy/policy.go; the role
-that reads metrics is metrics-server's.
+They match Kubernetes 1.36 with its default feature gates. Source:
+plugin/pkg/auth/authorizer/rbac/bootstrappolicy/policy.go; the metrics reader role is from
+metrics-server.
 """
 
 USER_FACING = """

@@ -1,9 +1,9 @@
-"""The role of every controller of kube-controller-manager; ``system:controller:`` goes before each.
+"""Default ClusterRoles of the controllers, named here without ``system:controller:``.
 
-Each is bound to the service account of its name in kube-system. Facts of Kubernetes 1.36 with its
-default feature gates; see ``table.py`` for the lines. Source:
-plugin/pkg/auth/authorizer/rbac/bootstrappolicy/controller_policy.go. The last is
-ours: upstream's API server looks after definitions itself, as ``system:masters``.
+Each is bound to the service account of the same name in kube-system. They match Kubernetes 1.36
+with its default feature gates; see ``table.py`` for the format. Source:
+plugin/pkg/auth/authorizer/rbac/bootstrappolicy/controller_policy.go. The last role is our own:
+upstream's API server manages CRDs itself, as ``system:masters``.
 """
 
 CONTROLLERS = """

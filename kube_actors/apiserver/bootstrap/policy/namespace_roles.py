@@ -1,4 +1,4 @@
-"""Roles within kube-system and kube-public; see ``table.py`` for the lines.
+"""Default Roles in kube-system and kube-public, in the format of ``table.py``.
 
 Source: plugin/pkg/auth/authorizer/rbac/bootstrappolicy/namespace_policy.go.
 """

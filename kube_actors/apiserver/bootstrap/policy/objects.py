@@ -1,4 +1,4 @@
-"""The default roles and bindings as objects. Pure."""
+"""Build the default RBAC roles and bindings from their tables. Pure."""
 
 from collections.abc import Iterable
 
@@ -20,14 +20,14 @@ from kube_actors.apiserver.bootstrap.policy.namespace_roles import KUBE_PUBLIC, 
 from kube_actors.apiserver.bootstrap.policy.table import read_table
 
 _AGGREGATE = "rbac.authorization.k8s.io/aggregate-to-"
-# The roles that gather others, each with the one above it that gathers it.
+# The aggregated ClusterRoles, each with the role that it is aggregated into.
 _GATHERING = (("view", "edit"), ("edit", "admin"), ("admin", ""))
 _CONTROLLER = "system:controller:"
 _METRICS = "system:aggregated-metrics-reader"
 
 
 def policy_objects() -> list[Object]:
-    """Return the cluster roles, the roles of namespaces, then the bindings of either."""
+    """Return the default ClusterRoles, then the Roles, then the bindings of both."""
     return [*_with_gathering(list(_cluster_roles())), *_roles(), *_bindings()]
 
 
@@ -53,10 +53,9 @@ def _cluster_roles() -> Iterable[Object]:
 
 
 def _with_gathering(roles: list[Object]) -> list[Object]:
-    """Add the roles that gather others, already with what their controller would put into them.
+    """Add the aggregated ClusterRoles (view, edit, admin) with their rules already filled in.
 
-    So they allow what they should before any controller leads, and a new cluster is spared the
-    writes.
+    They then work before the aggregation controller runs, and a new cluster needs fewer writes.
     """
     for name, above in _GATHERING:
         selectors = [{"matchLabels": {_AGGREGATE + name: "true"}}]

@@ -11,17 +11,17 @@ _AUTOUPDATE = "rbac.authorization.kubernetes.io/autoupdate"
 
 
 def is_protected(existing: Object) -> bool:
-    """Say whether the annotation ``autoupdate`` keeps an object as it is."""
+    """Check whether the ``autoupdate`` annotation is "false", which disables reconciliation."""
     return (existing["metadata"].get("annotations") or {}).get(_AUTOUPDATE) == "false"
 
 
 def binds_another(existing: Object, wanted: Object) -> bool:
-    """Say whether a binding refers to another role: it cannot be changed, only made again."""
+    """Check whether a binding's immutable ``roleRef`` differs, so that it must be recreated."""
     return existing.get("roleRef") != wanted.get("roleRef")
 
 
 def reconciled(existing: Object, wanted: Object) -> Object:
-    """Return ``existing`` with what ``wanted`` has besides; equal to it if nothing is missing."""
+    """Return a copy of ``existing`` with everything added that it lacks from ``wanted``."""
     new = dict(existing)
     metadata = new["metadata"] = dict(existing["metadata"])
     for field in ("labels", "annotations"):
@@ -29,7 +29,7 @@ def reconciled(existing: Object, wanted: Object) -> Object:
     if "roleRef" in wanted:
         _add(new, "subjects", wanted)
         return new
-    # A role that gathers others has its rules from its controller.
+    # An aggregated ClusterRole gets its rules from the aggregation controller.
     if "aggregationRule" not in wanted:
         missing = uncovered(existing.get("rules") or (), wanted["rules"])
         if missing:

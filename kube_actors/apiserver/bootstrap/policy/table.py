@@ -1,9 +1,9 @@
-"""Roles as text: a name at the margin, below it a rule a line. Pure.
+"""Parser for RBAC role tables: an unindented role name, then one indented rule per line. Pure.
 
-A rule is ``verbs | groups | resources``, or with ``| names`` at its end, or ``verbs | URLs``; words
-are parted by spaces. The group "" is written ``core``, and these words stand for several verbs:
-``read``, ``write``, ``readwrite`` and ``readupdate``. The line ``events`` is the rule that lets
-its owner record them.
+A rule is ``verbs | groups | resources``, optionally followed by ``| names``, or ``verbs | URLs``;
+words are separated by spaces. The group "" is written ``core``. ``read``, ``write``, ``readwrite``
+and ``readupdate`` stand for several verbs. The line ``events`` is shorthand for the rule that
+allows recording Events.
 """
 
 from kube_actors.api import Object
@@ -20,7 +20,7 @@ _EVENTS = "create patch update | core events.k8s.io | events"
 
 
 def read_table(text: str) -> dict[str, list[Object]]:
-    """Return the PolicyRules of every role in a table, each list within them sorted."""
+    """Parse a table into the PolicyRules of each role; the lists within a rule are sorted."""
     roles: dict[str, list[Object]] = {}
     rules: list[Object] = []
     for line in filter(None, text.splitlines()):

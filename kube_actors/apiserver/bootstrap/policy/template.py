@@ -18,7 +18,7 @@ _UID, _TIME = "(uid)", "(time)"
 
 @attrs.frozen
 class Template:
-    """``pieces`` are the stored bytes before the uid, and between and after the times."""
+    """A pre-encoded default object; ``pieces`` are its bytes, split at the uid and timestamps."""
 
     kind: Kind
     namespace: str
@@ -28,23 +28,23 @@ class Template:
     object: Object = attrs.field(eq=False, repr=False)
 
     def value(self, uid: str, timestamp: str) -> bytes:
-        """Return the bytes to store."""
+        """Return the bytes to store, with ``uid`` and ``timestamp`` filled in."""
         head, *others = self.pieces
         return head + uid.encode() + timestamp.encode().join(others)
 
     def is_untouched(self, value: bytes) -> bool:
-        """Say whether stored bytes are those of this template, whenever they were made."""
+        """Check whether stored bytes match this template, apart from uid and timestamps."""
         return value.startswith(self.pieces[0]) and value.endswith(self.pieces[-1])
 
 
 @cache
 def policy_templates() -> tuple[Template, ...]:
-    """Return all default roles and bindings; what they hold is shared and must not be changed."""
+    """Return the shared templates of all default roles and bindings; do not modify them."""
     return tuple(template_of(obj) for obj in policy_objects())
 
 
 def template_of(obj: Object, status: Callable[[Object, str], Object] | None = None) -> Template:
-    """Make a template; ``status`` adds to what is stored what its controller would say."""
+    """Build a template for ``obj``; ``status`` adds the status that its controller would set."""
     kind = BUILTIN.by_kind(obj["apiVersion"], obj["kind"])
     assert kind is not None, obj["kind"]
     namespace, name = obj["metadata"].get("namespace", ""), obj["metadata"]["name"]

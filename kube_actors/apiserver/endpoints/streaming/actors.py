@@ -1,4 +1,4 @@
-"""Exec, attach and port-forward sessions over the actor channel, in the kubelet's messages."""
+"""Exec, attach and port-forward sessions over the actor channel, using the kubelet's messages."""
 
 from contextlib import suppress
 
@@ -41,7 +41,7 @@ class ChannelSessions:
                 del self._held[delivery.source, number]
 
     async def take(self, delivery: Delivery) -> None:
-        """Pass a ``SessionInput`` or ``SessionSize`` on; one for a talk that is over is refused."""
+        """Forward a ``SessionInput`` or ``SessionSize``; reject it if the session has ended."""
         said, writer = delivery.message, delivery.open()
         talk = self._held.get((delivery.source, said.session))
         if talk and isinstance(said, SessionSize):

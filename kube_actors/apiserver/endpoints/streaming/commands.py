@@ -36,11 +36,12 @@ async def by_channels(
     channels = Channels(line, len(_CHANNELS), _CHANNELS.index("stdout"))
     lanes = dict(zip(_CHANNELS, channels.lanes, strict=True))
     tasks.start_soon(channels.listen)
-    # Clients take the first message, whatever it is, for the sign that all is connected.
+    # Clients treat the first message, whatever it is, as the signal that the session is ready.
     await lanes["stdout"].say(b"")
     status = await converse(talk, lanes)
     if said := status.get("message", "").encode() if in_words else orjson.dumps(status):
-        # Some clients leave on the status, and break their next connection if Close comes later.
+        # Send Close together with the status: some clients disconnect on the status, and a later
+        # Close breaks their next connection.
         await line.say(*lanes["error"].frames(said), closing=True)
 
 
@@ -87,7 +88,7 @@ async def converse(talk: StreamingSession, lanes: Mapping[str, Substream]) -> Ob
 
 
 async def told(talk: StreamingSession, say: Callable[[str, bytes], Awaitable[None]]) -> Object:
-    """Pass on all output, and return the ``Status`` of the end."""
+    """Send all of a session's output through ``say``; return its final ``Status``."""
     try:
         async with aclosing(talk.output()) as output:
             async for stream, data in output:
@@ -104,12 +105,12 @@ async def _type(talk: StreamingSession, lane: Substream) -> None:
 
 
 async def _resize(talk: StreamingSession, lane: Substream) -> None:
-    """Read ``{"Width": 80, "Height": 24}``, however it is cut; nonsense changes nothing."""
+    """Apply resize messages like ``{"Width": 80, "Height": 24}``; ignore malformed ones."""
     rest = b""
     async for data in lane:
         said, _, rest = (rest + data)[-_SIZE_BYTES_MAX:].rpartition(b"}")
         try:
-            # Go reads names in any case, and the JavaScript client relies on it.
+            # Go matches field names case-insensitively, and the JavaScript client relies on it.
             size = orjson.loads(said[said.rfind(b"{") :].lower() + b"}")
             found = size["width"], size["height"]
         except (ValueError, KeyError, TypeError):

@@ -19,12 +19,12 @@ IDLE_S = 4 * 3600.0
 AHEAD_BYTES_MAX = 2 << 20
 """Unread client input that is buffered; pings are still handled below this limit."""
 MESSAGE_BYTES_MAX = 32 << 10
-"""A kubelet copies streams in pieces of this size, and some clients reject larger messages."""
+"""A kubelet copies streams in chunks of this size, and some clients reject larger messages."""
 _UNREAD_S = 5.0
 _JOINED_BYTES, _JOINED_MAX = 256 << 10, 256
 _FRAMES_AT_ONCE = 32
 _PIECE_BYTES = 64
-"""What it costs to keep a piece, beside its bytes."""
+"""The memory overhead of one buffered chunk."""
 
 
 class UpgradedConnection:
@@ -90,12 +90,12 @@ class UpgradedConnection:
             await anyio.lowlevel.checkpoint()
 
     async def hang_up(self) -> None:
-        """End all that is done for this client, the caller too."""
+        """Cancel all tasks of this connection, including the caller."""
         self._scope.cancel()
         await anyio.sleep_forever()
 
     def count(self, size: int) -> None:
-        """Note that so many more bytes wait in a lane, or fewer."""
+        """Adjust the count of buffered input bytes by ``size``, which may be negative."""
         self._ahead += size
         if self._ahead <= AHEAD_BYTES_MAX:
             self._room.set()
@@ -147,7 +147,7 @@ class Substream:
                 raise StopAsyncIteration
             self._news = anyio.Event()
             await self._news.wait()
-        # What has piled up goes on in one piece: each costs a call to the kubelet.
+        # Join buffered chunks, since each one costs a call to the kubelet.
         taken = [self._take()]
         size = len(taken[0])
         while self._pieces and size < _JOINED_BYTES and len(taken) < _JOINED_MAX:

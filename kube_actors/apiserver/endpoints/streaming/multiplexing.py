@@ -12,7 +12,7 @@ from kube_actors.client.streaming import spdy
 
 STREAMS_MAX = 512
 OPENING_S = 30.0
-"""How long a client may take to open the streams that belong together, as with a kubelet."""
+"""How long a client may take to open all streams of a session, as in the kubelet."""
 _CLOSE = 255
 
 
@@ -81,7 +81,7 @@ class Streams:
                 await self._line.say(answer)
 
     async def end(self, *streams: Stream, after: Sequence[bytes] = ()) -> None:
-        """Close and forget streams, in one write with the frames ``after`` which they end."""
+        """Send the frames ``after``, then close and remove the streams, all in one write."""
         for stream in streams:
             self._open.pop(stream.number).deafen()
         ends = b"".join(spdy.data_frame(each.number, b"", last=True) for each in streams)

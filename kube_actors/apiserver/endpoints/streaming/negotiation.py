@@ -48,9 +48,9 @@ _OF_PORTS: _Spoken = {
 
 
 async def hold(answer: SessionResponse, scope: Scope, receive: Receive, send: Send) -> None:
-    """Accept an upgrade and carry everything between it and a pod, until either ends.
+    """Accept an upgrade and relay between the client and the pod until either side ends.
 
-    Raises ``StatusError`` before it is accepted.
+    Raises ``StatusError`` only before the upgrade is accepted.
     """
     kind, offered = _offer(scope)
     if not kind:

@@ -21,7 +21,7 @@ from kube_actors.apiserver.request import SessionResponse, StreamingSession
 async def by_channels(
     line: UpgradedConnection, tasks: TaskGroup, answer: SessionResponse, _: StreamingSession
 ) -> None:
-    """Make one connection to each port of the query; both its channels begin with the number."""
+    """Forward one connection per requested port; both its channels start with the port number."""
     channels = Channels(line, 2 * len(answer.ports), 0)
     tasks.start_soon(channels.listen)
     lanes = channels.lanes
@@ -35,7 +35,7 @@ async def by_channels(
 async def by_streams(
     line: UpgradedConnection, tasks: TaskGroup, answer: SessionResponse, _: StreamingSession
 ) -> None:
-    """Make a connection for each pair of streams, for as long as the client stays."""
+    """Forward one connection per pair of SPDY streams, until the client disconnects."""
     streams = Streams(line)
     waiting: dict[str, tuple[list[Stream], anyio.Event]] = {}
 
