@@ -5,6 +5,8 @@
 from typing import Final
 
 NAMES: Final = {
+    "kube_actors.network:carry_late": "kube_actors.network:forward_delayed",
+    "kube_actors.network:reason_of": "kube_actors.network:connection_error_reason",
     "kube_actors.cluster:RunsAlready": "kube_actors.cluster:AlreadyRunning",
     "kube_actors.cluster:DirectoryRefused": "kube_actors.cluster:DataDirectoryError",
     "kube_actors.cluster:keep_masters": "kube_actors.cluster:record_master_count",

@@ -54,9 +54,9 @@ def _verb(verb: str, meaning: str) -> None:
     @kubeconfig_option
     @click.argument("targets", nargs=-1, metavar="[TARGET]...")
     def carry_out(kubeconfig: Kubeconfig, targets: tuple[str, ...]) -> None:
-        from kube_actors.cli.remote import ask
+        from kube_actors.cli.remote import request_json
 
-        answer = ask(kubeconfig, "chaos", {"verb": verb, "targets": list(targets)})
+        answer = request_json(kubeconfig, "chaos", {"verb": verb, "targets": list(targets)})
         echo(f"{verb} {' '.join(answer['targets'])}".strip())
 
 
@@ -215,6 +215,6 @@ def list_kinds() -> None:
 
 
 def _ask(kubeconfig: Kubeconfig, **asked: Any) -> dict[str, Any]:
-    from kube_actors.cli.remote import ask
+    from kube_actors.cli.remote import request_json
 
-    return ask(kubeconfig, "chaos/api", asked)
+    return request_json(kubeconfig, "chaos/api", asked)

@@ -8,7 +8,7 @@ import click
 
 from kube_actors.actor import Escalated
 from kube_actors.actor.loop import short_collections
-from kube_actors.cli.memory_guard import end_without_memory
+from kube_actors.cli.memory_guard import exit_when_out_of_memory
 from kube_actors.cli.output import echo, first_error
 from kube_actors.cli.signals import until_signal
 from kube_actors.cluster import DataDirectoryError, InvalidConfig
@@ -26,7 +26,7 @@ def run_until_signal(run: Callable[[], Awaitable[None]], *, backend: str, hint: 
 
     async def main() -> None:
         async with until_signal() as tasks:
-            tasks.start_soon(end_without_memory)
+            tasks.start_soon(exit_when_out_of_memory)
             await run()
         echo("stopped")
 
@@ -49,7 +49,9 @@ def run_until_signal(run: Callable[[], Awaitable[None]], *, backend: str, hint: 
         raise click.ClickException(f"{first_error(failed)} ({hint})") from None
 
 
-async def patiently(ready: Callable[[], Awaitable[None]], missing: Callable[[], str]) -> None:
+async def wait_with_notices(
+    ready: Callable[[], Awaitable[None]], missing: Callable[[], str]
+) -> None:
     """Wait for ``ready``; if it is slow, print what is missing, and again when that changes."""
     async with anyio.create_task_group() as tasks:
 

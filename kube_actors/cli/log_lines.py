@@ -17,7 +17,7 @@ from kube_actors.serialization import printable
 def begin_log(options: dict[str, Any]) -> None:
     """Write the log to stderr from now on, as ``--log-format`` and ``--log-level`` say."""
     handler = logging.StreamHandler()
-    handler.setFormatter(JsonLines() if options["log_format"] == "json" else TextLines())
+    handler.setFormatter(JsonFormatter() if options["log_format"] == "json" else TextFormatter())
     # What libraries say is of use only when something is wrong.
     logging.basicConfig(level="WARNING", handlers=[handler])
     logging.getLogger("kube_actors").setLevel(options["log_level"].upper())
@@ -36,7 +36,7 @@ def _time(record: logging.LogRecord) -> str:
     return moment.isoformat(timespec="milliseconds").replace("+00:00", "Z")
 
 
-class TextLines(logging.Formatter):
+class TextFormatter(logging.Formatter):
     """Text formatter: ``2026-12-19T21:33:07.123Z INFO store/1 leader-elected term=3``."""
 
     def format(self, record: logging.LogRecord) -> str:
@@ -50,7 +50,7 @@ class TextLines(logging.Formatter):
         return "\n  ".join(map(printable, (line, *trace)))
 
 
-class JsonLines(logging.Formatter):
+class JsonFormatter(logging.Formatter):
     """JSON formatter: ``time``, ``level``, ``component``, ``event`` and the event's fields."""
 
     def format(self, record: logging.LogRecord) -> str:

@@ -8,7 +8,7 @@ import anyio
 import click
 
 from kube_actors.cli.etcd import listen_of, serve_master
-from kube_actors.cli.foreground import patiently, run_until_signal
+from kube_actors.cli.foreground import run_until_signal, wait_with_notices
 from kube_actors.cli.log_lines import begin_log
 from kube_actors.cli.options import audit_of, issuers_of, quota_of, scheduler_of
 from kube_actors.cli.output import echo
@@ -65,7 +65,7 @@ def run_master_process(*, backend: str, **given: Any) -> None:
             tasks.cancel_scope.cancel()
 
     async def serve(master: MasterProcess) -> None:
-        await patiently(master.ready, master.missing)
+        await wait_with_notices(master.ready, master.missing)
         path = write_kubeconfig(kubeconfig, master.kubeconfig)
         echo(
             f"{options.name} (master/{master.number} of {master.masters}) is ready at {master.url}"

@@ -20,7 +20,7 @@ END_S = 20
 """How long the shutdown may take before SIGALRM kills the process."""
 
 
-async def end_without_memory() -> None:
+async def exit_when_out_of_memory() -> None:
     """Check forever that memory is available; raises ClickException after ``PATIENCE`` failures."""
     # What dies in C, for want of a check there, says at least where.
     faulthandler.enable(sys.__stderr__ or 2)

@@ -5,7 +5,7 @@ from typing import Any
 import anyio
 import click
 
-from kube_actors.cli.foreground import patiently, run_until_signal
+from kube_actors.cli.foreground import run_until_signal, wait_with_notices
 from kube_actors.cli.image_catalogue import read_images
 from kube_actors.cli.log_lines import begin_log
 from kube_actors.cli.output import echo
@@ -38,7 +38,7 @@ def run_node_process(*, backend: str, **given: Any) -> None:
 
     async def run() -> None:
         async with node:
-            await patiently(node.ready, node.missing)
+            await wait_with_notices(node.ready, node.missing)
             echo(f"node {options.name} is Ready")
             await anyio.sleep_forever()
 

@@ -32,7 +32,9 @@ class CannotReach(click.ClickException):
     exit_code = 3
 
 
-def ask(kubeconfig: Kubeconfig, what: str, body: dict[str, Any] | None = None) -> dict[str, Any]:
+def request_json(
+    kubeconfig: Kubeconfig, what: str, body: dict[str, Any] | None = None
+) -> dict[str, Any]:
     """Send a request to the debug API, or to the Kubernetes API if ``what`` starts with "/".
 
     Raises CannotReach or ClickException with a one-line message.
@@ -48,7 +50,7 @@ def ask(kubeconfig: Kubeconfig, what: str, body: dict[str, Any] | None = None) -
 
 
 def download(kubeconfig: Kubeconfig, what: str, out: IO[bytes]) -> None:
-    """Stream a debug API response into a file; raises like ``ask``."""
+    """Stream a debug API response into a file; raises like ``request_json``."""
     with _answered(kubeconfig, what, {}) as response:
         try:
             while block := response.read(1 << 16):

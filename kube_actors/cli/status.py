@@ -9,7 +9,7 @@ import click
 
 from kube_actors.cli.default_directory import Kubeconfig
 from kube_actors.cli.output import echo, echo_json, is_terminal
-from kube_actors.cli.remote import CannotReach, ask
+from kube_actors.cli.remote import CannotReach, request_json
 from kube_actors.debug import ClusterStatus, MemberState, StoreState
 from kube_actors.serialization import Malformed
 
@@ -29,7 +29,7 @@ def show_status(kubeconfig: Kubeconfig, output: str) -> None:
         sys.exit(READ_ONLY_EXIT)
     if output != "json":
         with suppress(CannotReach):
-            pods = ask(kubeconfig, f"/api/v1/pods?limit={PODS_MAX}&timeout=3s")
+            pods = request_json(kubeconfig, f"/api/v1/pods?limit={PODS_MAX}&timeout=3s")
             if lines := render_pods(pods):
                 echo("", *lines)
 
@@ -72,7 +72,7 @@ def watch_status(kubeconfig: Kubeconfig) -> None:
 
 
 def _fetch_status(kubeconfig: Kubeconfig) -> tuple[dict[str, Any], ClusterStatus]:
-    answer = ask(kubeconfig, "status")
+    answer = request_json(kubeconfig, "status")
     try:
         return answer, ClusterStatus.read(answer)
     except Malformed as error:

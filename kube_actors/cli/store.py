@@ -16,9 +16,9 @@ def store() -> None:
 
 
 def _ask(kubeconfig: Kubeconfig, verb: str, **asked: Any) -> dict[str, Any]:
-    from kube_actors.cli.remote import ask
+    from kube_actors.cli.remote import request_json
 
-    return ask(kubeconfig, f"store/{verb}", asked)
+    return request_json(kubeconfig, f"store/{verb}", asked)
 
 
 @store.command()
@@ -63,9 +63,9 @@ def remove(kubeconfig: Kubeconfig, member: int, yes: bool) -> None:
 
 def _harm(kubeconfig: Kubeconfig, member: int) -> str:
     """Describe the fault tolerance lost by removing a member; "" if it is safe or already down."""
-    from kube_actors.cli.remote import ask
+    from kube_actors.cli.remote import request_json
 
-    known = ask(kubeconfig, "status")["store"]["members"]
+    known = request_json(kubeconfig, "status")["store"]["members"]
     answering = {f"store/{place}" for place, state in known.items() if state["answers"]}
     voters = [one for one in _ask(kubeconfig, "members")["members"] if not one["learner"]]
     well = {one["id"] for one in voters if (one["address"] or f"store/{one['id']}") in answering}

@@ -19,7 +19,7 @@ from kube_actors.cli.default_directory import DEFAULT_DIRECTORY
 from kube_actors.cli.etcd import listen_of, serve_cluster, store_engine
 from kube_actors.cli.image_catalogue import read_images
 from kube_actors.cli.log_lines import begin_log
-from kube_actors.cli.memory_guard import end_without_memory
+from kube_actors.cli.memory_guard import exit_when_out_of_memory
 from kube_actors.cli.options import audit_of, issuers_of, quota_of, scheduler_of
 from kube_actors.cli.output import echo, first_error
 from kube_actors.cli.signals import until_signal
@@ -87,7 +87,7 @@ async def _up(options: dict[str, Any]) -> None:
         timings=Timings.quick() if options["quick"] else Timings(),
     )
     async with until_signal() as tasks:
-        tasks.start_soon(end_without_memory)
+        tasks.start_soon(exit_when_out_of_memory)
         async with cluster, AsyncExitStack() as stack:
             path = cluster.write_kubeconfig(kubeconfig)
             lines: list[str] = []

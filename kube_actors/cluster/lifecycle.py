@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Self
 
 import anyio
 
-from kube_actors.actor.loop import only, running_library
+from kube_actors.actor.loop import running_library, unwrap_single
 from kube_actors.cluster.host_loop import HostLoop
 
 
@@ -175,7 +175,7 @@ class _BackgroundContext:
             raise
         except* BaseException as group:
             # Raised in whoever starts or stops it: nobody else waits for this task.
-            self._error = only(group)
+            self._error = unwrap_single(group)
             if self._begun.is_set() and not self._leave.is_set():
                 self._failed()
         finally:

@@ -11,7 +11,7 @@ from urllib.parse import parse_qs
 
 import anyio
 
-from kube_actors.actor.loop import only
+from kube_actors.actor.loop import unwrap_single
 from kube_actors.host import Listener, find_listeners
 
 POLL_S = 0.25
@@ -49,7 +49,7 @@ class HostServers:
                 tasks.cancel_scope.cancel()
                 return False
         except BaseExceptionGroup as group:
-            raise only(group) from None
+            raise unwrap_single(group) from None
         return True
 
     def _find(self, host: str, port: int | None) -> list[Listener]:

@@ -13,7 +13,7 @@ import anyio
 from anyio.abc import ByteStream, TaskGroup
 from attrs import frozen
 
-from kube_actors.actor.tcp import accept_stream, seldom
+from kube_actors.actor.tcp import accept_stream, rate_limited
 from kube_actors.host import close_on_fork
 
 PORT = 53
@@ -129,7 +129,7 @@ async def serve_tcp(listener: socket.socket, answer: Answerer, connections: Task
     """Accept TCP connections until cancelled; idle ones are closed."""
     room = anyio.Semaphore(CONNECTIONS_MAX)
 
-    @seldom
+    @rate_limited
     def trouble(text: str) -> None:
         logger.warning("accepting DNS connections failed: %s", text)
 

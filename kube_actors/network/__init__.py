@@ -12,17 +12,22 @@ from typing import TYPE_CHECKING
 
 from kube_actors._compat_hooks import old_names
 from kube_actors.network.cluster_network import ClusterNetwork, family_of, socket_family, table
-from kube_actors.network.delays import carry_late
+from kube_actors.network.delays import forward_delayed
 from kube_actors.network.guard import SimulatedAddress, guard_addresses
 from kube_actors.network.http import HttpConnection, MalformedResponse, StaleConnection
 from kube_actors.network.node import HostPort, NodeNetwork
-from kube_actors.network.routes import connect_tcp, connect_udp, connect_within, reason_of
+from kube_actors.network.routes import (
+    connect_tcp,
+    connect_udp,
+    connect_within,
+    connection_error_reason,
+)
 from kube_actors.network.tools import NoNetwork
 from kube_actors.network.veth_link import tether
 
 __all__ = [
     "socket_family",
-    "carry_late",
+    "forward_delayed",
     "family_of",
     "ClusterNetwork",
     "HostPort",
@@ -36,7 +41,7 @@ __all__ = [
     "connect_tcp",
     "connect_udp",
     "connect_within",
-    "reason_of",
+    "connection_error_reason",
     "table",
     "tether",
 ]

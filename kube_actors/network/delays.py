@@ -25,7 +25,7 @@ _DESTINATION = {b"\x08\x00": slice(40, 44), b"\x86\xdd": slice(60, 64)}
 _MAC = bytes.fromhex(MAC.replace(":", ""))
 
 
-async def carry_late(
+async def forward_delayed(
     fabric: ClusterNetwork, nodes: Sequence[NodeNetwork], delay_s: Callable[[str, str], float]
 ) -> None:
     """Forward delayed packets until cancelled; raises OSError.

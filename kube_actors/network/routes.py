@@ -71,7 +71,7 @@ async def _connect(made: socket.socket, host: str, port: int) -> ByteStream:
         raise
 
 
-def reason_of(error: BaseException) -> str:
+def connection_error_reason(error: BaseException) -> str:
     """Return why a connection failed, worded like Go's errors."""
     cause = error.__cause__
     if isinstance(cause, ExceptionGroup):

@@ -14,7 +14,7 @@ import orjson
 from anyio.abc import ByteStream, TaskGroup
 from anyio.streams.buffered import BufferedByteReceiveStream
 
-from kube_actors.actor.tcp import accept_stream, seldom
+from kube_actors.actor.tcp import accept_stream, rate_limited
 from kube_actors.host import close_on_fork
 
 _ASKERS_MAX, _HEAD_BYTES_MAX, _PATIENCE_S, _AGAIN_S = 16, 8192, 2.0, 5.0
@@ -47,7 +47,9 @@ class HealthPorts:
         self._tasks, self._address, self._make = tasks, address, make
         self._said: Mapping[int, Health] = {}
         self._scopes: dict[int, anyio.CancelScope] = {}
-        self._trouble = seldom(lambda text: logger.warning("healthCheckNodePort error: %s", text))
+        self._trouble = rate_limited(
+            lambda text: logger.warning("healthCheckNodePort error: %s", text)
+        )
 
     def apply(self, said: Mapping[int, Health]) -> None:
         """Open what is new and close what is gone."""

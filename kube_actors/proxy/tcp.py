@@ -14,7 +14,7 @@ from collections.abc import Callable
 import anyio
 from anyio.abc import ByteStream, SocketAttribute, TaskGroup
 
-from kube_actors.actor.tcp import accept_stream, seldom
+from kube_actors.actor.tcp import accept_stream, rate_limited
 from kube_actors.host import close_on_fork
 from kube_actors.network import connect_tcp
 from kube_actors.proxy.balancer import Balancer
@@ -52,7 +52,7 @@ async def serve_tcp(
     bound(None)
     room = anyio.Semaphore(limits.connections_max)
 
-    @seldom
+    @rate_limited
     def trouble(text: str) -> None:
         logger.warning("accepting at %s:%d failed: %s", frontend.address, frontend.port, text)
 

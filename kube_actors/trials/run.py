@@ -10,7 +10,7 @@ from tempfile import TemporaryDirectory
 import anyio
 from attrs import evolve
 
-from kube_actors.actor.loop import only
+from kube_actors.actor.loop import unwrap_single
 from kube_actors.cluster import Cluster, Timings
 from kube_actors.simulation import determinism
 from kube_actors.simulation.surroundings import place
@@ -54,7 +54,7 @@ def live_through(
     except determinism.Livelock as error:
         run.record.breaches["rest"] = f"it spins without waiting for anything: {error}"
     except ExceptionGroup as group:
-        raise only(group) from None
+        raise unwrap_single(group) from None
     finally:
         ours.removeHandler(crashes)
         ours.propagate = propagate

@@ -13,7 +13,7 @@ from click.testing import CliRunner
 
 from kube_actors import cli
 from kube_actors.actor import format_field
-from kube_actors.cli.log_lines import TextLines
+from kube_actors.cli.log_lines import TextFormatter
 from kube_actors.cli.output import echo, echo_report
 from kube_actors.serialization import printable
 
@@ -69,7 +69,7 @@ def test_log_lines_and_their_tracebacks_are_escaped() -> None:
     assert format_field(("name", "\x1b[2J")) == r'name="\x1b[2J"'
     error = (ValueError, ValueError(HOSTILE), None)
     record = logging.LogRecord("library", logging.ERROR, "", 0, HOSTILE, (), error)
-    first, *trace = TextLines().format(record).split("\n")
+    first, *trace = TextFormatter().format(record).split("\n")
     assert first.endswith(f'text="{ESCAPED}"')
     assert trace == [r"  ValueError: \x1b]0;title\x07", "  forged"]
 

@@ -28,6 +28,6 @@ def test_it_asks(
         members = [{"id": number, "learner": False, "address": ""} for number in states]
         return {"store": {"members": states}, "members": members}
 
-    monkeypatch.setattr("kube_actors.cli.remote.ask", ask)
+    monkeypatch.setattr("kube_actors.cli.remote.request_json", ask)
     said = CliRunner().invoke(main, ["store", "remove", "1", *options], input="n\n").output
     assert ("store/remove" in asked, "no more may fail" in said) == (removed, not removed)

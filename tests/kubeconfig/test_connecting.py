@@ -16,7 +16,7 @@ from click.testing import CliRunner
 
 from kube_actors.cli import main
 from kube_actors.cli.default_directory import Kubeconfig
-from kube_actors.cli.remote import ask
+from kube_actors.cli.remote import request_json
 from kube_actors.client.remote import connect
 from kube_actors.testing import BlockingCluster
 from tests.client.http_peers import proxy, scripted
@@ -65,10 +65,10 @@ def test_every_command_that_reads_a_kubeconfig_takes_a_context() -> None:
 def test_a_running_command_keeps_its_context(tmp_path: Path, running: BlockingCluster) -> None:
     path = Path(write(tmp_path / "config", running))
     kubeconfig = Kubeconfig(path)
-    ask(kubeconfig, "status")
+    request_json(kubeconfig, "status")
     path.write_text(json.dumps(json.loads(path.read_text()) | {"current-context": "dead"}))
     kubeconfig.loaded = None
-    assert "store" in ask(kubeconfig, "status")
+    assert "store" in request_json(kubeconfig, "status")
 
 
 def test_a_command_runs_an_exec_plugin_and_impersonates(
@@ -76,9 +76,11 @@ def test_a_command_runs_an_exec_plugin_and_impersonates(
 ) -> None:
     printed = json.dumps({"status": {"token": running.cluster.keys.admin_token}})
     plugin = {"apiVersion": "client.authentication.k8s.io/v1", "command": "echo", "args": [printed]}
-    assert "store" in ask(Kubeconfig(write(tmp_path / "a", running, {"exec": plugin})), "status")
+    assert "store" in request_json(
+        Kubeconfig(write(tmp_path / "a", running, {"exec": plugin})), "status"
+    )
     with pytest.raises(click.ClickException, match='User "nobody" cannot list'):
-        ask(
+        request_json(
             Kubeconfig(write(tmp_path / "b", running, {"exec": plugin, "as": "nobody"})),
             "/api/v1/pods",
         )
@@ -113,7 +115,7 @@ async def test_a_proxy_carries_tls_to_the_named_server(
     with proxy(urlsplit(running.cluster.url).port or 0, tls) as (port, seen):
         route = {"proxy-url": f"{scheme}://u:p@127.0.0.1:{port}", "tls-server-name": "127.0.0.1"}
         path = write(tmp_path / "config", running, server="https://api.invalid:7", **route)
-        assert "store" in ask(Kubeconfig(path), "status")
+        assert "store" in request_json(Kubeconfig(path), "status")
         if scheme == "socks5":
             assert seen == [b"\5\2\0\2" + b"\1\1u\1p" + b"\5\1\0\3\13api.invalid\0\7"]
             return

@@ -8,7 +8,7 @@ shortens garbage collector pauses. It knows nothing about actors or messages.
 
 from kube_actors.actor.loop.clock import Clock, loop_time
 from kube_actors.actor.loop.collector import growing, serving, short_collections
-from kube_actors.actor.loop.exception_groups import only
+from kube_actors.actor.loop.exception_groups import unwrap_single
 from kube_actors.actor.loop.host_clock import HostClock
 from kube_actors.actor.loop.resource_exhaustion import (
     MEMORY,
@@ -37,7 +37,7 @@ __all__ = [
     "Timer",
     "Timers",
     "has_room",
-    "only",
+    "unwrap_single",
     "run_aside",
     "running_library",
     "short_collections",

@@ -5,7 +5,7 @@ exception itself. Groups of several exceptions are left as they are.
 """
 
 
-def only(group: BaseException) -> BaseException:
+def unwrap_single(group: BaseException) -> BaseException:
     """Unwrap nested exception groups that contain exactly one exception."""
     error = group
     while isinstance(error, BaseExceptionGroup) and len(error.exceptions) == 1:

@@ -28,7 +28,7 @@ from kube_actors.actor.messaging.envelope import (
 )
 from kube_actors.actor.messaging.frame import Frame
 from kube_actors.actor.messaging.sender import Sender
-from kube_actors.actor.messaging.window import AGAIN_S, AGAIN_S_MAX, Outflow
+from kube_actors.actor.messaging.window import AGAIN_S, AGAIN_S_MAX, SendWindow
 from kube_actors.actor.messaging.wire import decode, encode
 
 _EXPECTS: tuple[Literal["nothing", "reply", "stream"], ...] = ("nothing", "reply", "stream")
@@ -203,7 +203,7 @@ class StreamWriter:
     def __init__(self, port: Receiver, delivery: Delivery, limit: int) -> None:
         self._port = port
         self._delivery = delivery
-        self._flow: Outflow[Frame] = Outflow(limit)
+        self._flow: SendWindow[Frame] = SendWindow(limit)
         self._open = True
         self._end: Frame | None = None
         self._unsure = False

@@ -26,7 +26,7 @@ from kube_actors.actor.messaging.envelope import (
 )
 from kube_actors.actor.messaging.frame import Frame
 from kube_actors.actor.messaging.sender import Sender
-from kube_actors.actor.messaging.window import AGAIN_S, AGAIN_S_MAX, Inflow
+from kube_actors.actor.messaging.window import AGAIN_S, AGAIN_S_MAX, ReceiveWindow
 from kube_actors.actor.messaging.wire import decode, encode
 
 
@@ -50,7 +50,7 @@ class StreamReader:
         self._frame = encode(message)
         self._credit = credit
         self._parking = port.library.parking()
-        self._flow: Inflow[Frame] = Inflow(credit)
+        self._flow: ReceiveWindow[Frame] = ReceiveWindow(credit)
         self._error: ActorError | None = None
         self._last_word: ActorError | None = None
         self._unknown = False

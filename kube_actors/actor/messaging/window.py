@@ -23,7 +23,7 @@ AGAIN_FREE = 8
 """Items resent for an acknowledgement that shows no progress since the previous one."""
 
 
-class Outflow(Generic[T]):
+class SendWindow(Generic[T]):
     """Send window; the reader's initial ``credit`` fixes its size."""
 
     __slots__ = ("_kept_bytes", "_kept_max", "_moved", "_window", "kept", "limit", "sent")
@@ -75,7 +75,7 @@ class Outflow(Generic[T]):
         self._kept_bytes = sum(size_bytes for _, size_bytes in self.kept.values())
 
 
-class Inflow(Generic[T]):
+class ReceiveWindow(Generic[T]):
     """Receive window: ``items`` are in order and unread; ``last`` is set when the stream ends."""
 
     __slots__ = ("_early", "_read", "_window", "is_due", "items", "last", "limit", "received")

@@ -14,7 +14,7 @@ from anyio.abc import TaskGroup
 
 from kube_actors.actor.errors import ExternalError
 from kube_actors.actor.event_log import event_of
-from kube_actors.actor.loop import Timer, only, shortage
+from kube_actors.actor.loop import Timer, shortage, unwrap_single
 from kube_actors.actor.messaging import Mailbox, Port
 from kube_actors.actor.supervision.actor import Runtime
 from kube_actors.actor.supervision.child import Child, ChildStatistics, State
@@ -158,7 +158,7 @@ class ChildRecord:
         self.reported = True
         error = self.error if self.error is not None else InjectedCrash("injected")
         if isinstance(error, BaseExceptionGroup):
-            error = only(error)
+            error = unwrap_single(error)
         self.error = error
         said, self.crash = self.crash, f"{type(error).__name__}: {error}"
         address = self.child.address

@@ -16,7 +16,7 @@ from anyio.abc import TaskGroup
 
 from kube_actors._compat_hooks import OldAttribute, accepts_old_keywords
 from kube_actors.actor.event_log import log_event
-from kube_actors.actor.loop import MEMORY, only, shortage
+from kube_actors.actor.loop import MEMORY, shortage, unwrap_single
 from kube_actors.actor.supervision.actor import Actor, Runtime
 from kube_actors.actor.supervision.child import Child, Restart, State, SupervisorStatistics
 from kube_actors.actor.supervision.passivation import PassivatedActor
@@ -139,7 +139,7 @@ class Supervisor:
         try:
             return await self._tasks.__aexit__(kind, error, traceback)
         except BaseExceptionGroup as group:
-            failure = only(group)
+            failure = unwrap_single(group)
         raise failure
 
     # Public interface.

@@ -15,7 +15,7 @@ from anyio.abc import TaskGroup
 
 from kube_actors._compat_hooks import OldAttribute
 from kube_actors.actor.address import Address
-from kube_actors.actor.loop import Clock, Library, Timers, only, running_library
+from kube_actors.actor.loop import Clock, Library, Timers, running_library, unwrap_single
 from kube_actors.actor.memory_network import MemoryNetwork
 from kube_actors.actor.messaging import Mailbox, Network, Overflow, Port
 from kube_actors.actor.supervision.actor import Actor
@@ -96,7 +96,7 @@ class ActorSystem:
         try:
             return await self._tasks.__aexit__(kind, error, traceback)
         except BaseExceptionGroup as group:
-            failure = only(group)
+            failure = unwrap_single(group)
         raise failure
 
     def open_port(
@@ -141,7 +141,7 @@ class ActorSystem:
                 tasks.cancel_scope.cancel()
             return
         except BaseExceptionGroup as group:
-            failure = only(group)
+            failure = unwrap_single(group)
         finally:
             self.close_port(port)
         raise failure

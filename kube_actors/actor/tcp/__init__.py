@@ -11,7 +11,7 @@ from kube_actors.actor.tcp.bare_stream import BareStream
 from kube_actors.actor.tcp.config import TcpConfig, Tls, mutual_tls
 from kube_actors.actor.tcp.listening import accept_stream
 from kube_actors.actor.tcp.network import TcpNetwork
-from kube_actors.actor.tcp.rate_limited_log import seldom
+from kube_actors.actor.tcp.rate_limited_log import rate_limited
 from kube_actors.serialization import trusting
 
 __all__ = [
@@ -22,6 +22,6 @@ __all__ = [
     "accept_stream",
     "listening",
     "mutual_tls",
-    "seldom",
+    "rate_limited",
     "trusting",
 ]

@@ -15,7 +15,7 @@ from typing import Any, Final
 from kube_actors.actor.errors import MalformedMessage
 from kube_actors.actor.messaging import REPLY, Envelope
 from kube_actors.actor.tcp.config import TcpConfig
-from kube_actors.actor.tcp.events import Due, Events
+from kube_actors.actor.tcp.events import CallbackQueue, Events
 from kube_actors.actor.tcp.frames import FrameReader, pack, size_of
 
 READ_BYTES: Final = 1 << 18
@@ -38,7 +38,7 @@ class Connection:
         sock: socket.socket,
         tls: ssl.SSLContext | None,
         events: Events,
-        due: Due,
+        due: CallbackQueue,
         config: TcpConfig,
         *,
         dialled: str,

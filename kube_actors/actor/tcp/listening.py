@@ -25,7 +25,7 @@ from anyio.streams.tls import TLSStream
 
 from kube_actors.actor.tcp.bare_stream import BareStream, SecureStream
 from kube_actors.actor.tcp.config import Endpoint
-from kube_actors.actor.tcp.rate_limited_log import seldom
+from kube_actors.actor.tcp.rate_limited_log import rate_limited
 from kube_actors.host import close_on_fork, descriptors_max
 
 SHORTAGE_S = 0.1
@@ -138,7 +138,7 @@ async def serve(
     ``listener`` is what ``anyio.create_tcp_listener`` made, one of a Unix socket, or one without
     sockets, which serves by itself.
     """
-    tell = seldom(trouble)
+    tell = rate_limited(trouble)
 
     async def take_from(one: socket.socket) -> None:
         while True:

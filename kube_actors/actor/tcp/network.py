@@ -21,7 +21,7 @@ from anyio.abc import TaskGroup
 from kube_actors.actor.address import Address
 from kube_actors.actor.errors import MalformedMessage, Unreachable
 from kube_actors.actor.event_log import log_event
-from kube_actors.actor.loop import Timers, only
+from kube_actors.actor.loop import Timers, unwrap_single
 from kube_actors.actor.messaging import (
     CALL,
     CANCEL,
@@ -36,12 +36,12 @@ from kube_actors.actor.tcp.config import Endpoint, TcpConfig, Tls
 from kube_actors.actor.tcp.connection import Connection
 from kube_actors.actor.tcp.control import addresses_told, control, leave
 from kube_actors.actor.tcp.dialling import Dialer
-from kube_actors.actor.tcp.events import Due, Events, running_events
+from kube_actors.actor.tcp.events import CallbackQueue, Events, running_events
 from kube_actors.actor.tcp.frames import GONE, HELD, HELLO, PING, REFUSED
 from kube_actors.actor.tcp.handshake import Hello, read_addresses
 from kube_actors.actor.tcp.listening import listening
 from kube_actors.actor.tcp.peers import Peer, Routes
-from kube_actors.actor.tcp.pending_handshakes import PendingHandshakes, gives_way
+from kube_actors.actor.tcp.pending_handshakes import PendingHandshakes, should_replace
 from kube_actors.actor.tcp.rate_limited_log import RateLimitedLog
 from kube_actors.actor.tcp.schema import schema_digests
 from kube_actors.actor.tcp.statistics import TcpStatistics
@@ -197,7 +197,7 @@ class TcpNetwork:
             self.endpoint = (host, port)
         self._tasks = await tasks.__aenter__()
         self._events = running_events(tasks)
-        self._due = Due(self._events)
+        self._due = CallbackQueue(self._events)
         self._greetings = PendingHandshakes(
             hello,
             self._tls,
@@ -236,7 +236,7 @@ class TcpNetwork:
         try:
             return await self._tasks.__aexit__(kind, error, traceback)
         except BaseExceptionGroup as group:
-            broken = only(group)
+            broken = unwrap_single(group)
         finally:
             # A task that has what it waited for goes on to its next wait before it is cancelled:
             # it needs the listener, and may have connected or accepted.
@@ -314,7 +314,7 @@ class TcpNetwork:
         if present is not None:
             old = present.connection
             alive = self._events.time() - old.heard_s < 2 * self._config.ping_s
-            if not gives_way(old, connection, theirs, ours=self.name, alive=alive):
+            if not should_replace(old, connection, theirs, ours=self.name, alive=alive):
                 leave(connection)
                 return
             leave(old)

@@ -13,7 +13,7 @@ from kube_actors.actor.messaging import Envelope
 from kube_actors.actor.tcp.config import TcpConfig, Tls
 from kube_actors.actor.tcp.connection import Connection
 from kube_actors.actor.tcp.control import control, text_of, told
-from kube_actors.actor.tcp.events import Due, Events
+from kube_actors.actor.tcp.events import CallbackQueue, Events
 from kube_actors.actor.tcp.frames import HELLO, REFUSED
 from kube_actors.actor.tcp.handshake import HandshakeRejected, Hello, certified_name, check_hello
 from kube_actors.actor.tcp.listening import accept
@@ -33,7 +33,7 @@ class PendingHandshakes:
         ours: Hello,
         tls: Tls | None,
         events: Events,
-        due: Due,
+        due: CallbackQueue,
         config: TcpConfig,
         *,
         troubles: RateLimitedLog,
@@ -122,7 +122,7 @@ class PendingHandshakes:
             self.refuse(connection, str(error))
 
 
-def gives_way(
+def should_replace(
     present: Connection, coming: Connection, theirs: Hello, *, ours: str, alive: bool
 ) -> bool:
     """Check whether a new connection to a process replaces the existing one.

@@ -16,7 +16,7 @@ AGAIN_S = 60.0
 """Minimum interval between identical warnings."""
 
 
-def seldom(tell: Callable[[str], None]) -> Callable[[str], None]:
+def rate_limited(tell: Callable[[str], None]) -> Callable[[str], None]:
     """Wrap ``tell`` to pass each string at most once per ``AGAIN_S``; for few distinct strings."""
     due: dict[str, float] = {}
 

@@ -6,7 +6,7 @@ from typing import Any
 
 import anyio
 
-from kube_actors.actor.loop import only
+from kube_actors.actor.loop import unwrap_single
 from kube_actors.api import errors
 from kube_actors.apiserver.endpoints.tunnel import tunnel
 from kube_actors.apiserver.request import ProxyResponse, Relayed
@@ -43,7 +43,7 @@ async def relay(answer: ProxyResponse, kind: str, receive: Receive, send: Send) 
     except ExceptionGroup as group:
         # An OSError: the client left while something was being sent to it.
         if (others := group.split(OSError)[1]) is not None:
-            raise only(others) from None
+            raise unwrap_single(others) from None
     if not whole:
         raise ConnectionAbortedError("the response was interrupted")
 

@@ -5,7 +5,7 @@ import ssl
 import anyio
 
 from kube_actors.api import with_port
-from kube_actors.network import reason_of
+from kube_actors.network import connection_error_reason
 
 _UNTRUSTED = (18, 19, 20, 21)
 _OUT_OF_DATE = (9, 10)
@@ -34,7 +34,7 @@ def describe_connection_error(error: BaseException, host: str, port: int) -> str
         return f"remote error: tls: {(error.reason or str(error)).lower().replace('_', ' ')}"
     if isinstance(error, anyio.EndOfStream | anyio.BrokenResourceError | anyio.ClosedResourceError):
         return "EOF"
-    return f"dial tcp {with_port(host, port)}: connect: {reason_of(error)}"
+    return f"dial tcp {with_port(host, port)}: connect: {connection_error_reason(error)}"
 
 
 def _certificate(error: ssl.SSLCertVerificationError, host: str) -> str:

@@ -27,13 +27,13 @@ def trace(kubeconfig: Kubeconfig, follow: bool, client: str, stop: bool, output:
 
     Recording starts with the first call of this command, and keeps the last 10,000 lines.
     """
-    from kube_actors.cli.remote import ask
+    from kube_actors.cli.remote import request_json
     from kube_actors.debug import REQUESTS, AskedTrace, Trace
 
     after, first = 0, True
     while True:
         answer = REQUESTS.read(
-            Trace, ask(kubeconfig, "trace", REQUESTS.write(AskedTrace(after, stop)))
+            Trace, request_json(kubeconfig, "trace", REQUESTS.write(AskedTrace(after, stop)))
         )
         if first and not answer.end and not stop:
             echo("recording; nothing has been asked yet", err=True)

@@ -13,8 +13,8 @@ def top(kubeconfig: Kubeconfig) -> None:
     """Watch masters, nodes and pods of a running `up`, browse history, and inject faults."""
     if find_spec("textual") is None:
         raise click.ClickException("top needs the extra kube-actors[tui]; or try status --watch")
-    from kube_actors.cli.remote import ask
+    from kube_actors.cli.remote import request_json
     from kube_actors.cli.top.screen import Top
 
-    ask(kubeconfig, "status")
+    request_json(kubeconfig, "status")
     Top(kubeconfig).run()

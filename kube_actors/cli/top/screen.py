@@ -14,7 +14,7 @@ from textual.containers import VerticalScroll
 from textual.widgets import DataTable, Footer, Static
 
 from kube_actors.cli.default_directory import Kubeconfig
-from kube_actors.cli.remote import ask
+from kube_actors.cli.remote import request_json
 from kube_actors.cli.status import render_status
 from kube_actors.debug import ClusterStatus
 from kube_actors.serialization import printable
@@ -79,7 +79,7 @@ class Top(App[None]):
         return "".join(self._shown[self._table.cursor_row :][:1])
 
     async def _ask(self, what: str, **body: Any) -> dict[str, Any]:
-        return await asyncio.to_thread(ask, self._kubeconfig, what, body)
+        return await asyncio.to_thread(request_json, self._kubeconfig, what, body)
 
     async def _keep_looking(self) -> None:
         while True:

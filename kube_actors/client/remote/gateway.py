@@ -20,7 +20,7 @@ from kube_actors.actor import (
     MemoryNetwork,
     Supervisor,
 )
-from kube_actors.actor.loop import HostClock, only
+from kube_actors.actor.loop import HostClock, unwrap_single
 from kube_actors.api import StatusError, errors
 from kube_actors.client.client import Client
 from kube_actors.client.messages import ApiRefused, ApiRequest, ApiResponse, LogChunk, ResponseHead
@@ -71,7 +71,7 @@ async def connect(kubeconfig: str | Path | None = None, context: str = "") -> As
             )
             yield Client(actor, (_ADDRESS,), transport=failover, namespace=access.config.namespace)
     except ExceptionGroup as group:
-        raise only(group) from None
+        raise unwrap_single(group) from None
 
 
 async def _serve(transport: Transport, actor: Actor) -> None:

@@ -9,7 +9,7 @@ from subprocess import CalledProcessError, CompletedProcess
 import anyio
 from anyio.to_thread import run_sync
 
-from kube_actors.actor.loop import only
+from kube_actors.actor.loop import unwrap_single
 from kube_actors.client.streaming.archives import PIECE_BYTES, packed, unpack
 from kube_actors.client.streaming.shielding import run_shielded
 from kube_actors.client.streaming.stream import PodStream
@@ -119,6 +119,6 @@ async def _to_its_end(
                     await hear(stream.source, data)
             tasks.cancel_scope.cancel()
     except ExceptionGroup as group:
-        raise only(group) from None
+        raise unwrap_single(group) from None
     assert stream.exit_code is not None
     return stream.exit_code

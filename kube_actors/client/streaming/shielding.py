@@ -6,7 +6,7 @@ from typing import TypeVar
 
 import anyio
 
-from kube_actors.actor.loop import only
+from kube_actors.actor.loop import unwrap_single
 
 T = TypeVar("T")
 
@@ -31,5 +31,5 @@ async def run_shielded(step: Callable[[], Awaitable[T]], patience_s: float = mat
             finally:
                 shield.deadline = anyio.current_time() + patience_s
     except ExceptionGroup as group:
-        raise only(group) from None
+        raise unwrap_single(group) from None
     return results[0]

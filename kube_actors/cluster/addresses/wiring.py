@@ -20,7 +20,7 @@ from kube_actors.cluster.addresses.plan import SIMULATED_PLAN, AddressPlan
 from kube_actors.cluster.config import ClusterConfig, InvalidConfig, NodeSpec
 from kube_actors.cluster.faults import Faults
 from kube_actors.dns import DnsSockets, Resolve
-from kube_actors.network import ClusterNetwork, NodeNetwork, carry_late
+from kube_actors.network import ClusterNetwork, NodeNetwork, forward_delayed
 from kube_actors.proxy import (
     on_loopback,
     run_load_balancer,
@@ -136,7 +136,7 @@ class PodNetwork:
             }
             async with anyio.create_task_group() as tasks:
                 if any(late_s for _, late_s in links.values()):
-                    tasks.start_soon(carry_late, fabric, list(self.nodes.values()), delay_s)
+                    tasks.start_soon(forward_delayed, fabric, list(self.nodes.values()), delay_s)
                 await fabric.disturb(
                     {
                         way: 1 if late_s else loss

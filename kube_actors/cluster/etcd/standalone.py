@@ -21,7 +21,7 @@ from kube_actors.actor import (
     Restart,
     Supervisor,
 )
-from kube_actors.actor.loop import only
+from kube_actors.actor.loop import unwrap_single
 from kube_actors.cluster.config import QUOTA_BYTES, InvalidConfig, check_argument
 from kube_actors.cluster.directory import cluster_directory, read_stored_number, record_master_count
 from kube_actors.cluster.disks import StoreDisks
@@ -118,7 +118,7 @@ class StoreServer(Lifecycle):
                 async with self._serving(directory):
                     yield
         except BaseExceptionGroup as group:
-            raise only(group) from None
+            raise unwrap_single(group) from None
 
     @asynccontextmanager
     async def _serving(self, directory: Path) -> AsyncIterator[None]:

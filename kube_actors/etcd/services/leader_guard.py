@@ -9,7 +9,7 @@ from collections.abc import Awaitable, Callable
 import anyio
 
 from kube_actors.actor import ActorError
-from kube_actors.actor.loop import only
+from kube_actors.actor.loop import unwrap_single
 from kube_actors.etcd.failures import NO_LEADER
 from kube_actors.etcd.services.origin import Origin
 from kube_actors.grpc import Code, GrpcError, Headers
@@ -46,7 +46,7 @@ class LeaderGuard:
                     await handler()
                     tasks.cancel_scope.cancel()
             except BaseExceptionGroup as group:
-                raise only(group) from None
+                raise unwrap_single(group) from None
         if scope.cancelled_caught:
             raise GrpcError(Code.UNAVAILABLE, NO_LEADER)
 

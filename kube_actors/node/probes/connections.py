@@ -15,7 +15,12 @@ from anyio.abc import ByteStream
 from attrs import define, evolve, field
 
 from kube_actors.api import with_port
-from kube_actors.network import HttpConnection, MalformedResponse, connect_tcp, reason_of
+from kube_actors.network import (
+    HttpConnection,
+    MalformedResponse,
+    connect_tcp,
+    connection_error_reason,
+)
 from kube_actors.node.probes.requests import Request
 
 BODY_BYTES_MAX = 10240
@@ -62,7 +67,7 @@ async def dial(host: str, port: int) -> ByteStream:
         return await connect_tcp(host, port)
     except OSError as error:
         raise ProbeFailed(
-            f"dial tcp {with_port(host, port)}: connect: {reason_of(error)}"
+            f"dial tcp {with_port(host, port)}: connect: {connection_error_reason(error)}"
         ) from None
     except ValueError:
         raise ProbeFailed(f"dial tcp: lookup {host}: no such host") from None
@@ -166,7 +171,7 @@ def _describe(error: Exception) -> str:
         return _PLAIN_HTTP
     if isinstance(error, MalformedResponse):
         return f"malformed HTTP response: {error}"
-    return reason_of(error) or "EOF"
+    return connection_error_reason(error) or "EOF"
 
 
 @cache

@@ -17,7 +17,7 @@ from anyio.abc import TaskGroup
 
 from kube_actors import raft
 from kube_actors.actor import Actor, Delivery, ReadMetrics, log_event
-from kube_actors.actor.loop import only
+from kube_actors.actor.loop import unwrap_single
 from kube_actors.raft import ConfigState, InstallSnapshot, Raft, RaftConfig
 from kube_actors.store.config import MemberConfig
 from kube_actors.store.disk import Disk, DiskError, ForgetfulKeeper, KeepsIdentity, Recovered
@@ -121,7 +121,7 @@ async def run_member(actor: Actor, config: MemberConfig, disk: Disk) -> None:
     except BaseExceptionGroup as group:
         # A disk that fails does so for the log and a snapshot at once; the first says why.
         of_disk = all(isinstance(each, DiskError) for each in group.exceptions)
-        failure = group.exceptions[0] if of_disk else only(group)
+        failure = group.exceptions[0] if of_disk else unwrap_single(group)
     finally:
         if member is not None:
             member.release()

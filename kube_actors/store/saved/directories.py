@@ -64,8 +64,8 @@ def _refuse_alone(directory: Path) -> None:
     for path in (directory.parent / "masters", directory.parent.parent / "masters"):
         if path.exists() and path.read_text().strip() == "1":
             raise NotAMember(
-                f"{directory} is the only member of its group: there is no other member to rebuild it from;"
-                " restore a saved snapshot instead"
+                f"{directory} is the only member of its group: there is no other member to rebuild"
+                " it from; restore a saved snapshot instead"
             )
 
 

@@ -3,7 +3,7 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kube_actors.actor.messaging.window import Inflow, Outflow
+from kube_actors.actor.messaging.window import ReceiveWindow, SendWindow
 
 STEPS = st.tuples(
     st.sampled_from(["write", "write", "read", "ask", "bring", "bring", "repeat", "lose"]),
@@ -13,8 +13,8 @@ STEPS = st.tuples(
 
 class Ends:
     def __init__(self, credit: int) -> None:
-        self.writer: Outflow[int] = Outflow(credit)
-        self.reader: Inflow[int] = Inflow(credit)
+        self.writer: SendWindow[int] = SendWindow(credit)
+        self.reader: ReceiveWindow[int] = ReceiveWindow(credit)
         self.under_way: list[tuple[str, int, int]] = []
         self.read: list[int] = []
 
@@ -64,7 +64,7 @@ def test_items_are_read_once_in_order_within_the_window_and_one_sound_round_brin
 
 
 def test_a_large_window_that_was_lost_twice_comes_in_rounds_that_double() -> None:
-    writer: Outflow[int] = Outflow(1000)
+    writer: SendWindow[int] = SendWindow(1000)
     for item in range(1000):
         writer.add(item, 1)
     assert len(writer.confirm(0)) == 1000

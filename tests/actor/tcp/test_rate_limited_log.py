@@ -3,13 +3,13 @@
 import anyio
 import pytest
 
-from kube_actors.actor.tcp import seldom
+from kube_actors.actor.tcp import rate_limited
 
 
 @pytest.mark.anyio
 async def test_the_same_trouble_is_told_again_only_after_a_minute() -> None:
     told: list[str] = []
-    tell = seldom(told.append)
+    tell = rate_limited(told.append)
     for _ in range(1300):
         tell("no descriptors")
         await anyio.sleep(0.1)

@@ -5,8 +5,8 @@ each watched socket and another runs deferred callbacks. ``running_events`` sele
 This package is independent of the wire protocol.
 """
 
-from kube_actors.actor.tcp.events.events import Due, Events
+from kube_actors.actor.tcp.events.events import CallbackQueue, Events
 from kube_actors.actor.tcp.events.read_waiters import ReadWaiter, inlet_of
 from kube_actors.actor.tcp.events.running import running_events
 
-__all__ = ["Due", "Events", "ReadWaiter", "inlet_of", "running_events"]
+__all__ = ["CallbackQueue", "Events", "ReadWaiter", "inlet_of", "running_events"]

@@ -30,7 +30,7 @@ class Events(Protocol):
         """Forget the socket, before it is closed."""
 
 
-class Due:
+class CallbackQueue:
     """Batch of deferred callbacks; those that send a reply can jump the queue."""
 
     def __init__(self, events: Events) -> None:

@@ -12,7 +12,7 @@ import orjson
 from anyio.abc import ByteStream
 from anyio.streams.buffered import BufferedByteReceiveStream
 
-from kube_actors.actor.loop import only
+from kube_actors.actor.loop import unwrap_single
 from kube_actors.client.streaming import spdy
 from kube_actors.node.runtimes.protocol import RuntimeRefused
 from kube_actors.node.runtimes.session import Session
@@ -51,7 +51,7 @@ async def streamed(
             yield session
             tasks.cancel_scope.cancel()
     except ExceptionGroup as group:
-        raise only(group) from None
+        raise unwrap_single(group) from None
 
 
 class _Streams:
