@@ -8,35 +8,35 @@ from kube_actors.api import Kind
 from kube_actors.apiserver.target import VERBS, Target
 
 MEANINGS = read_help_texts("""\
-aggregator_unavailable_apiservice Whether the server behind an APIService is away: 1 or 0.
-aggregator_unavailable_apiservice_total How often one was found to be away, by reason.
+aggregator_unavailable_apiservice Whether the server behind an APIService is unavailable: 1 or 0.
+aggregator_unavailable_apiservice_total Times an APIService became unavailable, by reason.
 apiserver_admission_controller_admission_duration_seconds Time that policies or webhooks took.
-apiserver_admission_step_admission_duration_seconds Time that all who change, or judge, took.
-apiserver_admission_webhook_admission_duration_seconds Time until a webhook answered.
-apiserver_admission_webhook_fail_open_count Calls of webhooks that failed and were passed over.
-apiserver_admission_webhook_rejection_count Requests refused by a webhook or for want of one.
+apiserver_admission_step_admission_duration_seconds Duration of an admission phase.
+apiserver_admission_webhook_admission_duration_seconds Duration of a webhook call.
+apiserver_admission_webhook_fail_open_count Webhook calls that failed and were ignored.
+apiserver_admission_webhook_rejection_count Requests rejected by a webhook or its failure.
 apiserver_audit_error_total Events that could not be written to the audit log.
 apiserver_audit_event_total Events written to the audit log.
 apiserver_compactions_failed_total Compactions of the store that failed.
-apiserver_current_inflight_requests Requests being answered, watches excepted.
+apiserver_current_inflight_requests Requests in flight, excluding watches.
 apiserver_flowcontrol_current_executing_seats Seats taken, by priority level.
 apiserver_flowcontrol_current_inqueue_requests Requests that wait for a seat, by priority level.
 apiserver_flowcontrol_dispatched_requests_total Requests that were given their seats.
 apiserver_flowcontrol_nominal_limit_seats The share of all seats that a priority level has.
-apiserver_flowcontrol_rejected_requests_total Requests refused for want of a seat.
+apiserver_flowcontrol_rejected_requests_total Requests rejected because no seat was free.
 apiserver_longrunning_requests Watches that are open.
-apiserver_request_duration_seconds Time until a request was answered, watches excepted.
-apiserver_request_sli_duration_seconds The same without what webhooks, seats and the client took.
-apiserver_request_total Requests that were answered.
-apiserver_requested_deprecated_apis Deprecated kinds that have been asked for; always 1.
+apiserver_request_duration_seconds Request latency, excluding watches.
+apiserver_request_sli_duration_seconds Request latency without webhook, queue and client time.
+apiserver_request_total Completed requests.
+apiserver_requested_deprecated_apis Deprecated kinds that have been requested; always 1.
 apiserver_resource_objects Objects that are stored, by group and resource.
-apiserver_response_sizes Bytes of the answers to gets and lists, before any compression.
-apiserver_stale_reads_total Reads answered without knowing whether they were up to date.
+apiserver_response_sizes Bytes of get and list responses, before compression.
+apiserver_stale_reads_total Reads served without knowing whether they were up to date.
 apiserver_storage_objects Objects that are stored; newer queries use apiserver_resource_objects.
-apiserver_storage_size_bytes What the store keeps, history included.
+apiserver_storage_size_bytes Size of the store, including history.
 apiserver_watch_cache_revision The store's revision that the watch cache has reached.
-etcd_request_duration_seconds Time until the store answered, by operation and resource.
-etcd_request_errors_total Requests that the store refused or did not answer.
+etcd_request_duration_seconds Store request latency, by operation and resource.
+etcd_request_errors_total Store requests that failed or timed out.
 etcd_requests_total Requests to the store, by operation and resource.
 kubernetes_build_info The version of Kubernetes whose API this is; always 1.""")
 
